@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 )
 
@@ -19,10 +18,13 @@ const module = "github.com/nexixai/agentos/"
 
 // Packages are those that programs outside of this module are written against, with the suites for implementations.
 func Packages() []string {
-	return []string{"agent/tool", "agent/tool/tooltest", "api/client", "model", "model/modeltest", "node", "storage", "storage/storagetest"}
+	return []string{
+		"agent/tool", "agent/tool/tooltest", "api/client", "api/worker", "model", "model/modeltest", "node",
+		"storage", "storage/storagetest",
+	}
 }
 
-// GoAPI returns the exported names of Packages with their types, a line each. root is the module's directory.
+// GoAPI returns the Surface of Packages. root is the module's directory.
 func GoAPI(root string) ([]string, error) {
 	exports, err := exportData(root)
 	if err != nil {
@@ -34,23 +36,15 @@ func GoAPI(root string) ([]string, error) {
 		}
 		return os.Open(exports[path])
 	})
-	var lines []string
+	var packages []*types.Package
 	for _, name := range Packages() {
 		pkg, err := from.Import(module + name)
 		if err != nil {
 			return nil, err
 		}
-		scope := pkg.Scope()
-		for _, ident := range scope.Names() {
-			if token.IsExported(ident) {
-				for _, line := range describe(scope.Lookup(ident)) {
-					lines = append(lines, name+": "+line)
-				}
-			}
-		}
+		packages = append(packages, pkg)
 	}
-	slices.Sort(lines)
-	return slices.Compact(lines), nil
+	return Surface(packages, from)
 }
 
 // exportData returns the compiler's description of each package that Packages needs, as a file.
@@ -72,62 +66,4 @@ func exportData(root string) (map[string]string, error) {
 		exports[path] = file
 	}
 	return exports, nil
-}
-
-// describe returns what a program may do with an exported name, in separate lines where more may be added without breaking it: the
-// fields and methods of a struct are such, the methods of an interface are not.
-func describe(o types.Object) []string {
-	typed := func(t types.Type) string {
-		return types.TypeString(unnamed(t), func(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) })
-	}
-	named, isType := o.(*types.TypeName)
-	if !isType {
-		return []string{o.Name() + " " + typed(o.Type())}
-	}
-	lines := []string{}
-	if s, ok := named.Type().Underlying().(*types.Struct); ok {
-		lines = append(lines, "type "+o.Name()+" struct")
-		for f := range s.Fields() {
-			if f.Exported() {
-				lines = append(lines, fmt.Sprintf("type %s struct, %s %s", o.Name(), f.Name(), typed(f.Type())))
-			}
-		}
-	} else {
-		lines = append(lines, "type "+o.Name()+" "+typed(named.Type().Underlying()))
-	}
-	if types.IsInterface(named.Type()) {
-		return lines
-	}
-	for m := range types.NewMethodSet(types.NewPointer(named.Type())).Methods() {
-		if f := m.Obj(); f.Exported() {
-			lines = append(lines, fmt.Sprintf("method (%s) %s%s", o.Name(), f.Name(), strings.TrimPrefix(typed(f.Type()), "func")))
-		}
-	}
-	return lines
-}
-
-// unnamed returns t without the names of parameters, which no caller sees.
-func unnamed(t types.Type) types.Type {
-	switch t := t.(type) {
-	case *types.Signature:
-		if t.TypeParams().Len() > 0 { // they can belong to one signature only
-			return t
-		}
-		return types.NewSignatureType(nil, nil, nil, unnamedAll(t.Params()), unnamedAll(t.Results()), t.Variadic())
-	case *types.Interface:
-		var methods []*types.Func
-		for m := range t.Methods() {
-			methods = append(methods, types.NewFunc(token.NoPos, m.Pkg(), m.Name(), unnamed(m.Type()).(*types.Signature)))
-		}
-		return types.NewInterfaceType(methods, nil).Complete()
-	}
-	return t
-}
-
-func unnamedAll(vars *types.Tuple) *types.Tuple {
-	var out []*types.Var
-	for v := range vars.Variables() {
-		out = append(out, types.NewParam(token.NoPos, v.Pkg(), "", unnamed(v.Type())))
-	}
-	return types.NewTuple(out...)
 }

@@ -11,7 +11,7 @@ components:
     bearer:
       type: http
       scheme: bearer
-      description: An API key (`aos_…`); tokens of the organisation's issuer are planned. The tenant comes from it.
+      description: An API key (`aos_…`), or a token of an issuer that the cluster knows. The tenant comes from it.
     apiKey:
       type: apiKey
       in: header
@@ -22,7 +22,7 @@ components:
       scheme: bearer
       bearerFormat: JWT
       description: >-
-        The federation door only. TLS 1.3 with a client certificate from the peering's bundle, and for what acts for a tenant
+        The federation listener only. TLS 1.3 with a client certificate from the peering's bundle, and for what acts for a tenant
         a token of at most 60 s that is bound to the certificate.
 
   parameters:
@@ -53,6 +53,16 @@ components:
         The answer is kept for at least 24 h, and given again (200, `Idempotent-Replayed: true`) when the same principal sends
         the same request with the same key. Another body under the key is refused with 409 `conflict`.
       schema: {type: string, minLength: 1, maxLength: 256}
+    IfMatch:
+      name: If-Match
+      in: header
+      description: The `ETag` of an earlier answer, or `*`. Unless the definition is still as it was then, nothing changes, and the answer is 412.
+      schema: {type: string, maxLength: 1024}
+    IfNoneMatch:
+      name: If-None-Match
+      in: header
+      description: "`*` only makes a new one: if there is one already, the answer is 412."
+      schema: {type: string, enum: ["*"]}
     Consistency:
       name: consistency
       in: query
@@ -90,6 +100,12 @@ components:
     Stale:
       description: The answer may be older than what was acknowledged, as there is no leader or `stale` was asked for.
       schema: {type: string, enum: ["true"]}
+    IgnoredFields:
+      description: The fields of the request's body that mean nothing here, by their paths; the first ten, separated by commas.
+      schema: {type: string}
+    Edition:
+      description: Names the definition as it is now, for `If-Match`. Absent if it can't be changed, or before store version 5.
+      schema: {type: string}
     Replayed:
       description: The answer is the one that was given to this idempotency key before.
       schema: {type: string, enum: ["true"]}
@@ -110,6 +126,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -122,6 +139,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
         WWW-Authenticate: {$ref: "#/components/headers/Authenticate"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
@@ -135,6 +153,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -148,6 +167,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -160,6 +180,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -172,6 +193,21 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
+        application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
+    PreconditionFailed:
+      description: >-
+        `conflict`: somebody else has changed or deleted the definition meanwhile, or there is one already; `details.field`
+        names the header.
+      headers:
+        X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
+        X-AgentOS-Index: {$ref: "#/components/headers/Index"}
+        X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
+        X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -184,30 +220,33 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
     UnsupportedMediaType:
       description: >-
-        `unsupported_media_type`: the body is not JSON.
+        `unsupported_media_type`: the body is not JSON, or has a `Content-Encoding`.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
     TooManyRequests:
       description: >-
-        `rate_limited`: try again after Retry-After. `quota_exceeded`: a budget is used up; `details` hold limit, used, reserved, window and resets_at, or `quota` where no window resets it.
+        `rate_limited`: try again after Retry-After. `quota_exceeded`: a budget is used up; `details` hold limit, used, reserved, window and resets_at, or `quota` where no window resets it. Of a peer's quota they hold `peer` and `resets_at` alone.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
@@ -221,6 +260,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -233,6 +273,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
@@ -246,6 +287,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -258,6 +300,7 @@ components:
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
         X-AgentOS-Stale: {$ref: "#/components/headers/Stale"}
+        X-AgentOS-Ignored-Fields: {$ref: "#/components/headers/IgnoredFields"}
       content:
         application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
@@ -291,6 +334,8 @@ components:
         - agents:write
         - tools:invoke
         - tools:write
+        - tools:serve
+        - calls:approve
         - memory:read
         - memory:write
         - models:invoke
@@ -303,7 +348,7 @@ components:
         - platform:admin
     Role:
       type: string
-      enum: [platform_admin, tenant_admin, tenant_user, tenant_service]
+      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker]
     DataClassification:
       type: string
       description: "From open to closed: public < internal < confidential < restricted."
@@ -342,6 +387,13 @@ components:
             ip: {type: string}
             user_agent: {type: string}
         policy_context: {$ref: "#/components/schemas/PolicyContext"}
+        login:
+          type: object
+          description: How a token proved the identity; absent for API keys.
+          required: [issuer_id, rule]
+          properties:
+            issuer_id: {type: string}
+            rule: {type: string, description: The issuer's rule that the token fitted.}
     ClaimedAuth:
       type: object
       nullable: true
@@ -388,8 +440,8 @@ components:
       properties:
         code: {$ref: "#/components/schemas/ErrorCode"}
         message: {type: string, description: "What happened, and what to do next."}
-        retryable: {type: boolean, description: "Whether the same request may succeed later."}
-        details: {type: object, additionalProperties: true}
+        retryable: {type: boolean, description: "Whether the same request may succeed later. Never true with `details.outcome: unknown`."}
+        details: {type: object, additionalProperties: true, description: "`outcome: unknown`: the action may have had its effect; check first whether it did."}
         type: {type: string, description: "OpenAI-format paths only: the kind of error as their clients know it."}
         param: {type: string, nullable: true, description: "OpenAI-format paths only: the field at fault."}
     ErrorResponse:
@@ -421,6 +473,9 @@ components:
         output_tokens: {type: integer, format: int64, minimum: 0}
         total_tokens: {type: integer, format: int64, minimum: 0}
         cost_usd: {type: number, minimum: 0, description: "US dollars, at most 9 decimals."}
+        cached_input_tokens: {type: integer, format: int64, minimum: 0, description: "The part of the input that the backend had in its cache; absent if none."}
+        cache_write_tokens: {type: integer, format: int64, minimum: 0, description: "The part of the input that the backend wrote to its cache; absent if none."}
+        reasoning_tokens: {type: integer, format: int64, minimum: 0, description: "The part of the output that the model thought; absent if none."}
         estimated: {type: boolean, description: "The backend did not count; these are estimates."}
     PolicyOutcome:
       type: object

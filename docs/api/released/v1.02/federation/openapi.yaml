@@ -8,8 +8,8 @@ info:
     rules of where its runs go.
 
 
-    Two doors serve it. The API's door is for the organisation's own principals, with an API key or a token. The federation
-    door is for nodes of paired organisations: it takes `peer` alone, and shows them nothing but what lists `peer` among its
+    Two listeners serve it. The API listener is for the organisation's own principals, with an API key or a token. The federation
+    listener is for nodes of paired organisations: it takes `peer` alone, and shows them nothing but what lists `peer` among its
     security. There, what is asked for a tenant carries a forward token as `Authorization: Bearer`, what is asked of the node
     itself carries none, and an API key is refused. A caller whose certificate is of no peering in force gets no connection at
     all, or an error.
@@ -17,11 +17,11 @@ info:
 
     Runs and their events are as Stack A's document tells them. What it says of bodies holds here too: unknown fields are
     ignored, null counts as absent unless it is said otherwise, and a body holds at most 1 MiB (ingest 4 MiB, a peer's forward
-    2 MiB), is nested at most 64 deep, and names nothing twice in one object. GET also answers HEAD at the API's door, where
+    2 MiB), is nested at most 64 deep, and names nothing twice in one object. GET also answers HEAD at the API listener, where
     every path also stands below `/stack-b`.
 servers:
   - url: /
-    description: A node's API, or its federation door.
+    description: A node's API, or its federation listener.
 security:
   - bearer: []
   - apiKey: []
@@ -41,7 +41,7 @@ paths:
       operationId: peerInfo
       summary: Tell who this node is
       description: >-
-        At the federation door a peer's certificate is enough, without a token; `tenant_id` is then absent.
+        At the federation listener a peer's certificate is enough, without a token; `tenant_id` is then absent.
       tags: [peer]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: peers:read
@@ -50,6 +50,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
+        - {$ref: "#/components/parameters/FederationAddresses"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
@@ -62,8 +63,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerInfoAnswer"}
@@ -78,8 +79,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -94,7 +95,7 @@ paths:
       operationId: federationPeerInfo
       summary: Tell who this node is (second name)
       description: >-
-        At the federation door a peer's certificate is enough, without a token; `tenant_id` is then absent.
+        At the federation listener a peer's certificate is enough, without a token; `tenant_id` is then absent.
       tags: [peer]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: peers:read
@@ -116,8 +117,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerInfoAnswer"}
@@ -132,8 +133,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -148,7 +149,7 @@ paths:
       operationId: peerCapabilities
       summary: Tell what this node can do for the caller
       description: >-
-        It names only what the caller may use. At the federation door a peer's certificate is enough, and the answer holds
+        It names only what the caller may use. At the federation listener a peer's certificate is enough, and the answer holds
         `grants` and `members` beside the rest.
       tags: [peer]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
@@ -170,8 +171,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerCapabilitiesAnswer"}
@@ -186,8 +187,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -202,7 +203,7 @@ paths:
       operationId: federationPeerCapabilities
       summary: Tell what this node can do for the caller (second name)
       description: >-
-        It names only what the caller may use. At the federation door a peer's certificate is enough, and the answer holds
+        It names only what the caller may use. At the federation listener a peer's certificate is enough, and the answer holds
         `grants` and `members` beside the rest.
       tags: [peer]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
@@ -225,8 +226,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerCapabilitiesAnswer"}
@@ -241,8 +242,8 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
             ETag: {description: Names what is answered., schema: {type: string}}
-            X-AgentOS-Ready: {description: "At the federation door: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
-            X-AgentOS-Free-Slots: {description: "At the federation door: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
+            X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -370,16 +371,17 @@ paths:
   /v1/federation/runs:forward:
     post:
       operationId: runsForward
-      summary: Make a run where the caller wishes it to go
+      summary: Make a run where the caller wants it to go
       description: >-
-        A principal asks at the API's door: the run belongs to its tenant, the selector narrows where it may go beside the tenant's
+        A principal asks at the API listener: the run belongs to its tenant, the selector narrows where it may go beside the tenant's
         routes, and its events are to be had at every node of this cluster. A selected node of this very cluster is leased the run,
         with the same answer. Nothing matches: 409 `unsupported_capability`; what matches is away: 503.
 
 
-        A node asks a peer's federation door with this same call, with `origin`, and with a token that has `runs:create`. It is run
+        A node asks a peer's federation listener with this same call, with `origin`, and with a token that has `runs:create`. It is run
         there only; the same run again is answered alike. A refusal whose `details.refused_attempt` is set holds for good for that
-        attempt. A run that has come through this cluster before, or through too many: 508.
+        attempt. An error whose `details.not_taken` is true was answered before anything was asked of the store: that request has made
+        no run. A run that has come through this cluster before, or through too many: 508.
       tags: [runs]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: runs:forward
@@ -402,6 +404,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -429,7 +432,7 @@ paths:
       operationId: federationRunsGet
       summary: Show a run
       description: >-
-        At the API's door, any run of the tenant; at the federation door, one that the asking peer has forwarded.
+        At the API listener, any run of the tenant; at the federation listener, one that the calling peer has forwarded.
       tags: [runs]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: runs:read
@@ -470,7 +473,7 @@ paths:
       operationId: federationRunsEvents
       summary: Follow a run's events
       description: >-
-        At the API's door, of any run of the tenant; at the federation door, of one that the asking peer has forwarded, by a token
+        At the API listener, of any run of the tenant; at the federation listener, of one that the calling peer has forwarded, by a token
         with `runs:read`.
       tags: [runs]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
@@ -532,7 +535,7 @@ paths:
       summary: Cancel a run
       description: >-
         A principal of the tenant gets the run; a run that has ended is 409. The peer that forwarded the run gets `cancel`, also before
-        the run has come: the wish is kept.
+        the run has come: the request is kept.
       tags: [runs]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: runs:cancel
@@ -543,7 +546,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
         "200":
-          description: The cancel was heard.
+          description: The request to cancel is kept.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -573,9 +576,8 @@ paths:
       operationId: federationRunsConclude
       summary: Tell how a run ended at its origin
       description: >-
-        The peer that forwarded a run with `origin.final_ack` tells which event ended it there. Until then the executor shows the run's
-        end to nobody else. A run that has not ended here with that event is superseded, and canceled if it goes on; one that has not
-        come will be refused. Telling again changes nothing. `also` tells of more runs of the same principal in one call; what the answer
+        The peer that forwarded a run with `origin.final_ack` tells which event ended it there. A run that has not ended here with that
+        event is superseded, and canceled if it goes on; one that has not come will be refused. Telling again changes nothing. `also` tells of more runs of the same principal in one call; what the answer
         leaves out of them has not been heard, and is told alone.
       tags: [runs]
       security: [{peer: []}]
@@ -598,6 +600,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -615,6 +618,104 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
         "508": {$ref: "../common.yaml#/components/responses/LoopDetected"}
+
+  /v1/federation/runs/{run_id}/calls/{tool_call_id}:resolve:
+    parameters:
+      - {$ref: "#/components/parameters/RunId"}
+    post:
+      operationId: federationCallsResolve
+      summary: Give a call of a forwarded run its outcome
+      description: >-
+        The peer that forwarded a run with `origin.run_waiting` answers a question of the run or, if its grant has `calls:approve`, decides on a call. The same body again gets the
+        same answer; another one, or one for a run that has ended, is 409.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: runs:read
+      x-agentos-door: federation
+      parameters:
+        - name: tool_call_id
+          in: path
+          required: true
+          schema: {$ref: "../common.yaml#/components/schemas/Id"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "../stack-a/openapi.yaml#/components/schemas/CallResolve"}
+            examples:
+              one: {externalValue: examples/federation-calls-resolve.request.json}
+      responses:
+        "200":
+          description: The call, with its outcome.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../stack-a/openapi.yaml#/components/schemas/CallAnswer"}
+              examples:
+                one: {externalValue: examples/federation-calls-resolve.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+        "508": {$ref: "../common.yaml#/components/responses/LoopDetected"}
+
+  /v1/federation/runs:notify:
+    post:
+      operationId: federationRunsNotify
+      summary: Tell an origin that runs which have waited go on
+      description: >-
+        A peer names runs that it executes for this cluster, with the last event of each. This cluster then reads their events. Runs that the peer doesn't execute are passed over.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NotifyRequest"}
+            examples:
+              one: {externalValue: examples/federation-runs-notify.request.json}
+      responses:
+        "200":
+          description: How many of the runs the peer executes.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/NotifyAnswer"}
+              examples:
+                one: {externalValue: examples/federation-runs-notify.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
   /v1/federation/events:ingest:
     post:
@@ -644,6 +745,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -704,7 +806,7 @@ paths:
       operationId: peeringsCreate
       summary: Invite another organisation, or accept its invitation
       description: >-
-        Without `token` it makes an invitation, whose text is shown this once. With one it accepts the invitation: the inviter's door is
+        Without `token` it makes an invitation, whose text is shown this once. With one it accepts the invitation: the inviter's federation listener is
         asked, believed by the fingerprint in the token alone, and the peering is active. The body may be left out.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
@@ -727,6 +829,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -740,6 +843,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -780,6 +884,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -808,6 +913,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: It is revoked.
@@ -820,6 +926,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -911,6 +1019,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       requestBody:
         required: true
         content:
@@ -925,12 +1034,115 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ExportsAnswer"}
               examples:
                 one: {externalValue: examples/peerings-exports.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peerings/{peering_id}/addresses:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    put:
+      operationId: peeringsAddresses
+      summary: Replace the addresses at which the other organisation is reached
+      description: >-
+        Those of its federation listeners, or one of a load balancer in front of them. Nothing is sent there before who answers has shown
+        a certificate of that organisation. Once it answers at an address that it names itself, its own list takes the place of this one.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AddressesRequest"}
+            examples:
+              one: {externalValue: examples/peerings-addresses.request.json}
+      responses:
+        "200":
+          description: The addresses, and the peering.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AddressesAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-addresses.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peerings/{peering_id}/ca:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    put:
+      operationId: peeringsCa
+      summary: Replace the CA by which the other organisation's nodes are verified
+      description: >-
+        An organisation that replaces its CA tells its peers itself, also those that were away. This is for an operator who doesn't wait for that after a
+        leaked key, or whose peer was restored from a backup with another CA. Grants, runs and agreements stay. 409 if the peering isn't active or suspended, and
+        409 `unsupported_capability` while the cluster's store version is below 5.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeeringCARequest"}
+            examples:
+              one: {externalValue: examples/peerings-ca.request.json}
+      responses:
+        "200":
+          description: The peering, with the new fingerprint.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeeringAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-ca.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -1002,6 +1214,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -1030,6 +1243,8 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
         required: true
         content:
@@ -1044,6 +1259,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1056,6 +1273,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1067,6 +1286,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1083,6 +1303,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: It is gone.
@@ -1095,6 +1316,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1126,6 +1349,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1186,7 +1410,7 @@ paths:
       operationId: federationHealth
       summary: Say that federation is served
       description: >-
-        At both doors.
+        At both listeners.
       tags: [health]
       security: []
       parameters:
@@ -1211,9 +1435,9 @@ paths:
   /v1/federation/peerings:join:
     post:
       operationId: peeringsJoin
-      summary: Accept an invitation at the inviter's door
+      summary: Accept an invitation at the inviter's federation listener
       description: >-
-        A node calls it for its cluster, with no client certificate; it believes the door by the fingerprint in the invitation. `proof`
+        A node calls it for its cluster, with no client certificate; it authenticates the listener by the fingerprint in the invitation. `proof`
         is made with the invitation, over all that the accepter says of itself. The body has at most 64 KiB, a source may try a few
         times a second, and every try is in the inviter's audit. A refusal by 403 does not tell the reason.
       tags: [joining]
@@ -1236,6 +1460,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeeringJoinAnswer"}
@@ -1255,8 +1480,9 @@ paths:
       operationId: clusterJoin
       summary: Become a member of a cluster
       description: >-
-        On the cluster's door, under the TLS protocol name `agentos-join/1`, with no client certificate; the joiner believes the door by the
-        fingerprint in the token. The body has at most 64 KiB, a source may try a few times a second, and every try is in the audit.
+        On the cluster listener, under the TLS protocol name `agentos-join/1`, with no client certificate; the joiner authenticates the listener by the
+        fingerprint in the token, or by the proof in the answer if it joins with a join secret. The body has at most 64 KiB, a source may
+        try a few times a second, and every try is in the audit. A node without a cluster answers 503 with the detail `waiting`.
       tags: [joining]
       security: []
       x-agentos-door: cluster
@@ -1277,11 +1503,55 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ClusterJoinAnswer"}
               examples:
                 one: {externalValue: examples/cluster-join.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/cluster:init:
+    post:
+      operationId: clusterInit
+      summary: Let a waiting node create the cluster
+      description: >-
+        On the same listener as `/v1/cluster:join`. A node that waits for a cluster creates one if all addresses that it knows, and those of the
+        request, have proved to wait too: 409 if one may belong to a cluster, 503 if one can't be asked. The node that created it repeats its
+        answer for an hour, until a call with `received`; then it answers 409 as every other member does.
+      tags: [joining]
+      security: []
+      x-agentos-door: cluster
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ClusterInitRequest"}
+            examples:
+              one: {externalValue: examples/cluster-init.request.json}
+      responses:
+        "200":
+          description: The cluster is created.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterInitAnswer"}
+              examples:
+                one: {externalValue: examples/cluster-init.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
@@ -1323,6 +1593,13 @@ components:
       in: header
       description: The `ETag` of an answer that the caller has; when it still holds, the answer is 304.
       schema: {type: string}
+    FederationAddresses:
+      name: X-AgentOS-Federation-Addresses
+      in: header
+      description: >-
+        At the federation listener: HOST:PORT of the federation listeners of the caller's own cluster, separated by commas, at most 16. The
+        node then tries them, so that a cluster that has moved is found again.
+      schema: {type: string}
     AfterSequence:
       name: after_sequence
       in: query
@@ -1336,7 +1613,7 @@ components:
     AfterEventId:
       name: after_event_id
       in: query
-      description: "At the federation door: the id of that last event. When it is another one here, the answer is 409 with `details.reason` `diverged`."
+      description: "At the federation listener: the id of that last event. When it is another one here, the answer is 409 with `details.reason` `diverged`."
       schema: {type: string}
     LastEventId:
       name: Last-Event-ID
@@ -1401,7 +1678,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids` and `final_ack` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `run_waiting` and `input_messages` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
@@ -1440,18 +1717,33 @@ components:
         supports: {$ref: "#/components/schemas/Supports"}
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
-        agents: {type: array, description: What the caller may run., items: {$ref: "#/components/schemas/AgentOffered"}}
+        agents: {type: array, description: "All agents that the caller may run; absent where that isn't told.", items: {$ref: "#/components/schemas/AgentOffered"}}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants:
           type: array
-          description: "At the federation door: what the asking organisation may do here."
+          description: "At the federation listener: what the calling organisation may do here."
           items: {$ref: "#/components/schemas/Grant"}
         members:
           type: array
-          description: "At the federation door: HOST:PORT of the cluster's federation doors."
+          description: "At the federation listener: HOST:PORT of the cluster's federation listeners."
           items: {type: string}
+        nodes:
+          type: array
+          description: "At the federation listener: the stack_ids of all of the cluster's nodes."
+          items: {type: string}
+        cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string, description: "Of all the rest: the same digest, the same capabilities."}
+    PeerCAs:
+      type: object
+      description: >-
+        At the federation listener: the CAs of this organisation. Absent while the cluster couldn't follow a peer that renews its own. Platform
+        administrators see it of the nodes that are known.
+      required: [bundle, caller_fingerprint]
+      properties:
+        bundle: {type: string, description: "CA certificates in PEM: the one that signs, then former ones that are still trusted."}
+        endorsements: {type: string, description: "Certificates in PEM with which former CAs vouch for their successors, the oldest first."}
+        caller_fingerprint: {type: string, description: "SHA-256 of the CA certificate that this cluster takes for that of the caller's organisation."}
     PeerCapabilitiesAnswer:
       type: object
       required: [capabilities, correlation_id]
@@ -1475,6 +1767,8 @@ components:
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
         members: {type: array, items: {type: string}}
+        nodes: {type: array, items: {type: string}}
+        cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string}
     Agreement:
       type: object
@@ -1536,13 +1830,13 @@ components:
         capabilities: {$ref: "#/components/schemas/KnownCapabilities"}
         agreement: {$ref: "#/components/schemas/Agreement"}
         peering_id: {type: string, description: The relation through which it is known; absent for members.}
-        address: {type: string, description: "HOST:PORT of its federation door."}
+        address: {type: string, description: "HOST:PORT of its federation listener."}
         ready: {type: boolean, description: "It takes new runs, as far as it has said so lately."}
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
         reason: {type: string, description: Why it is not reachable or not usable.}
     Unreachable:
       type: object
-      description: A door that does not answer.
+      description: A listener that does not answer.
       required: [organization, peering_id, address, reason, next_try_at]
       properties:
         stack_id: {type: string, description: Absent when nobody has ever answered there.}
@@ -1587,7 +1881,7 @@ components:
     # Runs that go elsewhere.
     TargetSelector:
       type: object
-      description: Where the caller wishes the run to go. What is left out does not narrow.
+      description: Where the caller wants the run to go. What is left out does not narrow.
       properties:
         stack_id: {type: string}
         region: {type: string}
@@ -1653,7 +1947,8 @@ components:
         attempt: {type: integer, format: int64, minimum: 0, description: "From 1 on, for each time that the run is sent."}
         remaining_ms: {type: integer, format: int64, description: "Of the run's time, above 0."}
         correlation_id: {type: string}
-        final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`), and wants its end shown to nobody else before."}
+        final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
+        run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         journal:
           type: array
           description: "The run's events so far, from the first."
@@ -1688,7 +1983,7 @@ components:
             events_url: {type: string, description: "Relative, at the node that was asked."}
             remote_stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
             remote_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
-            remote_events_url: {type: string, description: "Relative, at the executing node's federation door; for the forwarding peer."}
+            remote_events_url: {type: string, description: "Relative, at the executing node's federation listener; for the forwarding peer."}
             status: {type: string, enum: [queued, running, completed, failed, canceled]}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -1701,13 +1996,13 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     CancelAnswer:
       type: object
-      description: One of `run` and `cancel`, by the door.
+      description: One of `run` and `cancel`, by the listener.
       required: [tenant_id, correlation_id]
       properties:
         run: {$ref: "../stack-a/openapi.yaml#/components/schemas/Run"}
         cancel:
           type: object
-          description: "At the federation door: the peer's wish is kept."
+          description: "At the federation listener: the peer's request is kept."
           required: [heard]
           properties:
             heard: {type: boolean, enum: [true]}
@@ -1743,6 +2038,28 @@ components:
         also:
           type: array
           items: {$ref: "#/components/schemas/Concluded"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    NotifyRequest:
+      type: object
+      required: [runs]
+      properties:
+        runs:
+          type: array
+          minItems: 1
+          maxItems: 256
+          items:
+            type: object
+            required: [tenant_id, run_id, sequence]
+            properties:
+              tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+              run_id: {$ref: "../common.yaml#/components/schemas/Name"}
+              sequence: {type: integer, format: int64, minimum: 0, description: Of the last event at the executor.}
+    NotifyAnswer:
+      type: object
+      required: [found, correlation_id]
+      properties:
+        found: {type: integer, minimum: 0, maximum: 256, description: How many of the runs the caller executes.}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     Concluded:
@@ -1888,7 +2205,7 @@ components:
         organization: {type: string, description: "The other side's, as are the three below; empty until the invitation is accepted."}
         trust_domain: {type: string}
         cluster_id: {type: string, description: Absent until then.}
-        addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation doors."}
+        addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners."}
         state: {type: string, enum: [invited, active, suspended, revoked]}
         fingerprints:
           type: object
@@ -1927,7 +2244,7 @@ components:
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
         traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
     PeeringCreateRequest:
-      description: The wish, bare or under `peering`, not both.
+      description: The request, bare or under `peering`, not both.
       anyOf:
         - $ref: "#/components/schemas/WrappedPeeringWish"
         - $ref: "#/components/schemas/PeeringWish"
@@ -1959,7 +2276,7 @@ components:
       type: object
       required: [exports]
       properties:
-        exports: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/GrantGiven"}, description: An empty list grants nothing.}
+        exports: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/GrantGiven"}, description: An empty list grants nothing. At most 64 KiB in all.}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -1969,6 +2286,32 @@ components:
       required: [exports, peering, tenant_id, correlation_id]
       properties:
         exports: {type: array, items: {$ref: "#/components/schemas/Grant"}}
+        peering: {$ref: "#/components/schemas/Peering"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    AddressesRequest:
+      type: object
+      required: [addresses]
+      properties:
+        addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string, description: HOST:PORT}}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    PeeringCARequest:
+      type: object
+      required: [bundle]
+      properties:
+        bundle: {type: string, maxLength: 16384, description: "One to 8 CA certificates of the peering's trust domain in PEM, the one that signs first."}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    AddressesAnswer:
+      type: object
+      required: [addresses, peering, tenant_id, correlation_id]
+      properties:
+        addresses: {type: array, items: {type: string, description: HOST:PORT}}
         peering: {$ref: "#/components/schemas/Peering"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -1989,7 +2332,7 @@ components:
         cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
         fingerprint: {type: string, pattern: "^[0-9a-f]{64}$", description: SHA-256 of its CA certificate.}
         bundle: {type: string, description: "Its CA certificate, PEM."}
-        addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation doors."}
+        addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners."}
         nonce: {type: string, minLength: 1, maxLength: 128}
         proof: {type: string, description: "HMAC-SHA-256 in hex, with the invitation's key, over all of the above."}
     PeeringJoinAnswer:
@@ -2209,9 +2552,11 @@ components:
     # A new member of the cluster.
     ClusterJoinRequest:
       type: object
-      required: [token, public_key, member]
+      required: [public_key, member]
+      description: With either `token` or `secret`.
       properties:
         token: {type: string, description: The join token's text; a secret.}
+        secret: {$ref: "#/components/schemas/JoinSecretProof"}
         public_key: {type: string, description: "The node's own ECDSA P-256 key, PKIX in PEM."}
         hosts: {type: array, maxItems: 16, items: {type: string}, description: Host names and addresses for the certificate.}
         member:
@@ -2226,7 +2571,7 @@ components:
             git_sha: {type: string}
             built_at: {type: string, description: "The time of the binary's commit."}
             store_version: {type: integer, description: "The highest version of the store that its binary reads; one below the cluster's is refused with 409."}
-            cluster_addr: {type: string, minLength: 1, maxLength: 512, description: "HOST:PORT of its cluster door."}
+            cluster_addr: {type: string, minLength: 1, maxLength: 512, description: "HOST:PORT of its cluster listener."}
             gossip_addr: {type: string}
             api_url: {type: string}
             federation_url: {type: string}
@@ -2240,7 +2585,33 @@ components:
         organization: {type: string}
         trust_domain: {type: string}
         gossip_keys: {type: array, items: {type: string, format: byte}, description: Secrets.}
-        servers: {type: array, items: {type: string}, description: "HOST:PORT of the members' cluster doors."}
+        servers: {type: array, items: {type: string}, description: "HOST:PORT of the members' cluster listeners."}
         gossip_seeds: {type: array, items: {type: string}, description: "HOST:PORT of the members' gossip."}
         seal_key: {type: string, format: byte, description: "A secret, and not sent in prod."}
+        proof: {type: string, pattern: "^[0-9a-f]{64}$", description: "For a node that joins with a secret: the member's own proof."}
+        correlation_id: {type: string}
+    JoinSecretProof:
+      type: object
+      required: [secret_id, proof]
+      properties:
+        secret_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        proof: {type: string, description: "HMAC-SHA-256 in hex, valid on this TLS connection only; the appendix says over what."}
+    ClusterInitRequest:
+      type: object
+      required: [secret]
+      properties:
+        secret: {$ref: "#/components/schemas/JoinSecretProof"}
+        addresses: {type: array, maxItems: 64, items: {type: string}, description: "HOST:PORT of cluster listeners that must not belong to a cluster."}
+        without: {type: array, maxItems: 64, items: {type: string}, description: Those of them that need not answer.}
+        received: {type: boolean, default: false, description: The answer has arrived; nobody else gets the key.}
+    ClusterInitAnswer:
+      type: object
+      required: [cluster_id, organization, stack_id, ca_fingerprint, proof, correlation_id]
+      properties:
+        cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        organization: {type: string}
+        stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        ca_fingerprint: {type: string, pattern: "^[0-9a-f]{64}$"}
+        admin_key: {type: string, description: "The first platform administrator's key, a secret. Absent when it is no longer at the node, and with `received`."}
+        proof: {type: string, pattern: "^[0-9a-f]{64}$"}
         correlation_id: {type: string}

@@ -20,6 +20,12 @@ tags:
     description: Instructions, a model and the tools it may use, under one name.
   - name: tools
     description: What agents can do beside talking.
+  - name: files
+    description: Images, documents and texts that messages refer to.
+  - name: webhooks
+    description: Addresses that are told when runs end or wait.
+  - name: schedules
+    description: Runs that are made at certain times.
   - name: memory
     description: What is remembered between runs, by namespace and key.
   - name: health
@@ -28,6 +34,8 @@ tags:
     description: Tenants, keys, quotas, audit, cluster, backends, prices and backup.
   - name: documents
     description: These documents themselves, and a page to read them.
+  - name: a2a
+    description: Agents that clients of the Agent2Agent protocol can use.
   - name: reserved
     description: Paths that are kept for what is still to come.
 paths:
@@ -66,6 +74,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -78,6 +87,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -118,8 +128,16 @@ paths:
           schema: {$ref: "../common.yaml#/components/schemas/Name"}
         - name: status
           in: query
-          description: Only runs that stand so.
-          schema: {$ref: "#/components/schemas/RunStatus"}
+          description: "Only runs that stand so. `waiting`: the running ones that wait for something before they go on."
+          schema: {type: string, enum: [queued, running, completed, failed, canceled, waiting]}
+        - name: conversation_id
+          in: query
+          description: Only runs of this conversation.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - name: user_id
+          in: query
+          description: Only runs whose `context.user_id` is this.
+          schema: {type: string, maxLength: 256}
         - name: label
           in: query
           description: "`key:value`, any number of times: only runs that have all of these labels."
@@ -128,6 +146,18 @@ paths:
             type: array
             maxItems: 32
             items: {type: string, pattern: "^[^:]{1,128}:.{0,256}$"}
+        - name: parent_run_id
+          in: query
+          description: Only runs that calls of this run created.
+          schema: {$ref: "../common.yaml#/components/schemas/Id"}
+        - name: from
+          in: query
+          description: Only runs that were created then or later.
+          schema: {type: string, format: date-time}
+        - name: to
+          in: query
+          description: Only runs that were created before.
+          schema: {type: string, format: date-time}
         - $ref: "../common.yaml#/components/parameters/Limit"
         - $ref: "../common.yaml#/components/parameters/Cursor"
         - $ref: "../common.yaml#/components/parameters/Consistency"
@@ -239,6 +269,191 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/runs/{run_id}/context:
+    get:
+      operationId: runsContext
+      tags: [runs]
+      summary: The messages that a run's model gets
+      description: >-
+        Those of the conversation before the run, then its own, without the agent's instructions. Of a run that goes on, those so far.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - $ref: "#/components/parameters/RunId"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The messages.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunContextAnswer"}
+              examples:
+                context: {externalValue: examples/runs-context.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/conversations/{conversation_id}:
+    delete:
+      operationId: conversationsDelete
+      tags: [runs]
+      summary: Forget a conversation
+      description: >-
+        The next run with this conversation id begins a new one. The runs of the former stay. While one of them is unfinished, 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - name: conversation_id
+          in: path
+          required: true
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "204":
+          description: It is forgotten.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/calls:
+    get:
+      operationId: callsList
+      tags: [runs]
+      summary: List the tool calls that wait for an outcome from outside
+      description: Oldest first. A call is here until it has its outcome, or its run has ended.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - name: needs
+          in: query
+          description: Only calls that need this.
+          schema: {$ref: "#/components/schemas/CallNeeds"}
+        - name: run_id
+          in: query
+          description: Only calls of this run.
+          schema: {$ref: "../common.yaml#/components/schemas/Id"}
+        - name: agent_id
+          in: query
+          description: Only calls of this agent's runs.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of calls.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CallList"}
+              examples:
+                calls: {externalValue: examples/calls-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/runs/{run_id}/calls/{tool_call_id}:resolve:
+    post:
+      operationId: callsResolve
+      tags: [runs]
+      summary: Give a tool call its outcome
+      description: >-
+        Approves or denies a call, answers a question, or gives the result of a tool worker. The same body again gets the same answer; another one, or one for a run that has
+        ended, is 409. Without `calls:approve` an approval is 403.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - $ref: "#/components/parameters/RunId"
+        - name: tool_call_id
+          in: path
+          required: true
+          schema: {$ref: "../common.yaml#/components/schemas/Id"}
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CallResolve"}
+            examples:
+              deny: {externalValue: examples/calls-resolve.request.json}
+      responses:
+        "200":
+          description: The call, with its outcome.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CallAnswer"}
+              examples:
+                call: {externalValue: examples/calls-resolve.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/runs/{run_id}/receipt:
     get:
       operationId: runsReceipt
@@ -304,6 +519,10 @@ paths:
           in: query
           description: Another name of `after_sequence`.
           schema: {type: integer, format: int64, minimum: 0, default: 0}
+        - name: lastEventId
+          in: query
+          description: The header `Last-Event-ID` for clients that can't set headers; polyfills of `EventSource` send it.
+          schema: {type: integer, format: int64, minimum: 0}
         - name: Last-Event-ID
           in: header
           description: What a browser sends when it comes back.
@@ -417,6 +636,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -444,6 +664,8 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
         required: true
         content:
@@ -458,6 +680,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -470,6 +694,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -480,6 +706,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -499,6 +727,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: It is gone.
@@ -511,6 +740,99 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/agents/{agent_id}/revisions:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    get:
+      operationId: agentsRevisions
+      tags: [agents]
+      summary: List what an agent is and was, the newest first
+      description: The last 50 definitions that differ are kept, until the agent is deleted.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: agents:read
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of revisions.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RevisionList"}
+              examples:
+                revisions: {externalValue: examples/agents-revisions.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/agents/{agent_id}:revert:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    post:
+      operationId: agentsRevert
+      tags: [agents]
+      summary: Make an agent what it was in a former revision
+      description: The definition becomes a new revision. Repeated, the call changes nothing.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: agents:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AgentRevert"}
+            examples:
+              revert: {externalValue: examples/agents-revert.request.json}
+      responses:
+        "200":
+          description: The agent, as it is now.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentAnswer"}
+              examples:
+                agent: {externalValue: examples/agents-revert.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -581,6 +903,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -611,6 +934,8 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
         required: true
         content:
@@ -625,6 +950,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -637,6 +964,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -648,6 +977,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -666,6 +996,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: It is gone.
@@ -674,6 +1005,884 @@ paths:
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:refresh:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsRefresh
+      tags: [tools]
+      summary: Take over what an MCP server offers now
+      description: >-
+        Until then, runs use the definitions of its tools as they were. A tool that is no server is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The server with its new definitions, and what has changed.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolRefresh"}
+              examples:
+                refresh: {externalValue: examples/tools-refresh.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools:fetch:
+    post:
+      operationId: toolsFetch
+      tags: [tools]
+      summary: Give a tool worker the calls that wait for it
+      description: >-
+        A tool worker calls this again and again. Each request fetches calls of one queue, keeps those that the worker has, and says which of them
+        it can stop. The results go to `:resolve`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:serve
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolsFetch"}
+            examples:
+              fetch: {externalValue: examples/tools-fetch.request.json}
+      responses:
+        "200":
+          description: What there is to do, and what to stop; both are empty when nothing came in time.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolsFetchAnswer"}
+              examples:
+                calls: {externalValue: examples/tools-fetch.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  # Files.
+  /v1/files:
+    post:
+      operationId: filesCreate
+      tags: [files]
+      summary: Upload a file for messages to refer to
+      description: >-
+        The body is the file as it is, of up to 16 MiB, and may have any `Content-Type`. What the bytes show of their type counts more than that
+        header, and that more than the name. An upload that breaks off leaves nothing behind. The idempotency key lives as long as its file.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - name: name
+          in: query
+          required: true
+          description: The file's name. Of a path, only the last part counts.
+          schema: {type: string, minLength: 1, maxLength: 255}
+          example: invoice.pdf
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "201":
+          description: The file.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileAnswer"}
+              examples:
+                file: {externalValue: examples/files-create.response.json}
+        "200":
+          description: The file that this idempotency key made before.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileAnswer"}
+              examples:
+                file: {externalValue: examples/files-create.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    get:
+      operationId: filesList
+      tags: [files]
+      summary: List the files, oldest first
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of files.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileList"}
+              examples:
+                files: {externalValue: examples/files-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/files/{file_id}:
+    parameters:
+      - $ref: "#/components/parameters/FileId"
+    get:
+      operationId: filesGet
+      tags: [files]
+      summary: Tell of one file
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The file, without its bytes.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileAnswer"}
+              examples:
+                file: {externalValue: examples/files-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: filesDelete
+      tags: [files]
+      summary: Remove a file
+      description: >-
+        409 while an unfinished run names it.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/files/{file_id}/content:
+    parameters:
+      - $ref: "#/components/parameters/FileId"
+    get:
+      operationId: filesContent
+      tags: [files]
+      summary: Give the bytes of a file
+      description: >-
+        As an attachment, which browsers save and don't execute. Its media type is that of the file only for PDF and for images in PNG, JPEG, GIF and WebP;
+        texts of all kinds are `text/plain`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The bytes. What broke off has fewer than `Content-Length` says.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            Content-Disposition: {required: true, schema: {type: string}, description: "`attachment`, with the file's name."}
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
+            application/pdf:
+              schema: {type: string, format: binary}
+            image/png:
+              schema: {type: string, format: binary}
+            image/jpeg:
+              schema: {type: string, format: binary}
+            image/gif:
+              schema: {type: string, format: binary}
+            image/webp:
+              schema: {type: string, format: binary}
+            text/plain:
+              schema: {type: string, format: binary}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  # Webhooks.
+  /v1/webhooks:
+    get:
+      operationId: webhooksList
+      tags: [webhooks]
+      summary: List the webhooks, by id
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of webhooks.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebhookList"}
+              examples:
+                webhooks: {externalValue: examples/webhooks-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/webhooks/{webhook_id}:
+    parameters:
+      - $ref: "#/components/parameters/WebhookId"
+    get:
+      operationId: webhooksGet
+      tags: [webhooks]
+      summary: Tell of one webhook
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The webhook, without its secret.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebhookAnswer"}
+              examples:
+                webhook: {externalValue: examples/webhooks-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: webhooksPut
+      tags: [webhooks]
+      summary: Make a webhook, or replace it
+      description: >-
+        Only the answer to the request that makes a webhook has its secret, with which its receiver checks signatures. A webhook that is replaced keeps it,
+        and is active again if it was paused.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/WebhookPut"}
+            examples:
+              webhook: {externalValue: examples/webhooks-put.request.json}
+      responses:
+        "200":
+          description: The webhook, replaced.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebhookAnswer"}
+              examples:
+                webhook: {externalValue: examples/webhooks-put.response.json}
+        "201":
+          description: The webhook, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebhookAnswer"}
+              examples:
+                webhook: {externalValue: examples/webhooks-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: webhooksDelete
+      tags: [webhooks]
+      summary: Remove a webhook
+      description: >-
+        What it has not been told yet is dropped.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/webhooks/{webhook_id}/deliveries:
+    parameters:
+      - $ref: "#/components/parameters/WebhookId"
+    get:
+      operationId: deliveriesList
+      tags: [webhooks]
+      summary: List what a webhook was told, the newest first
+      description: >-
+        A delivery stays in the list for seven days after its last attempt.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of deliveries.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DeliveryList"}
+              examples:
+                deliveries: {externalValue: examples/deliveries-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver:
+    parameters:
+      - $ref: "#/components/parameters/WebhookId"
+      - $ref: "#/components/parameters/DeliveryId"
+    post:
+      operationId: deliveriesRedeliver
+      tags: [webhooks]
+      summary: Tell a webhook again
+      description: >-
+        It has the same `webhook-id` as before, and up to ten new attempts. A paused webhook gets it too.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The delivery, which is made as soon as possible.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/DeliveryAnswer"}
+              examples:
+                delivery: {externalValue: examples/deliveries-redeliver.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  # Schedules.
+  /v1/schedules:
+    get:
+      operationId: schedulesList
+      tags: [schedules]
+      summary: List the schedules, by id
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of schedules.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleList"}
+              examples:
+                schedules: {externalValue: examples/schedules-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/schedules/{schedule_id}:
+    parameters:
+      - $ref: "#/components/parameters/ScheduleId"
+    get:
+      operationId: schedulesGet
+      tags: [schedules]
+      summary: Tell of one schedule
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The schedule, with its next times.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleAnswer"}
+              examples:
+                schedule: {externalValue: examples/schedules-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: schedulesPut
+      tags: [schedules]
+      summary: Make a schedule, or replace it
+      description: >-
+        Its runs belong to whoever put it last.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SchedulePut"}
+            examples:
+              schedule: {externalValue: examples/schedules-put.request.json}
+      responses:
+        "200":
+          description: The schedule, replaced.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleAnswer"}
+              examples:
+                schedule: {externalValue: examples/schedules-put.response.json}
+        "201":
+          description: The schedule, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleAnswer"}
+              examples:
+                schedule: {externalValue: examples/schedules-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: schedulesDelete
+      tags: [schedules]
+      summary: Remove a schedule
+      description: >-
+        Its runs remain.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/schedules/{schedule_id}:pause:
+    parameters:
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesPause
+      tags: [schedules]
+      summary: Keep a schedule from making runs
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The schedule.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleAnswer"}
+              examples:
+                schedule: {externalValue: examples/schedules-pause.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/schedules/{schedule_id}:resume:
+    parameters:
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesResume
+      tags: [schedules]
+      summary: Let a schedule make runs again, from its next time on
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The schedule.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduleAnswer"}
+              examples:
+                schedule: {externalValue: examples/schedules-resume.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/schedules/{schedule_id}:trigger:
+    parameters:
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesTrigger
+      tags: [schedules]
+      summary: Make a run of a schedule now
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "201":
+          description: The run, which belongs to the caller.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                run: {externalValue: examples/schedules-trigger.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -752,6 +1961,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -764,6 +1974,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -840,6 +2051,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -945,6 +2157,64 @@ paths:
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
 
+  /v1/sign-ins:
+    get:
+      operationId: signInsList
+      tags: [health]
+      summary: List the issuers with which people can sign in
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: What a program needs to know for asking them. None of it is secret.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SignInList"}
+              examples:
+                issuers: {externalValue: examples/sign-ins-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+
+  /v1/whoami:
+    get:
+      operationId: whoami
+      tags: [health]
+      summary: Say whose credential this is
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: any
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: Who calls, in which tenant, with which rights, and until when.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WhoamiAnswer"}
+              examples:
+                key: {externalValue: examples/whoami.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
   # Tenants.
   /v1/admin/tenants:
@@ -1015,6 +2285,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1027,6 +2298,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -1072,6 +2344,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -1102,6 +2375,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       requestBody:
         required: true
         content:
@@ -1116,6 +2390,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1126,8 +2402,128 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: tenantsDelete
+      tags: [admin]
+      summary: Delete a disabled tenant with everything that it has
+      description: >-
+        Takes `platform:admin`, with a key of another tenant. It goes on in the background and can't be undone; no tenant gets the id again.
+        Repeating it is harmless.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "202":
+          description: The deletion has begun.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TenantDeletionAnswer"}
+              examples:
+                deletion: {externalValue: examples/tenants-delete.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/tenants/{id}/export:
+    parameters:
+      - $ref: "#/components/parameters/TenantId"
+    get:
+      operationId: tenantsExport
+      tags: [admin]
+      summary: Copy what a tenant has
+      description: >-
+        Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `usage`, `agent`, `run`, `event` or `audit_record`. The
+        last line is the `audit_head`; without it, the copy broke off, and an `error` in the last line says why. The audit log records the export.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The copy.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/jsonl:
+              schema: {type: string}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/tenant-deletions:
+    get:
+      operationId: tenantDeletionsList
+      tags: [admin]
+      summary: List the tenants that were deleted, by id
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of deletions.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TenantDeletionList"}
+              examples:
+                deletions: {externalValue: examples/tenant-deletions-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1270,6 +2666,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       requestBody:
         required: true
         content:
@@ -1284,6 +2681,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1294,6 +2693,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1372,6 +2773,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1384,6 +2786,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -1467,6 +2870,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -1550,6 +2954,98 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/audit/retention:
+    get:
+      operationId: auditRetentionGet
+      tags: [admin]
+      summary: Say how long audit records are kept
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - name: tenant_id
+          in: query
+          description: Whose chain; one's own when it is left out. Others', and `platform` for the platform's own, take `platform:admin`.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The period.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AuditRetentionAnswer"}
+              examples:
+                period: {externalValue: examples/audit-retention-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: auditRetentionPut
+      tags: [admin]
+      summary: Say how long audit records are to be kept
+      description: >-
+        Older records are deleted from the beginning of the chain. A signed record stands for them, which verifiers of earlier releases
+        don't know. What is left out means for ever.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: tenant_id
+          in: query
+          description: Whose chain; one's own when it is left out. Others', and `platform` for the platform's own, take `platform:admin`.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AuditRetentionPut"}
+            examples:
+              period: {externalValue: examples/audit-retention-put.request.json}
+      responses:
+        "200":
+          description: The new period.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AuditRetentionAnswer"}
+              examples:
+                period: {externalValue: examples/audit-retention-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   # The cluster.
   /v1/admin/cluster:
     get:
@@ -1593,9 +3089,9 @@ paths:
     post:
       operationId: clusterTransferLeader
       tags: [admin]
-      summary: Have the leader hand its office on
+      summary: Transfer leadership
       description: >-
-        The wish is noted at once; the office changes hands a moment later.
+        The request is recorded at once; leadership changes a moment later.
       security:
         - bearer: []
         - apiKey: []
@@ -1619,6 +3115,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -1678,6 +3175,140 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/cluster:rotate-ca:
+    post:
+      operationId: clusterRotateCa
+      tags: [admin]
+      summary: Replace the CA that signs the nodes' certificates
+      description: >-
+        The members get certificates of the new CA, and the peers are told; `ca` in the cluster says how far they are. The former CA is trusted until all have
+        followed. While it is, this changes nothing. 409 `unsupported_capability` while the store version is below 5, or if peers haven't said that they can
+        follow: `details.peerings` names them.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CARotation"}
+            examples:
+              cluster: {externalValue: examples/cluster-rotate-ca.request.json}
+      responses:
+        "200":
+          description: The cluster. Its `ca` is the new one.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterAnswer"}
+              examples:
+                cluster: {externalValue: examples/cluster-rotate-ca.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/cluster:retire-ca:
+    post:
+      operationId: clusterRetireCa
+      tags: [admin]
+      summary: Refuse the former CA now
+      description: >-
+        Doesn't wait for members and peers that have not followed. Members get a new certificate when they return. Changes nothing if no former CA is trusted.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The cluster. It trusts its present `ca` only.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterAnswer"}
+              examples:
+                cluster: {externalValue: examples/cluster-retire-ca.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/cluster:finalize:
+    post:
+      operationId: clusterFinalize
+      tags: [admin]
+      summary: Make an upgrade final
+      description: >-
+        Raises the store to the version that the upgraded members support. After that, none of them can return to its
+        earlier release. 409 `unsupported_capability` names the members that don't support the version yet, in
+        `details.behind`. Changes nothing if the version is in use already.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The cluster. Its `upgrade` is final.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterAnswer"}
+              examples:
+                cluster: {externalValue: examples/cluster-finalize.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/admin/cluster/members/{stack_id}:
     parameters:
       - $ref: "#/components/parameters/StackId"
@@ -1697,7 +3328,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/Traceparent"
       responses:
         "204":
-          description: It is out; its certificate opens no door any more.
+          description: It is out; no node accepts its certificate any more.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -1821,6 +3452,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -1833,6 +3465,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
@@ -1847,6 +3480,371 @@ paths:
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/cluster/join-secrets:
+    get:
+      operationId: joinSecretsList
+      tags: [admin]
+      summary: List the join secrets, without their texts
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+      responses:
+        "200":
+          description: The join secrets, by id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/JoinSecretList"}
+              examples:
+                secrets: {externalValue: examples/join-secrets-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    post:
+      operationId: joinSecretsCreate
+      tags: [admin]
+      summary: Make a secret with which named nodes join whenever they need to
+      description: >-
+        503 with `service` `version` while the leader runs a release without join secrets.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/JoinSecretCreate"}
+            examples:
+              secret: {externalValue: examples/join-secrets-create.request.json}
+      responses:
+        "201":
+          description: "The secret: the one time that it is shown."
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/JoinSecretAnswer"}
+              examples:
+                secret: {externalValue: examples/join-secrets-create.response.json}
+        "200":
+          description: What this idempotency key made before, without the secret.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/JoinSecretAnswer"}
+              examples:
+                secret: {externalValue: examples/join-secrets-create.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/cluster/join-secrets/{secret_id}:
+    parameters:
+      - name: secret_id
+        in: path
+        required: true
+        schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    delete:
+      operationId: joinSecretsRevoke
+      tags: [admin]
+      summary: Revoke a join secret
+      description: >-
+        Nodes that joined with it stay members.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "204":
+          description: Nobody joins with it any more.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  # Issuers.
+  /v1/admin/issuers:
+    get:
+      operationId: issuersList
+      tags: [admin]
+      summary: List the issuers whose tokens are accepted, by id
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+      responses:
+        "200":
+          description: The issuers, by id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/IssuerList"}
+              examples:
+                issuers: {externalValue: examples/issuers-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/issuers:explain:
+    post:
+      operationId: issuersExplain
+      tags: [admin]
+      summary: Say what a token may do here, and why
+      description: >-
+        The token is judged like that of a request, and used for nothing else.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/TokenExplain"}
+            examples:
+              token: {externalValue: examples/issuers-explain.request.json}
+      responses:
+        "200":
+          description: Whether the token is accepted; which rule decides that, or why none does.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenExplanationAnswer"}
+              examples:
+                explanation: {externalValue: examples/issuers-explain.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/issuers/{issuer_id}:
+    parameters:
+      - $ref: "#/components/parameters/IssuerId"
+    get:
+      operationId: issuersGet
+      tags: [admin]
+      summary: Read an issuer
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The issuer.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/IssuerAnswer"}
+              examples:
+                issuer: {externalValue: examples/issuers-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: issuersPut
+      tags: [admin]
+      summary: Accept the tokens of an issuer, or change what they may do
+      description: >-
+        Every node uses it at once. It is stored also while it does not answer; `warnings` says so. 409 `unsupported_capability` while a member of the cluster can't read what is stored.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/IssuerPut"}
+            examples:
+              issuer: {externalValue: examples/issuers-put.request.json}
+      responses:
+        "200":
+          description: The issuer, changed.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/IssuerAnswer"}
+              examples:
+                issuer: {externalValue: examples/issuers-put.response.json}
+        "201":
+          description: The issuer, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/IssuerAnswer"}
+              examples:
+                issuer: {externalValue: examples/issuers-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: issuersDelete
+      tags: [admin]
+      summary: Delete an issuer
+      description: >-
+        None of its tokens is accepted any more.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1872,7 +3870,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/Cursor"
       responses:
         "200":
-          description: The backends, by name, and whether they answer.
+          description: The backends, by name, and whether they answer. Whoever isn't a platform admin sees those that the tenant may use.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -1896,19 +3894,66 @@ paths:
   /v1/admin/backends/{name}:
     parameters:
       - $ref: "#/components/parameters/BackendName"
-    put:
-      operationId: backendsPut
+    get:
+      operationId: backendsGet
       tags: [admin]
-      summary: Configure a model backend
+      summary: Read a connected model backend, with its models
       security:
         - bearer: []
         - apiKey: []
       x-agentos-scope: platform:admin
-      x-agentos-status: planned
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The backend, without its key.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackendAnswer"}
+              examples:
+                backend: {externalValue: examples/backends-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: backendsPut
+      tags: [admin]
+      summary: Connect a model backend, or change it
+      description: >-
+        The node asks the server for its models first, and stores nothing if that fails. Every node uses the backend at once. 409 `unsupported_capability` while a member of the cluster can't read what is stored.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
       parameters:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/BackendPut"}
+            examples:
+              backend: {externalValue: examples/backends-put.request.json}
       responses:
         "200":
           description: The backend, changed.
@@ -1916,18 +3961,34 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackendAnswer"}
+              examples:
+                backend: {externalValue: examples/backends-put.response.json}
         "201":
           description: The backend, new.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackendAnswer"}
+              examples:
+                backend: {externalValue: examples/backends-put.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1937,16 +3998,18 @@ paths:
     delete:
       operationId: backendsDelete
       tags: [admin]
-      summary: Remove a model backend
+      summary: Disconnect a model backend
+      description: >-
+        Calls under way go on.
       security:
         - bearer: []
         - apiKey: []
       x-agentos-scope: platform:admin
-      x-agentos-status: planned
       parameters:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: It is gone.
@@ -1959,6 +4022,174 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/backends/{name}:test:
+    parameters:
+      - $ref: "#/components/parameters/BackendName"
+    post:
+      operationId: backendsTest
+      tags: [admin]
+      summary: Ask a model of the backend for one word
+      description: >-
+        This shows what a list of models doesn't: that the key is valid for calls, that the account has credit, and that the model works. It costs a few tokens, which no tenant pays.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/BackendTest"}
+            examples:
+              backend: {externalValue: examples/backends-test.request.json}
+      responses:
+        "200":
+          description: Whether the model answered.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackendTestAnswer"}
+              examples:
+                backend: {externalValue: examples/backends-test.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/tiers:
+    get:
+      operationId: tiersList
+      tags: [admin]
+      summary: List the tiers, with the models that serve them
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+      responses:
+        "200":
+          description: The tiers, by name.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TierList"}
+              examples:
+                tiers: {externalValue: examples/tiers-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/tiers/{tier}:
+    parameters:
+      - $ref: "#/components/parameters/TierName"
+    put:
+      operationId: tiersPut
+      tags: [admin]
+      summary: Decide which models serve a tier
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/TierPut"}
+            examples:
+              tier: {externalValue: examples/tiers-put.request.json}
+      responses:
+        "200":
+          description: The tier.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TierAnswer"}
+              examples:
+                tier: {externalValue: examples/tiers-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: tiersDelete
+      tags: [admin]
+      summary: Leave the choice of a tier's models to the node again
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "204":
+          description: It is.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -2027,6 +4258,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -2039,6 +4271,220 @@ paths:
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/backup-targets:
+    get:
+      operationId: backupTargetsList
+      tags: [admin]
+      summary: List where backups are written
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+      responses:
+        "200":
+          description: The targets, by name.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackupTargetList"}
+              examples:
+                one: {externalValue: examples/backup-targets-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/backup-targets/{name}:
+    parameters:
+      - $ref: "#/components/parameters/BackupTargetName"
+    get:
+      operationId: backupTargetsGet
+      tags: [admin]
+      summary: Give one backup target
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The target.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackupTargetAnswer"}
+              examples:
+                one: {externalValue: examples/backup-targets-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: backupTargetsPut
+      tags: [admin]
+      summary: Have the cluster write backups to a place, by a schedule
+      description: >-
+        A new place, or a new `secret_access_key`, gets a backup at once. If that fails within three seconds, the answer says why. The cluster has to use store version 5.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/BackupTargetPut"}
+            examples:
+              one: {externalValue: examples/backup-targets-put.request.json}
+      responses:
+        "200":
+          description: The target.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackupTargetAnswer"}
+              examples:
+                one: {externalValue: examples/backup-targets-put.response.json}
+        "201":
+          description: The target.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackupTargetAnswer"}
+              examples:
+                one: {externalValue: examples/backup-targets-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: backupTargetsDelete
+      tags: [admin]
+      summary: Delete a backup target
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: It is deleted. Its backups stay where they are.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/backup-targets/{name}:run:
+    parameters:
+      - $ref: "#/components/parameters/BackupTargetName"
+    post:
+      operationId: backupTargetsRun
+      tags: [admin]
+      summary: Ask for a backup now
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "202":
+          description: The leader begins. `last_backup` or `last_failure` of the target says later what became of it.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackupTargetAnswer"}
+              examples:
+                one: {externalValue: examples/backup-targets-run.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -2078,6 +4524,44 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin:recover:
+    post:
+      operationId: adminRecover
+      tags: [admin]
+      summary: Issue a platform administrator's key after the last one was lost
+      description: >-
+        Served only by the socket `admin.sock` in a node's data directory, which belongs to the user that the node runs as. The audit log of the
+        platform records `platform.recover`, an emergency.
+      security: []
+      x-agentos-door: socket
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AdminRecover"}
+            examples:
+              one: {externalValue: examples/admin-recover.request.json}
+      responses:
+        "201":
+          description: The new key, with its secret.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AdminRecovered"}
+              examples:
+                one: {externalValue: examples/admin-recover.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
   # Documents.
   /openapi/{name}.yaml:
@@ -2158,30 +4642,64 @@ paths:
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
 
-  # Kept for what is to come.
+  # The Agent2Agent protocol.
   /a2a/{agent_id}:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
     post:
       operationId: a2aCall
-      tags: [reserved]
+      tags: [a2a]
       summary: Speak to an agent by the Agent2Agent protocol
+      description: >-
+        JSON-RPC 2.0 with the methods of version 1.0 or, without the header `A2A-Version`, of 0.3. A body holds at most 32 MiB. What a
+        method does needs the same scopes as its call under `/v1`. An agent that its tenant doesn't offer answers 404.
       security:
         - bearer: []
         - apiKey: []
       x-agentos-scope: runs:create
-      x-agentos-status: planned
       parameters:
-        - $ref: "#/components/parameters/AgentId"
+        - name: A2A-Version
+          in: header
+          description: The version of the protocol, `1.0` or `0.3`. Another one gets the error -32009.
+          schema: {type: string}
+          example: "1.0"
+        - name: Last-Event-ID
+          in: header
+          description: The `id:` of the last event that the client has of a task.
+          schema: {type: integer, format: int64, minimum: 0}
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/A2ARequest"}
+            examples:
+              send: {externalValue: examples/a2a-call.request.json}
       responses:
         "200":
-          description: What the protocol says.
+          description: The result or the error of the method, or the events of a task, each as such a response.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              examples:
+                task: {externalValue: examples/a2a-call.response.json}
+            text/event-stream:
+              schema:
+                type: string
+                description: >-
+                  Frames of `data: <a response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent
+                  back as `Last-Event-ID` with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
+                x-agentos-event: A2AResponse
+              examples:
+                stream: {externalValue: examples/a2a-call.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -2192,27 +4710,78 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
-  /.well-known/agent-card.json:
+  /a2a/{agent_id}/.well-known/agent-card.json:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
     get:
-      operationId: agentCard
-      tags: [reserved]
-      summary: Tell users of the Agent2Agent protocol what there is
-      security: []
-      x-agentos-status: planned
+      operationId: agentCardGet
+      tags: [a2a]
+      summary: Give the card of an agent that the tenant offers
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
       parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
       responses:
         "200":
-          description: What the protocol says.
+          description: The card.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentCard"}
+              examples:
+                card: {externalValue: examples/agent-card-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /.well-known/agent-card.json:
+    get:
+      operationId: agentCard
+      tags: [a2a]
+      summary: Give the card of an agent that its tenant shows to everybody
+      description: Any other agent answers 404, as one that doesn't exist.
+      security: []
+      parameters:
+        - name: tenant_id
+          in: query
+          schema: {type: string}
+          example: tnt_demo
+        - name: agent_id
+          in: query
+          schema: {type: string}
+          example: agt_support
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The card.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentCard"}
+              examples:
+                card: {externalValue: examples/agent-card.response.json}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
 
+  # Kept for what is to come.
   /console/:
     get:
       operationId: consoleGet
@@ -2260,6 +4829,29 @@ components:
       required: true
       schema: {$ref: "#/components/schemas/ToolId"}
       example: tool.echo
+    ScheduleId:
+      name: schedule_id
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Id"}
+      example: sch_news
+    FileId:
+      name: file_id
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Id"}
+      example: file_01M88F3D5F7H9K1M3P5R7T9V1X
+    WebhookId:
+      name: webhook_id
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Id"}
+      example: whk_crm
+    DeliveryId:
+      name: delivery_id
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Id"}
     Namespace:
       name: ns
       in: path
@@ -2293,12 +4885,30 @@ components:
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
       example: stk_acme_node_01
+    IssuerId:
+      name: issuer_id
+      in: path
+      required: true
+      schema: {type: string, pattern: "^[a-z0-9][a-z0-9-]{0,31}$"}
+      example: keycloak
     BackendName:
       name: name
       in: path
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
       example: openai
+    BackupTargetName:
+      name: name
+      in: path
+      required: true
+      schema: {type: string, pattern: "^[A-Za-z0-9._-]{1,63}$"}
+      example: nightly
+    TierName:
+      name: tier
+      in: path
+      required: true
+      schema: {type: string, enum: [fast, balanced, premium]}
+      example: fast
 
   schemas:
     # Runs.
@@ -2321,44 +4931,18 @@ components:
       properties:
         input:
           type: object
-          required: [text]
+          description: A text or, of type `messages`, a list of messages.
           properties:
-            type: {type: string, enum: [text], default: text}
-            text: {type: string, maxLength: 262144, description: At most 256 KiB; more is 413.}
-        context:
-          type: object
-          description: What the caller tells of itself; no text in it has control characters.
-          properties:
-            locale: {type: string, maxLength: 256}
-            timezone: {type: string, maxLength: 256}
-            channel: {type: string, maxLength: 256}
-            user_id: {type: string, maxLength: 256}
-            session_id: {type: string, maxLength: 256}
-            labels:
-              type: object
-              description: What the run can be found by. A name has 1 to 128 bytes and no `:`.
-              maxProperties: 32
-              additionalProperties: {type: string, maxLength: 256}
-            metadata:
-              type: object
-              description: Anything else, at most 16 KiB as JSON.
-              additionalProperties: true
-        tooling:
-          type: object
-          description: Narrows the agent's tools for this run.
-          properties:
-            tool_allowlist:
+            type: {type: string, enum: [text, messages], default: text}
+            text: {type: string, maxLength: 262144, description: "Of type `text`: at most 256 KiB; more is 413."}
+            messages:
               type: array
-              nullable: true
-              description: Only these. Left out, there is no further limit; empty, there are no tools.
-              maxItems: 128
-              items: {$ref: "#/components/schemas/ToolId"}
-            tool_denymap:
-              type: array
-              nullable: true
-              description: None of these.
-              maxItems: 128
-              items: {$ref: "#/components/schemas/ToolId"}
+              description: "Of type `messages`: at most 512 KiB of JSON, the last one the user's."
+              minItems: 1
+              maxItems: 1024
+              items: {$ref: "#/components/schemas/InputMessage"}
+        context: {$ref: "#/components/schemas/RunContext"}
+        tooling: {$ref: "#/components/schemas/Tooling"}
         run_options:
           type: object
           description: What is left out is as the agent's `run_defaults` say.
@@ -2370,7 +4954,25 @@ components:
             timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000, description: "Counts from `created_at`."}
             max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
             stream_events: {type: boolean, default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
+            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
+            max_parallel_calls: {type: integer, minimum: 1, maximum: 16, default: 1, description: How many tool calls of one answer may go on at a time.}
             dry_run: {type: boolean, default: false, description: Only tell what would happen.}
+        conversation:
+          type: object
+          description: Makes the run a turn of a conversation. Its model gets the messages of the runs before.
+          required: [id]
+          properties:
+            id: {type: string, pattern: "^[A-Za-z0-9._-]{0,127}[A-Za-z0-9_-]$", description: The caller chooses it.}
+            if_busy:
+              type: string
+              description: What happens while the conversation has an unfinished run.
+              enum: [reject, enqueue, cancel]
+              default: reject
+        output_schema:
+          type: object
+          nullable: true
+          additionalProperties: true
+          description: JSON Schema that the answer has to fit, at most 64 KiB; the agent's when it is left out.
         idempotency_key: {type: string, maxLength: 256, description: "As the header `Idempotency-Key`, which it must equal when both are sent."}
         policy_context:
           type: object
@@ -2384,6 +4986,47 @@ components:
               nullable: true
               maxItems: 32
               items: {type: string, minLength: 1, maxLength: 256}
+    RunContext:
+      type: object
+      description: What the caller tells of itself; no text in it has control characters.
+      properties:
+        locale: {type: string, maxLength: 256}
+        timezone: {type: string, maxLength: 256}
+        channel: {type: string, maxLength: 256}
+        user_id: {type: string, maxLength: 256}
+        session_id: {type: string, maxLength: 256}
+        labels:
+          type: object
+          description: What the run can be found by. A name has 1 to 128 bytes and no `:`.
+          maxProperties: 32
+          additionalProperties: {type: string, maxLength: 256}
+        metadata:
+          type: object
+          description: Anything else, at most 16 KiB as JSON.
+          additionalProperties: true
+    Tooling:
+      type: object
+      description: Narrows the agent's tools for this run.
+      properties:
+        tool_allowlist:
+          type: array
+          nullable: true
+          description: Only these. Left out, there is no further limit; empty, there are no tools.
+          maxItems: 128
+          items: {$ref: "#/components/schemas/ToolId"}
+        tool_denymap:
+          type: array
+          nullable: true
+          description: None of these.
+          maxItems: 128
+          items: {$ref: "#/components/schemas/ToolId"}
+        require_approval:
+          type: array
+          nullable: true
+          description: Calls of these need an approval, beside those of tools that always do.
+          default: []
+          maxItems: 128
+          items: {$ref: "#/components/schemas/ToolId"}
     Run:
       type: object
       required:
@@ -2408,6 +5051,7 @@ components:
       properties:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_revision: {type: integer, format: int64, description: 'The revision of the agent by which the latest attempt works, if it is counted and the run is executed here.'}
         run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         status: {$ref: "#/components/schemas/RunStatus"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -2421,22 +5065,57 @@ components:
           type: object
           additionalProperties: {type: string}
         input: {$ref: "#/components/schemas/RunInput"}
+        context: {$ref: "#/components/schemas/RunContext"}
+        tooling: {$ref: "#/components/schemas/Tooling"}
+        output_schema: {type: object, additionalProperties: true, description: "That of the create, not in lists."}
+        policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         waiting: {$ref: "#/components/schemas/Waiting"}
         summary: {$ref: "#/components/schemas/RunSummary"}
         output: {$ref: "#/components/schemas/RunOutputOrNull"}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         placement: {$ref: "#/components/schemas/Placement"}
+        conversation_id: {$ref: "../common.yaml#/components/schemas/Name"}
         parent_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        children:
+          type: array
+          description: The runs that its calls of agents created, oldest first; not in lists.
+          items: {$ref: "#/components/schemas/ChildRun"}
+        total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         receipt_id: {$ref: "../common.yaml#/components/schemas/Id"}
         correlation_id: {type: string, description: Of the request that made it.}
+    ChildRun:
+      type: object
+      description: A run that a call of an agent created.
+      required: [run_id, agent_id, status, organization, usage, children]
+      properties:
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        status: {$ref: "#/components/schemas/RunStatus"}
+        organization: {type: string, description: Which executes it.}
+        usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        children: {type: array, items: {$ref: "#/components/schemas/ChildRun"}}
+    InputMessage:
+      type: object
+      required: [role, content]
+      properties:
+        role: {type: string, enum: [user, assistant]}
+        content: {type: array, minItems: 1, items: {$ref: "#/components/schemas/InputPart"}}
+    InputPart:
+      type: object
+      required: [type]
+      properties:
+        type: {type: string, enum: [text, image, file]}
+        text: {type: string, description: Of a text.}
+        file_id: {type: string, minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9._-]+$", description: "Of an image or a file, in a message of the user."}
     RunInput:
       type: object
       description: What it works on; not in lists.
       required: [type, text]
       properties:
-        type: {type: string, enum: [text]}
-        text: {type: string}
+        type: {type: string, enum: [text, messages]}
+        text: {type: string, description: "Of messages: that of the last one."}
+        messages: {type: array, items: {$ref: "#/components/schemas/InputMessage"}}
     RunOptions:
       type: object
       required: [priority, timeout_ms, max_steps, stream_events, dry_run]
@@ -2445,17 +5124,132 @@ components:
         timeout_ms: {type: integer, format: int64, minimum: 1}
         max_steps: {type: integer, minimum: 1}
         stream_events: {type: boolean}
+        max_wait_ms: {type: integer, format: int64, minimum: 0}
+        max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
         dry_run: {type: boolean}
+    CallNeeds:
+      type: string
+      enum: [approval, answer, timer, result, run]
+    Call:
+      type: object
+      description: A tool call whose outcome comes from outside.
+      required: [tool_call_id, tool_id, needs, run_id, agent_id, input, requested_at]
+      properties:
+        tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tool_id: {type: string}
+        needs: {$ref: "#/components/schemas/CallNeeds"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        input: {description: What the tool is to be called with.}
+        requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
+        deadline: {type: string, format: date-time, pattern: "Z$", description: "In lists: when any outcome comes too late, since the call or its run has ended."}
+        child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        resolved:
+          type: object
+          description: The outcome; not in lists.
+          required: [by, at]
+          properties:
+            by: {type: string, description: The principal who gave it.}
+            at: {$ref: "../common.yaml#/components/schemas/Time"}
+            decision: {type: string, enum: [approve, deny]}
+            reason: {type: string}
+            output: {description: "Of an answer: what was answered."}
+            error: {$ref: "#/components/schemas/CallError"}
+    CallError:
+      type: object
+      required: [message]
+      properties:
+        code: {type: string, maxLength: 128, pattern: "^[a-z0-9_]*$"}
+        message: {type: string, minLength: 1, maxLength: 4096}
+    CallList:
+      type: object
+      required: [calls, next_cursor, tenant_id, correlation_id]
+      properties:
+        calls: {type: array, items: {$ref: "#/components/schemas/Call"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    CallAnswer:
+      type: object
+      required: [call, tenant_id, correlation_id]
+      properties:
+        call: {$ref: "#/components/schemas/Call"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    CallResolve:
+      type: object
+      required: [resolve]
+      properties:
+        resolve:
+          type: object
+          description: Exactly one of `decision`, `output` and `error`.
+          properties:
+            decision: {type: string, enum: [approve, deny]}
+            reason: {type: string, maxLength: 4096, description: "With a decision: why."}
+            output: {description: "Any JSON, at most 256 KiB."}
+            error: {$ref: "#/components/schemas/CallError"}
+    WaitingCall:
+      type: object
+      required: [tool_call_id, tool_id, needs]
+      properties:
+        tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tool_id: {type: string}
+        needs: {$ref: "#/components/schemas/CallNeeds"}
+        until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
+        child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        peer: {type: string, description: "The organisation that gives the outcome, if another one does."}
+        input: {description: "In events: what the tool's server asks."}
     Waiting:
       type: object
       description: What a run that has not ended waits for before it goes on; left out when it waits for nothing.
       required: [for]
       properties:
-        for: {type: string, enum: [worker, quota, model, peer]}
+        for: {type: string, enum: [worker, quota, model, peer, call, conversation]}
+        run_id: {type: string, description: "Of a conversation: its unfinished run."}
+        calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}, description: "Of calls: those that have no outcome yet."}
         limit: {type: string, description: "Of a quota: which one."}
         region: {type: string, description: "Of a worker: the region that the run is bound to."}
         peer: {type: string, description: "Of a peer: its organisation."}
         until: {type: string, format: date-time, pattern: "Z$", description: "When it goes on, if that is known."}
+    RunContextAnswer:
+      type: object
+      required: [context, tenant_id, correlation_id]
+      properties:
+        context:
+          type: object
+          required: [messages]
+          properties:
+            messages: {type: array, items: {$ref: "#/components/schemas/RunMessage"}}
+            history_dropped: {type: integer, format: int64, minimum: 1, description: How many of the oldest runs of the conversation are left out.}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    RunMessage:
+      type: object
+      required: [role, content]
+      properties:
+        role: {type: string, enum: [user, assistant, tool]}
+        content: {type: string}
+        files:
+          type: array
+          description: The images and files that come with the content.
+          items:
+            type: object
+            required: [file_id]
+            properties:
+              file_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        name: {type: string, description: "Of a tool's message: the tool's name, as models see it."}
+        tool_call_id: {type: string, description: "Of a tool's message: the call that it answers."}
+        tool_calls:
+          type: array
+          items:
+            type: object
+            required: [tool_call_id, name, arguments]
+            properties:
+              tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
+              tool_id: {type: string}
+              name: {type: string}
+              arguments: {type: object, additionalProperties: true}
     RunSummary:
       type: object
       required: [steps_total, tool_calls_total, model_calls_total]
@@ -2467,20 +5261,22 @@ components:
       type: object
       required: [type, text]
       properties:
-        type: {type: string, enum: [text]}
+        type: {type: string, enum: [text, json]}
         text: {type: string}
+        value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
         artifacts: {description: What it made beside the text.}
-        truncated: {type: boolean, description: The text was longer than 256 KiB.}
+        truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunOutputOrNull:
       type: object
       nullable: true
       description: Of a completed run; else null.
       required: [type, text]
       properties:
-        type: {type: string, enum: [text]}
+        type: {type: string, enum: [text, json]}
         text: {type: string}
+        value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
         artifacts: {description: What it made beside the text.}
-        truncated: {type: boolean, description: The text was longer than 256 KiB.}
+        truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunError:
       type: object
       required: [code, message, retryable, details]
@@ -2690,6 +5486,9 @@ components:
             - $ref: "#/components/schemas/StepCompletedEvent"
             - $ref: "#/components/schemas/ToolCallRequestedEvent"
             - $ref: "#/components/schemas/ToolCallCompletedEvent"
+            - $ref: "#/components/schemas/ToolCallDecidedEvent"
+            - $ref: "#/components/schemas/ToolCallAnsweredEvent"
+            - $ref: "#/components/schemas/RunWaitingEvent"
             - $ref: "#/components/schemas/ModelRequestedEvent"
             - $ref: "#/components/schemas/ModelDeltaEvent"
             - $ref: "#/components/schemas/ModelCompletedEvent"
@@ -2707,6 +5506,9 @@ components:
               agentos.run.step.completed: "#/components/schemas/StepCompletedEvent"
               agentos.tool.call.requested: "#/components/schemas/ToolCallRequestedEvent"
               agentos.tool.call.completed: "#/components/schemas/ToolCallCompletedEvent"
+              agentos.tool.call.decided: "#/components/schemas/ToolCallDecidedEvent"
+              agentos.tool.call.answered: "#/components/schemas/ToolCallAnsweredEvent"
+              agentos.run.waiting: "#/components/schemas/RunWaitingEvent"
               agentos.model.requested: "#/components/schemas/ModelRequestedEvent"
               agentos.model.delta: "#/components/schemas/ModelDeltaEvent"
               agentos.model.completed: "#/components/schemas/ModelCompletedEvent"
@@ -2805,6 +5607,48 @@ components:
         step_id: {type: string, nullable: true}
         trace: {$ref: "#/components/schemas/EventTrace"}
         payload: {$ref: "#/components/schemas/ToolCallCompletedPayload"}
+    ToolCallDecidedEvent:
+      type: object
+      required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
+      properties:
+        event_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        sequence: {type: integer, format: int64, minimum: 1, description: "Its place in the run, without gaps."}
+        time: {$ref: "../common.yaml#/components/schemas/Time"}
+        type: {type: string, enum: [agentos.tool.call.decided]}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        step_id: {type: string, nullable: true}
+        trace: {$ref: "#/components/schemas/EventTrace"}
+        payload: {$ref: "#/components/schemas/ToolCallDecidedPayload"}
+    ToolCallAnsweredEvent:
+      type: object
+      required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
+      properties:
+        event_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        sequence: {type: integer, format: int64, minimum: 1, description: "Its place in the run, without gaps."}
+        time: {$ref: "../common.yaml#/components/schemas/Time"}
+        type: {type: string, enum: [agentos.tool.call.answered]}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        step_id: {type: string, nullable: true}
+        trace: {$ref: "#/components/schemas/EventTrace"}
+        payload: {$ref: "#/components/schemas/ToolCallAnsweredPayload"}
+    RunWaitingEvent:
+      type: object
+      required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
+      properties:
+        event_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        sequence: {type: integer, format: int64, minimum: 1, description: "Its place in the run, without gaps."}
+        time: {$ref: "../common.yaml#/components/schemas/Time"}
+        type: {type: string, enum: [agentos.run.waiting]}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        step_id: {type: string, nullable: true}
+        trace: {$ref: "#/components/schemas/EventTrace"}
+        payload: {$ref: "#/components/schemas/RunWaitingPayload"}
     ModelRequestedEvent:
       type: object
       required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
@@ -2930,6 +5774,23 @@ components:
         status: {type: string, enum: [running]}
         stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
         attempt: {type: integer, format: int64, minimum: 1, description: How often a worker has begun it.}
+        agent_revision: {type: integer, format: int64, minimum: 1, description: The revision of the agent by which this attempt works.}
+        tools_omitted:
+          type: array
+          description: The tools that the agent or the request names and that the run can't call.
+          items: {$ref: "#/components/schemas/ToolOmission"}
+        history_dropped: {type: integer, format: int64, minimum: 1, description: How many of the oldest runs of the conversation its model doesn't get.}
+    ToolOmission:
+      type: object
+      required: [tool_id, reason]
+      properties:
+        tool_id: {type: string}
+        reason:
+          type: string
+          enum: [unknown, not_entitled, not_allowed, not_of_agent, unsupported]
+          description: >-
+            There is no such tool, the tenant may not use it, the request's `tooling` excludes it, the request allows it and the
+            agent doesn't have it, or the run can't wait for its calls.
     StepStartedPayload:
       type: object
       required: [step_kind, name]
@@ -2951,6 +5812,7 @@ components:
         tool_id: {type: string}
         input: {description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
+        child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
     ToolCallCompletedPayload:
       type: object
       required: [tool_call_id, tool_id, status, output, duration_ms, error]
@@ -2962,6 +5824,27 @@ components:
         truncated: {type: boolean, description: The output was longer than 256 KiB; here is its beginning.}
         duration_ms: {type: integer, format: int64, minimum: 0}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
+        by: {type: string, description: Who gave the outcome when it came from outside.}
+    ToolCallDecidedPayload:
+      type: object
+      required: [tool_call_id, decision, by, reason]
+      properties:
+        tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        decision: {type: string, enum: [approve, deny]}
+        by: {type: string, description: The principal who decided.}
+        reason: {type: string, nullable: true}
+    ToolCallAnsweredPayload:
+      type: object
+      required: [tool_call_id, by, output]
+      properties:
+        tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        by: {type: string, description: The principal who answered.}
+        output: {description: "The answer, any JSON value. The call goes on with it."}
+    RunWaitingPayload:
+      type: object
+      required: [calls]
+      properties:
+        calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}}
     ModelRequestedPayload:
       type: object
       required: [model_ref, operation, requirements, input_summary]
@@ -3040,7 +5923,7 @@ components:
                   name: {type: string, description: As models see the tool.}
                   arguments: {description: Any JSON; null when they could not be used.}
                   unfit: {type: string, description: Why they could not be used.}
-        truncated: {type: boolean, description: The answer was longer than 256 KiB; here is its beginning.}
+        truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         retry_in_ms: {type: integer, format: int64, minimum: 0, description: The model is asked again after so long.}
         lost: {type: boolean, description: "Its worker was lost, so nobody knows what the model said."}
@@ -3085,6 +5968,8 @@ components:
         timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000}
         max_steps: {type: integer, minimum: 1, maximum: 1000}
         stream_events: {type: boolean}
+        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000}
+        max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
     AgentPut:
       type: object
       required: [agent]
@@ -3115,6 +6000,18 @@ components:
               items: {$ref: "#/components/schemas/ToolId"}
             run_defaults: {$ref: "#/components/schemas/RunDefaults"}
             policy_id: {type: string, nullable: true, pattern: "^[A-Za-z0-9._-]{0,128}$", description: The ruleset of its runs; the tenant's default when it is left out.}
+            output_schema:
+              type: object
+              nullable: true
+              additionalProperties: true
+              description: JSON Schema that the answers of its runs have to fit, at most 64 KiB.
+            memory_owner: {type: string, enum: [run, user, agent, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
+            run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
+            a2a:
+              type: string
+              enum: [none, tenant, public]
+              default: none
+              description: Who sees its card for the Agent2Agent protocol. Messages need a credential of the tenant in any case.
     Agent:
       type: object
       required:
@@ -3145,6 +6042,73 @@ components:
         tool_ids: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
         run_defaults: {$ref: "#/components/schemas/RunDefaults"}
         policy_id: {type: string, nullable: true}
+        output_schema: {type: object, additionalProperties: true}
+        memory_owner: {type: string, enum: [run, user, agent], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
+        run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
+        a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
+        revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
+    A2ARequest:
+      type: object
+      description: A request of JSON-RPC 2.0. The protocol describes its parameters.
+      required: [jsonrpc, method]
+      properties:
+        jsonrpc: {type: string, enum: ["2.0"]}
+        id: {description: A string or a number. Each response repeats it.}
+        method: {type: string}
+        params: {type: object, additionalProperties: true}
+    A2AResponse:
+      type: object
+      description: A response of JSON-RPC 2.0, with `result` or `error`.
+      required: [jsonrpc, id]
+      properties:
+        jsonrpc: {type: string, enum: ["2.0"]}
+        id:
+          description: That of the request.
+          oneOf:
+            - {type: string, nullable: true}
+            - {type: number}
+        result: {type: object, additionalProperties: true}
+        error:
+          type: object
+          required: [code, message, data]
+          properties:
+            code: {type: integer}
+            message: {type: string}
+            data:
+              type: array
+              description: "A `google.rpc.ErrorInfo`; its `metadata.code` is the code that the API has for the error."
+              items: {type: object, additionalProperties: true}
+    AgentCard:
+      type: object
+      description: The agent card of the Agent2Agent protocol, which describes its members. Those of the versions 1.0 and 0.3 stand beside each other.
+      additionalProperties: true
+      required: [name, description, version, supportedInterfaces, capabilities, defaultInputModes, defaultOutputModes, skills]
+      properties:
+        name: {type: string}
+        description: {type: string}
+        version: {type: string}
+        supportedInterfaces: {type: array, items: {type: object, additionalProperties: true}}
+        capabilities: {type: object, additionalProperties: true}
+        defaultInputModes: {type: array, items: {type: string}}
+        defaultOutputModes: {type: array, items: {type: string}}
+        skills: {type: array, items: {type: object, additionalProperties: true}}
+    AgentRevert:
+      type: object
+      required: [revert]
+      properties:
+        revert:
+          type: object
+          required: [revision]
+          properties:
+            revision: {type: integer, format: int64, minimum: 1}
+    RevisionList:
+      type: object
+      required: [revisions, next_cursor, tenant_id, correlation_id]
+      properties:
+        revisions: {type: array, items: {$ref: "#/components/schemas/Agent"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     HostedAgent:
       type: object
       description: An agent that others host, and that runs given here are routed to.
@@ -3172,6 +6136,10 @@ components:
       required: [agent, tenant_id, correlation_id]
       properties:
         agent: {$ref: "#/components/schemas/Agent"}
+        warnings:
+          type: array
+          description: What the stored agent names that doesn't exist or that the tenant may not use; only with a put.
+          items: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ListedAgentAnswer:
@@ -3199,7 +6167,7 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http], description: "`mcp` is kept for tools of that protocol, which this version does not call."}
+            kind: {type: string, enum: [http, agent, worker, mcp]}
             description: {type: string, maxLength: 4096}
             input_schema:
               type: object
@@ -3207,19 +6175,28 @@ components:
               description: A JSON Schema of what the tool takes, at most 64 KiB. Any object when it is left out.
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "The tool keeps `Idempotency-Key`, so that a call may be made again."}
-            config: {$ref: "#/components/schemas/HTTPToolConfig"}
-    HTTPToolConfig:
+            approval: {type: string, enum: [never, always], default: never, description: Whether each call waits for an approval.}
+            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: How long a call waits for its outcome at most.}
+            config: {$ref: "#/components/schemas/ToolConfig"}
+    ToolQueue:
+      type: string
+      description: The name under which workers fetch calls.
+      pattern: "^[A-Za-z0-9._-]{1,128}$"
+    ToolConfig:
       type: object
-      description: An endpoint that each call is POSTed to. At most 16 KiB.
-      required: [url]
+      description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
       properties:
+        queue: {description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
+        agent_id: {description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
         url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "Absolute, http or https, without user and password."}
         signing_secret: {type: string, description: "What the calls are signed with. It is shown as `********`."}
         headers:
           type: object
-          description: Sent with each call.
+          description: Sent with each call. Their values are shown as `********`, since any may be a credential.
           additionalProperties: {type: string}
-        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 600000, description: How long a call may take; 0 is the node's own bound.}
+        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take, with `worker` from the fetch on; 0 is 30 s. With a `url`, at most 10 minutes count."}
+        tools:
+          description: "Of kind `mcp`: an object with the server's names of tools; each has `idempotent` and `approval` where they differ from those of the server. Other kinds ignore it."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -3227,22 +6204,66 @@ components:
         tool_id: {$ref: "#/components/schemas/ToolId"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string, description: "As models see it: the id without `tool.`, with `_` for dots."}
-        kind: {type: string, enum: [builtin, http, mcp]}
+        kind: {type: string, enum: [builtin, http, agent, mcp, worker]}
         description: {type: string}
         input_schema:
           type: object
           description: A JSON Schema.
           additionalProperties: true
         idempotent: {type: boolean}
+        created_at: {type: string, format: date-time}
+        updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
+        approval: {type: string, enum: [never, always]}
+        wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
           description: As it was put; of a builtin tool it is empty.
           additionalProperties: true
+        offers:
+          type: array
+          description: The tools of an MCP server, by the definitions that are in use.
+          items:
+            type: object
+            required: [tool_id, name, description]
+            properties:
+              tool_id: {$ref: "#/components/schemas/ToolId"}
+              name: {type: string, description: The server's own name.}
+              description: {type: string}
+              input_schema:
+                type: object
+                description: A JSON Schema. Lists leave it out.
+                additionalProperties: true
+        left_out:
+          type: array
+          description: Tools of an MCP server that can't be used.
+          items:
+            type: object
+            required: [name, reason]
+            properties:
+              name: {type: string}
+              reason: {type: string}
+        server: {$ref: "#/components/schemas/ToolId"}
+    ToolRefresh:
+      type: object
+      required: [tool, changes, tenant_id, correlation_id]
+      properties:
+        tool: {$ref: "#/components/schemas/Tool"}
+        changes:
+          type: object
+          description: The ids of the tools that differ from those before.
+          required: [added, removed, changed]
+          properties:
+            added: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
+            removed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
+            changed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     ToolAnswer:
       type: object
       required: [tool, tenant_id, correlation_id]
       properties:
         tool: {$ref: "#/components/schemas/Tool"}
+        warnings: {type: array, items: {type: string}, description: "After a put: the parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -3251,6 +6272,240 @@ components:
       properties:
         tools: {type: array, items: {$ref: "#/components/schemas/Tool"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+
+    Schedule:
+      type: object
+      required: [schedule_id, tenant_id, run_request, cron, timezone, overlap, catch_up_ms, status, principal_id, created_at, updated_at, skips, next_at]
+      properties:
+        schedule_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        run_request: {type: object, additionalProperties: true}
+        cron: {type: string}
+        timezone: {type: string}
+        overlap: {$ref: "#/components/schemas/Overlap"}
+        catch_up_ms: {type: integer, format: int64}
+        status: {type: string, enum: [active, paused]}
+        paused_because: {type: string, description: Why it was paused without being asked to.}
+        principal_id: {type: string, description: Whose runs these are.}
+        created_at: {type: string, format: date-time}
+        updated_at: {type: string, format: date-time}
+        last_run_id: {type: string}
+        skips:
+          type: array
+          description: The latest ten times without a run, the newest last.
+          items:
+            type: object
+            required: [at, reason]
+            properties:
+              at: {type: string, format: date-time}
+              reason: {type: string}
+        next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
+    Overlap:
+      type: string
+      enum: [skip, enqueue, cancel, allow]
+      default: skip
+      description: What happens when the schedule's last run has not ended.
+    SchedulePut:
+      type: object
+      required: [schedule]
+      properties:
+        schedule:
+          type: object
+          required: [run_request, cron]
+          properties:
+            run_request: {type: object, description: "The body of a create request, with the `agent_id`.", additionalProperties: true}
+            cron: {type: string, maxLength: 256, description: "Minute, hour, day of the month, month, day of the week.", example: 0 8 * * 1-5}
+            timezone: {type: string, default: UTC, example: Europe/Berlin}
+            overlap: {$ref: "#/components/schemas/Overlap"}
+            catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
+    ScheduleAnswer:
+      type: object
+      required: [schedule, tenant_id, correlation_id]
+      properties:
+        schedule: {$ref: "#/components/schemas/Schedule"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ScheduleList:
+      type: object
+      required: [schedules, next_cursor, tenant_id, correlation_id]
+      properties:
+        schedules: {type: array, items: {$ref: "#/components/schemas/Schedule"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    WebhookEvent:
+      type: string
+      enum: [agentos.run.completed, agentos.run.failed, agentos.run.canceled, agentos.run.waiting]
+    File:
+      type: object
+      required: [file_id, tenant_id, name, media_type, bytes, sha256, expires_at]
+      properties:
+        file_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        name: {type: string}
+        media_type: {type: string}
+        bytes: {type: integer, format: int64, minimum: 1}
+        sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        expires_at: {type: string, format: date-time, description: "30 days after its last use. It stays longer while an unfinished run names it."}
+    FileAnswer:
+      type: object
+      required: [file, tenant_id, correlation_id]
+      properties:
+        file: {$ref: "#/components/schemas/File"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    FileList:
+      type: object
+      required: [files, next_cursor, tenant_id, correlation_id]
+      properties:
+        files: {type: array, items: {$ref: "#/components/schemas/File"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    Webhook:
+      type: object
+      required: [webhook_id, tenant_id, url, events, agent_ids, labels, status, created_at, updated_at]
+      properties:
+        webhook_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        url: {type: string}
+        events: {type: array, items: {$ref: "#/components/schemas/WebhookEvent"}}
+        agent_ids: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Name"}}
+        labels: {type: object, additionalProperties: {type: string}}
+        status: {type: string, enum: [active, paused], description: "A paused webhook is told of nothing until it is put again."}
+        paused_because: {type: string}
+        created_at: {type: string, format: date-time}
+        updated_at: {type: string, format: date-time}
+        secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
+    WebhookPut:
+      type: object
+      required: [webhook]
+      properties:
+        webhook:
+          type: object
+          required: [url]
+          properties:
+            url: {type: string, maxLength: 2048, description: An absolute http or https address. Private ones need the operator's permission.}
+            events: {type: array, items: {$ref: "#/components/schemas/WebhookEvent"}, description: All of them when left out.}
+            agent_ids: {type: array, nullable: true, maxItems: 100, items: {$ref: "../common.yaml#/components/schemas/Id"}, description: Only runs of these agents.}
+            labels:
+              type: object
+              description: Only runs that have these labels.
+              maxProperties: 16
+              additionalProperties: {type: string, maxLength: 256}
+    WebhookAnswer:
+      type: object
+      required: [webhook, tenant_id, correlation_id]
+      properties:
+        webhook: {$ref: "#/components/schemas/Webhook"}
+        warnings: {type: array, items: {type: string}, description: "After a put: why deliveries would fail."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    WebhookList:
+      type: object
+      required: [webhooks, next_cursor, tenant_id, correlation_id]
+      properties:
+        webhooks: {type: array, items: {$ref: "#/components/schemas/Webhook"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    Delivery:
+      type: object
+      required: [delivery_id, webhook_id, type, status, timestamp, data, attempts]
+      properties:
+        delivery_id: {type: string, description: "The event's id, which each attempt has as `webhook-id`."}
+        webhook_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        type: {$ref: "#/components/schemas/WebhookEvent"}
+        status: {type: string, enum: [pending, delivered, failed]}
+        timestamp: {type: string, format: date-time, description: When the event happened.}
+        data:
+          type: object
+          required: [run_id, agent_id, status, labels]
+          properties:
+            run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+            agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            status: {type: string}
+            labels: {type: object, additionalProperties: {type: string}}
+            conversation_id: {type: string}
+        attempts:
+          type: array
+          description: The latest 20, the newest last.
+          items:
+            type: object
+            required: [at, duration_ms]
+            properties:
+              at: {type: string, format: date-time}
+              duration_ms: {type: integer, format: int64}
+              status_code: {type: integer, description: Left out when there was no answer.}
+              error: {type: string}
+        next_at: {type: string, format: date-time, description: When a pending delivery is attempted next.}
+    DeliveryAnswer:
+      type: object
+      required: [delivery, tenant_id, correlation_id]
+      properties:
+        delivery: {$ref: "#/components/schemas/Delivery"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    DeliveryList:
+      type: object
+      required: [deliveries, next_cursor, tenant_id, correlation_id]
+      properties:
+        deliveries: {type: array, items: {$ref: "#/components/schemas/Delivery"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+
+    ToolsFetch:
+      type: object
+      required: [fetch]
+      properties:
+        fetch:
+          type: object
+          required: [worker_id, queue]
+          properties:
+            worker_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", description: A new one for each start of the worker. It fetches once at a time.}
+            start_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", description: "A random id of this start of the program. With it, any call that got lost on the way is given again; without it, only those of idempotent tools."}
+            queue: {$ref: "#/components/schemas/ToolQueue"}
+            max: {type: integer, minimum: 0, maximum: 25, default: 1, description: How many calls to give at most.}
+            wait_ms: {type: integer, format: int64, minimum: 0, maximum: 30000, default: 0, description: How long to wait for something to answer.}
+            holding:
+              type: array
+              nullable: true
+              description: The calls that the worker has, and whose results were not acknowledged yet.
+              maxItems: 1000
+              items: {$ref: "../common.yaml#/components/schemas/Id"}
+            offers:
+              type: array
+              nullable: true
+              description: The tools of the MCP server behind the worker, sent at the start and after a change.
+              maxItems: 128
+              items: {$ref: "#/components/schemas/ToolOffer"}
+    ToolOffer:
+      type: object
+      required: [name]
+      properties:
+        name: {type: string, minLength: 1, maxLength: 128}
+        description: {type: string, maxLength: 4096}
+        input_schema: {type: object, description: A JSON Schema of at most 64 KiB., additionalProperties: true}
+    FetchedCall:
+      type: object
+      required: [run_id, tool_call_id, tool_id, input, idempotency_key, remaining_ms]
+      properties:
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tool_id: {$ref: "#/components/schemas/ToolId"}
+        name: {type: string, description: What the MCP server behind the worker calls the tool.}
+        input: {description: What the tool is called with.}
+        idempotency_key: {type: string, description: The same if the model repeats a call that may have had its effect.}
+        remaining_ms: {type: integer, format: int64, minimum: 0, description: How long the result is waited for.}
+    ToolsFetchAnswer:
+      type: object
+      required: [calls, canceled, tenant_id, correlation_id]
+      properties:
+        calls: {type: array, items: {$ref: "#/components/schemas/FetchedCall"}}
+        canceled: {type: array, description: Which of `holding` nobody waits for any more., items: {$ref: "../common.yaml#/components/schemas/Id"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -3312,6 +6567,7 @@ components:
               value: {description: "Any JSON, null too."}
               metadata: {type: object, additionalProperties: true}
               score: {type: number, description: Compares within one answer only.}
+        model: {type: string, description: "The model whose vectors were compared; absent where only words were."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -3349,6 +6605,7 @@ components:
             entitlements: {$ref: "#/components/schemas/EntitlementsChange"}
             quotas: {$ref: "#/components/schemas/QuotasChange"}
             metadata: {$ref: "#/components/schemas/TenantMetadataChange"}
+            run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
     TenantUpdate:
       type: object
       required: [tenant_update]
@@ -3363,6 +6620,14 @@ components:
             entitlements: {$ref: "#/components/schemas/EntitlementsChange"}
             quotas: {$ref: "#/components/schemas/QuotasChange"}
             metadata: {$ref: "#/components/schemas/TenantMetadataChange"}
+            run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
+    RunRetention:
+      type: integer
+      format: int64
+      minimum: 1000
+      maximum: 3155760000000
+      nullable: true
+      description: How long runs are kept after they have ended. That of an agent wins over that of its tenant; without either, they are kept for ever.
     ModelTier:
       type: string
       enum: [fast, balanced, premium]
@@ -3388,6 +6653,7 @@ components:
             max_concurrent_runs: {$ref: "#/components/schemas/Count"}
             run_create_qps: {$ref: "#/components/schemas/Amount"}
             run_create_burst: {$ref: "#/components/schemas/Count"}
+            max_waiting_runs: {$ref: "#/components/schemas/Count"}
         tools:
           type: object
           properties:
@@ -3409,6 +6675,7 @@ components:
           type: object
           properties:
             max_memory_bytes: {$ref: "#/components/schemas/Count"}
+            max_file_bytes: {$ref: "#/components/schemas/Count"}
     Count: {type: integer, format: int64, minimum: 0, nullable: true}
     Amount: {type: number, minimum: 0, nullable: true}
     Window:
@@ -3427,6 +6694,7 @@ components:
             max_concurrent_runs: {$ref: "#/components/schemas/Count"}
             run_create_qps: {$ref: "#/components/schemas/Amount"}
             run_create_burst: {$ref: "#/components/schemas/Count"}
+            max_waiting_runs: {$ref: "#/components/schemas/Count"}
         tools:
           type: object
           required: [tool_calls_per_minute]
@@ -3451,6 +6719,7 @@ components:
           required: [max_memory_bytes]
           properties:
             max_memory_bytes: {$ref: "#/components/schemas/Count"}
+            max_file_bytes: {$ref: "#/components/schemas/Count"}
     QuotaPut:
       type: object
       required: [quota_config]
@@ -3464,6 +6733,7 @@ components:
                 max_concurrent_runs: {$ref: "#/components/schemas/Count"}
                 run_create_qps: {$ref: "#/components/schemas/Amount"}
                 run_create_burst: {$ref: "#/components/schemas/Count"}
+                max_waiting_runs: {$ref: "#/components/schemas/Count"}
             tools:
               type: object
               properties:
@@ -3485,6 +6755,7 @@ components:
               type: object
               properties:
                 max_memory_bytes: {$ref: "#/components/schemas/Count"}
+                max_file_bytes: {$ref: "#/components/schemas/Count"}
     QuotaAnswer:
       type: object
       required: [quota_config, tenant_id, correlation_id]
@@ -3528,6 +6799,7 @@ components:
           properties:
             tags: {type: array, items: {type: string}}
             billing_account: {type: string}
+        run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
     TenantAnswer:
       type: object
       required: [tenant, tenant_id, correlation_id]
@@ -3540,6 +6812,51 @@ components:
       required: [tenants, next_cursor, tenant_id, correlation_id]
       properties:
         tenants: {type: array, items: {$ref: "#/components/schemas/Tenant"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+
+    TenantDeletion:
+      type: object
+      required: [tenant_id, status, requested_at, removed_at, deleted_at, audit_head]
+      properties:
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        status:
+          type: string
+          description: "`ending_runs` while its runs are canceled, `removing` when its data is gone, `deleted` when nothing is left. More may come."
+        requested_at: {type: string, format: date-time}
+        removed_at: {type: string, format: date-time, nullable: true}
+        deleted_at: {type: string, format: date-time, nullable: true}
+        audit_head:
+          type: object
+          nullable: true
+          description: The last record of its audit log.
+          required: [sequence, hash]
+          properties:
+            sequence: {type: integer, format: int64, minimum: 0}
+            hash: {type: string, pattern: "^[0-9a-f]{64}$"}
+        waits_for:
+          type: array
+          description: While `ending_runs`, the runs that have not ended, by where they are.
+          items:
+            type: object
+            required: [runs]
+            properties:
+              runs: {type: integer, minimum: 1}
+              peer: {type: string, description: "The organisation that works on them, or has to be told how they ended."}
+              until: {type: string, format: date-time, description: When that organisation isn't waited for any more.}
+    TenantDeletionAnswer:
+      type: object
+      required: [tenant_deletion, tenant_id, correlation_id]
+      properties:
+        tenant_deletion: {$ref: "#/components/schemas/TenantDeletion"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TenantDeletionList:
+      type: object
+      required: [tenant_deletions, next_cursor, tenant_id, correlation_id]
+      properties:
+        tenant_deletions: {type: array, items: {$ref: "#/components/schemas/TenantDeletion"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -3584,6 +6901,7 @@ components:
         display_name: {type: string}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
+        narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         expires_at: {$ref: "#/components/schemas/TimeOrNull"}
@@ -3598,6 +6916,7 @@ components:
         display_name: {type: string}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
+        narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         expires_at: {$ref: "#/components/schemas/TimeOrNull"}
@@ -3621,6 +6940,19 @@ components:
       type: object
       properties:
         overlap_seconds: {type: integer, format: int64, minimum: 0, maximum: 2592000, default: 0, description: How long the secret that it had lives on.}
+
+    AdminRecover:
+      type: object
+      properties:
+        revoke_others: {type: boolean, default: false, description: "Revoke all other keys that have the scope platform:admin, in all tenants."}
+    AdminRecovered:
+      type: object
+      required: [key, others, revoked, correlation_id]
+      properties:
+        key: {$ref: "#/components/schemas/IssuedKey"}
+        others: {type: array, items: {$ref: "#/components/schemas/Key"}, description: "The other keys with the scope platform:admin that are still valid."}
+        revoked: {type: array, items: {$ref: "../common.yaml#/components/schemas/Id"}, description: The ids of the keys that were revoked.}
+        correlation_id: {type: string}
 
     # Audit.
     AuditRecord:
@@ -3666,6 +6998,42 @@ components:
           properties:
             sequence: {type: integer, format: int64, minimum: 0}
             hash: {type: string, pattern: "^[0-9a-f]{64}$"}
+        ca_fingerprint:
+          type: string
+          pattern: "^[0-9a-f]{64}$"
+          description: SHA-256 of the CA certificate whose nodes sign for records that were deleted because of their age.
+        former_ca_fingerprints:
+          type: array
+          items: {type: string, pattern: "^[0-9a-f]{64}$"}
+          description: "Those of CAs that the organisation has replaced, and whose nodes may have signed before. Missing if there are none."
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    AuditRetentionPut:
+      type: object
+      required: [audit_retention]
+      properties:
+        audit_retention:
+          type: object
+          properties:
+            retention_ms: {$ref: "#/components/schemas/AuditRetentionPeriod"}
+    AuditRetentionPeriod:
+      type: integer
+      format: int64
+      nullable: true
+      minimum: 1000
+      maximum: 3155760000000
+      description: How long audit records are kept, in milliseconds; null means for ever.
+    AuditRetentionAnswer:
+      type: object
+      required: [audit_retention, tenant_id, correlation_id]
+      properties:
+        audit_retention:
+          type: object
+          required: [chain, retention_ms]
+          properties:
+            chain: {type: string, description: "A tenant's id, or `platform`."}
+            retention_ms: {$ref: "#/components/schemas/AuditRetentionPeriod"}
+        warnings: {type: array, items: {type: string}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -3701,6 +7069,62 @@ components:
         can_sign: {type: boolean, description: This node can sign the certificates of those who join.}
         members: {type: array, items: {$ref: "#/components/schemas/ClusterMember"}}
         warnings: {type: array, items: {type: string}}
+        upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
+        run_storage: {$ref: "#/components/schemas/RunStorage"}
+        ca: {$ref: "#/components/schemas/ClusterCA"}
+    ClusterCA:
+      type: object
+      description: The CA that signs the certificates of the organisation's nodes. Missing while this node doesn't know it.
+      required: [fingerprint, expires_at, former]
+      properties:
+        fingerprint: {type: string, description: SHA-256 of its certificate.}
+        expires_at: {type: string, format: date-time, pattern: "Z$"}
+        former:
+          type: array
+          description: "Those that it has replaced, the latest first."
+          items:
+            type: object
+            required: [fingerprint, replaced_at, retired_at]
+            properties:
+              fingerprint: {type: string}
+              replaced_at: {type: string, format: date-time, pattern: "Z$"}
+              retired_at: {type: string, format: date-time, pattern: "Z$", nullable: true, description: Null while its certificates are accepted.}
+        waits_for:
+          type: object
+          description: "Who doesn't use the new CA yet. Missing if no former one is trusted; that ends when both lists are empty, or else at `retires_at`."
+          required: [members, peerings]
+          properties:
+            members: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "Members without a certificate of it, also those that don't answer."}
+            peerings: {type: array, maxItems: 100, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "Active peerings whose other side hasn't said yet that it knows it."}
+        retires_at: {type: string, format: date-time, pattern: "Z$"}
+    CARotation:
+      type: object
+      properties:
+        force: {type: boolean, default: false, description: "Go on although peers can't follow. They refuse this organisation's nodes until they have been upgraded."}
+    RunStorage:
+      type: object
+      description: How much disk runs take on this node, about.
+      required: [bytes, kept_for_ever]
+      properties:
+        bytes: {type: integer, format: int64, minimum: 0}
+        kept_for_ever:
+          type: array
+          maxItems: 10
+          description: The largest tenants without `run_retention_ms`.
+          items:
+            type: object
+            required: [tenant_id, bytes]
+            properties:
+              tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+              bytes: {type: integer, format: int64, minimum: 0}
+    ClusterUpgrade:
+      type: object
+      required: [final, store_version, behind, reversible_until]
+      properties:
+        final: {type: boolean, description: "The store is at the highest version that any member supports, so no earlier release can read it."}
+        store_version: {type: integer, description: The highest that any member supports.}
+        behind: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The members that don't support `store_version` yet, also those that are down."}
+        reversible_until: {type: string, format: date-time, pattern: "Z$", nullable: true, description: "When the store's version rises by itself, and the way back ends. Null if it won't: it is final, or members are behind."}
     ClusterMember:
       type: object
       required:
@@ -3727,10 +7151,12 @@ components:
         cluster_addr: {type: string}
         version: {type: string}
         store_version: {type: integer, description: The highest that its binary can do.}
-        last_contact_ms: {type: integer, format: int64, minimum: 0, nullable: true, description: Since this node heard of it; null is never.}
+        last_contact_ms: {type: integer, format: int64, minimum: 0, nullable: true, description: Since this node had contact with it; null is never.}
         applied_index: {type: integer, format: int64, minimum: 0}
         lag: {type: integer, format: int64, minimum: 0, description: How many entries it is behind this node.}
         hash: {type: string, description: "Of its state, to compare with others' at the same `applied_index`."}
+        disk_free_bytes: {type: integer, format: int64, minimum: 1, description: Free space of the disk with its store. Missing if it isn't known.}
+        certificate_expires_at: {type: string, format: date-time, description: "The end of its certificate, which it renews long before. Missing if it isn't known."}
     LeaderTransfer:
       type: object
       properties:
@@ -3773,6 +7199,7 @@ components:
         federation_url: {type: string}
         joined_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        upgraded_at: {$ref: "../common.yaml#/components/schemas/Time"}
     JoinTokenCreate:
       type: object
       properties:
@@ -3794,6 +7221,40 @@ components:
             addresses: {type: array, items: {type: string}, description: Where it can be used.}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    JoinSecretCreate:
+      type: object
+      required: [nodes]
+      properties:
+        nodes:
+          type: array
+          minItems: 1
+          maxItems: 100
+          items: {$ref: "../common.yaml#/components/schemas/Name"}
+          description: The stack ids of the nodes that may join with it.
+    JoinSecret:
+      type: object
+      required: [secret_id, nodes, created_at]
+      properties:
+        secret_id: {type: string}
+        secret: {type: string, description: It is shown this once.}
+        nodes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Name"}}
+        created_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        revoked_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    JoinSecretAnswer:
+      type: object
+      required: [join_secret, tenant_id, correlation_id]
+      properties:
+        join_secret: {$ref: "#/components/schemas/JoinSecret"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    JoinSecretList:
+      type: object
+      required: [join_secrets, next_cursor, tenant_id, correlation_id]
+      properties:
+        join_secrets: {type: array, items: {$ref: "#/components/schemas/JoinSecret"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
 
     # Backends and prices.
     BackendList:
@@ -3809,6 +7270,378 @@ components:
               name: {type: string}
               healthy: {type: boolean}
               reason: {type: string, description: Why it is not.}
+              kind: {type: string, description: "As in `Backend`; `builtin` for what is part of the node."}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    Backend:
+      type: object
+      required: [name, kind, url, source, key, model_settings, models]
+      properties:
+        name: {type: string}
+        kind: {type: string, description: "The service, or the software of the server."}
+        url: {type: string}
+        region: {type: string}
+        source: {type: string, enum: [connected, settings], description: "`settings`: from the settings of this node, which alone has it."}
+        key: {type: string, enum: [sealed, file, none], description: "Where the key is: encrypted in the store, in a file on each node, or nowhere. The key itself is never shown."}
+        key_file: {type: string}
+        idle_timeout_ms: {type: integer, format: int64, minimum: 1}
+        model_settings: {type: object, additionalProperties: {$ref: "#/components/schemas/ModelSettings"}}
+        models: {type: array, items: {$ref: "#/components/schemas/BackendModel"}}
+        created_at: {type: string, format: date-time}
+        updated_at: {type: string, format: date-time}
+    BackendModel:
+      type: object
+      required: [model_id, provider, capabilities]
+      properties:
+        model_id: {type: string, description: "The full name, with the backend."}
+        provider: {type: string, description: "The backend's name."}
+        capabilities: {type: array, items: {type: string}, description: "`chat`, `embed`."}
+        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
+        max_output_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
+        context_window_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
+        tiers: {type: array, items: {type: string}, description: The tiers that it serves.}
+    ModelSettings:
+      type: object
+      description: What an operator says about a model. It wins over what the server and the public lists say.
+      properties:
+        capabilities: {type: array, items: {type: string, enum: [chat, embed]}}
+        context_window_tokens: {type: integer, format: int64, minimum: 0}
+        max_output_tokens: {type: integer, format: int64, minimum: 0}
+    BackendPut:
+      type: object
+      required: [backend]
+      properties:
+        backend:
+          type: object
+          properties:
+            kind: {type: string, description: "Left out: the service that is called like the backend, or else `openai`, which fits every server that speaks OpenAI's format."}
+            url: {type: string, description: "The part before `/chat/completions`. Left out: the usual one of the kind."}
+            region: {type: string}
+            key: {type: string, nullable: true, description: "Is encrypted and never shown. Left out: the key before it, if the server is the same; an empty text removes it."}
+            key_file: {type: string, description: "In the place of `key`: the absolute path of a file with the key, on every node."}
+            idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
+            model_settings:
+              type: object
+              additionalProperties: {$ref: "#/components/schemas/ModelSettings"}
+              description: By the model's name at the backend. A name that the server doesn't list becomes a model, such as a deployment of Azure.
+        tenants:
+          type: array
+          items: {type: string}
+          description: "Who may use the backend from then on. Left out: the caller's tenant. Others keep what they are entitled to."
+    BackendAnswer:
+      type: object
+      required: [backend, tenant_id, correlation_id]
+      properties:
+        backend: {$ref: "#/components/schemas/Backend"}
+        warnings: {type: array, items: {type: string}, description: "After a put: what may be wrong."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    BackendTest:
+      type: object
+      properties:
+        model: {type: string, description: "Its name at the backend. Left out: the first that can chat."}
+    BackendTestAnswer:
+      type: object
+      required: [backend_test, tenant_id, correlation_id]
+      properties:
+        backend_test:
+          type: object
+          required: [name, healthy, latency_ms]
+          properties:
+            name: {type: string}
+            healthy: {type: boolean, description: The model answered.}
+            reason: {type: string, description: Why it did not.}
+            model: {type: string}
+            latency_ms: {type: integer, format: int64, minimum: 0}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    Tier:
+      type: object
+      required: [tier, set, models]
+      properties:
+        tier: {type: string}
+        set: {type: boolean, description: "An operator has decided on the models. Otherwise each connected backend serves the tier by one model."}
+        models: {type: array, items: {type: string}, description: "With their backends, in the order in which they are tried."}
+    IssuerRule:
+      type: object
+      description: What tokens with certain claims may do.
+      required: [name, claims, principal_claim, principal_type, roles]
+      properties:
+        name: {$ref: "../common.yaml#/components/schemas/Name"}
+        claims:
+          type: object
+          description: >-
+            The conditions: each of these claims has one of the values, or is a list that holds one of them; `*` stands for any. A claim
+            whose name begins with a slash is a JSON pointer, such as `/realm_access/roles`.
+          additionalProperties: {type: array, items: {type: string}}
+        tenant_id: {type: string, description: The tenant of all these tokens.}
+        tenant_claim: {type: string, description: "In the place of `tenant_id`: the claim that holds it."}
+        principal_claim: {type: string, description: The claim that tells people apart.}
+        principal_type: {type: string, enum: [user, service]}
+        roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
+        scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}, description: They narrow what the roles give.}
+        policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
+    Issuer:
+      type: object
+      description: An identity provider whose tokens are accepted beside API keys.
+      required: [issuer_id, url, audiences, rules, created_at, updated_at]
+      properties:
+        issuer_id: {type: string}
+        url: {type: string, description: The claim `iss` of its tokens.}
+        audiences: {type: array, items: {type: string}}
+        ca_certificate: {type: string}
+        keys_url: {type: string}
+        token_file: {type: string}
+        rules: {type: array, items: {$ref: "#/components/schemas/IssuerRule"}}
+        login:
+          type: object
+          required: [client_id]
+          properties:
+            client_id: {type: string}
+            scopes: {type: array, items: {type: string}}
+            console_url: {type: string}
+        created_at: {type: string, format: date-time}
+        updated_at: {type: string, format: date-time}
+    IssuerPut:
+      type: object
+      required: [issuer]
+      properties:
+        issuer:
+          type: object
+          required: [url, audiences, rules]
+          properties:
+            issuer_id: {type: string, description: "Left out, or the id in the path."}
+            url:
+              type: string
+              minLength: 1
+              maxLength: 1024
+              description: The claim `iss` of its tokens, letter by letter. It begins with `https://`, unless the issuer is on loopback.
+            audiences:
+              type: array
+              minItems: 1
+              maxItems: 20
+              items: {type: string, minLength: 1, maxLength: 1024}
+              description: The values of the claim `aud` that are meant for this cluster.
+            ca_certificate: {type: string, maxLength: 65536, description: "PEM certificates of the authorities of its certificate. Left out: those that the nodes' machines trust."}
+            keys_url: {type: string, maxLength: 1024, description: "Where its keys are. Left out: where its discovery document says."}
+            login:
+              type: object
+              nullable: true
+              description: "Lets people sign in. Left out: only programs send its tokens."
+              required: [client_id]
+              properties:
+                client_id: {type: string, description: One of the audiences.}
+                console_url:
+                  type: string
+                  maxLength: 1024
+                  description: "Where browsers find the console, such as `https://agentos.example.com`. Left out: people sign in at the command line alone."
+                scopes:
+                  type: array
+                  nullable: true
+                  maxItems: 20
+                  items: {type: string, minLength: 1, maxLength: 1024}
+                  description: Beside `openid` and `profile`. Many issuers refresh a sign-in only with `offline_access`.
+            token_file: {type: string, description: "Absolute path of a file, on every node, with a bearer token for reading its documents."}
+            rules:
+              type: array
+              minItems: 1
+              maxItems: 200
+              description: The first one that fits a token counts. A token that fits none may do nothing.
+              items:
+                type: object
+                required: [name, claims, roles]
+                properties:
+                  name: {$ref: "../common.yaml#/components/schemas/Name"}
+                  claims:
+                    type: object
+                    minProperties: 1
+                    maxProperties: 20
+                    additionalProperties: {type: array, minItems: 1, maxItems: 200, items: {type: string, minLength: 1, maxLength: 1024}}
+                  tenant_id: {type: string, description: Either this or `tenant_claim`.}
+                  tenant_claim: {type: string, maxLength: 1024, description: Not for platform admins.}
+                  principal_claim: {type: string, maxLength: 1024, default: sub}
+                  principal_type: {type: string, enum: [user, service], default: user}
+                  roles: {type: array, minItems: 1, maxItems: 5, items: {$ref: "../common.yaml#/components/schemas/Role"}}
+                  scopes: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
+                  policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
+    IssuerAnswer:
+      type: object
+      required: [issuer, tenant_id, correlation_id]
+      properties:
+        issuer: {$ref: "#/components/schemas/Issuer"}
+        warnings: {type: array, items: {type: string}, description: "After a put: why its tokens can't be checked yet."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    IssuerList:
+      type: object
+      required: [issuers, next_cursor, tenant_id, correlation_id]
+      properties:
+        issuers: {type: array, items: {$ref: "#/components/schemas/Issuer"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    SignInList:
+      type: object
+      required: [sign_ins, correlation_id]
+      properties:
+        sign_ins:
+          type: array
+          items:
+            type: object
+            required: [issuer_id, url, client_id, scopes]
+            properties:
+              issuer_id: {type: string}
+              url: {type: string, description: Its discovery document is below it.}
+              client_id: {type: string}
+              scopes: {type: array, items: {type: string}}
+              ca_certificate: {type: string, description: PEM certificates of the authorities of its certificate.}
+        correlation_id: {type: string}
+    WhoamiAnswer:
+      type: object
+      required: [auth, tenant_id, correlation_id]
+      properties:
+        auth: {$ref: "../common.yaml#/components/schemas/Auth"}
+        key_id: {type: string, description: Of an API key.}
+        expires_at: {type: string, format: date-time, description: Absent if the credential doesn't expire.}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TokenExplain:
+      type: object
+      required: [token]
+      properties:
+        token: {type: string, minLength: 1}
+    TokenExplanationAnswer:
+      type: object
+      required: [explanation, tenant_id, correlation_id]
+      properties:
+        explanation:
+          type: object
+          required: [accepted, rules, claims]
+          properties:
+            accepted: {type: boolean}
+            reason: {type: string, description: Why it isn't accepted.}
+            issuer_id: {type: string, description: Whose token it is; absent if that isn't proved.}
+            rules:
+              type: array
+              description: The issuer's rules up to the one that fits.
+              items:
+                type: object
+                required: [rule, fits]
+                properties:
+                  rule: {type: string}
+                  fits: {type: boolean}
+                  reason: {type: string}
+            claims: {type: array, items: {type: string}, description: The names of the token's claims.}
+            auth: {$ref: "../common.yaml#/components/schemas/Auth"}
+            expires_at: {type: string, format: date-time}
+        warnings: {type: array, items: {type: string}, description: "Why this node can't read the issuer's keys, if the token counts all the same."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TierPut:
+      type: object
+      required: [tier]
+      properties:
+        tier:
+          type: object
+          required: [models]
+          properties:
+            models: {type: array, items: {type: string}, description: "As in `openai/gpt-4o`, in the order in which they are tried. An empty list lets nobody use the tier."}
+    TierAnswer:
+      type: object
+      required: [tier, tenant_id, correlation_id]
+      properties:
+        tier: {$ref: "#/components/schemas/Tier"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TierList:
+      type: object
+      required: [tiers, next_cursor, tenant_id, correlation_id]
+      properties:
+        tiers: {type: array, items: {$ref: "#/components/schemas/Tier"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    BackupTargetPut:
+      type: object
+      required: [backup_target]
+      properties:
+        backup_target:
+          type: object
+          description: "Has either `directory` or `s3`."
+          properties:
+            name: {type: string, description: That of the path.}
+            directory: {type: string, maxLength: 1024, description: "An absolute path, the same directory on every node that may lead. It has to exist."}
+            s3:
+              type: object
+              required: [endpoint, bucket, access_key_id]
+              properties:
+                endpoint: {type: string, maxLength: 1024, description: "`https://HOST` or `https://HOST:PORT`."}
+                region: {type: string, default: us-east-1}
+                bucket: {type: string}
+                prefix: {type: string, maxLength: 512, default: "", description: "What the names of the backups begin with, such as `acme/`."}
+                access_key_id: {type: string}
+                secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Left out, the stored one is kept, unless endpoint or access_key_id change."}
+            every_seconds: {type: integer, format: int64, minimum: 60, maximum: 2678400, default: 86400}
+            at: {type: string, default: "00:00", description: The time of day in UTC from which the intervals are counted.}
+            keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. Without `keep_last` and `keep_days`, 14."}
+            keep_days: {type: integer, minimum: 0, maximum: 10000, default: 0, description: For how many days they are kept; 0 sets no limit.}
+    BackupTarget:
+      type: object
+      required: [name, every_seconds, at, keep_last, keep_days, created_at, updated_at, last_backup, last_failure]
+      properties:
+        name: {type: string}
+        directory: {type: string}
+        s3:
+          type: object
+          required: [endpoint, region, bucket, prefix, access_key_id]
+          properties:
+            endpoint: {type: string}
+            region: {type: string}
+            bucket: {type: string}
+            prefix: {type: string}
+            access_key_id: {type: string}
+        every_seconds: {type: integer, format: int64}
+        at: {type: string}
+        keep_last: {type: integer}
+        keep_days: {type: integer}
+        paused: {type: boolean, description: "The cluster was restored from a backup, and writes none here until the target is put again, or a backup is asked for."}
+        created_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        last_backup:
+          type: object
+          nullable: true
+          description: The last one that was written and read again.
+          required: [name, time, bytes, index, duration_ms]
+          properties:
+            name: {type: string}
+            time: {$ref: "../common.yaml#/components/schemas/Time"}
+            bytes: {type: integer, format: int64}
+            index: {type: integer, format: int64}
+            duration_ms: {type: integer, format: int64}
+        last_failure:
+          type: object
+          nullable: true
+          description: "The last attempt, if it failed. It is repeated after a minute, and then ever later, up to an hour."
+          required: [time, reason, attempts]
+          properties:
+            time: {$ref: "../common.yaml#/components/schemas/Time"}
+            reason: {type: string}
+            attempts: {type: integer, description: How many have failed since the last good one.}
+    BackupTargetAnswer:
+      type: object
+      required: [backup_target, tenant_id, correlation_id]
+      properties:
+        backup_target: {$ref: "#/components/schemas/BackupTarget"}
+        warnings: {type: array, items: {type: string}, description: "After a put: why the leader can't write there."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    BackupTargetList:
+      type: object
+      required: [backup_targets, next_cursor, tenant_id, correlation_id]
+      properties:
+        backup_targets: {type: array, items: {$ref: "#/components/schemas/BackupTarget"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -3824,29 +7657,99 @@ components:
             models:
               type: object
               nullable: true
-              description: By `backend/model`, of 1 to 256 bytes; with `*` at its end, all that begin so. The longest counts.
-              maxProperties: 2000
+              description: By `backend/model`, of 1 to 256 bytes; with `*` at its end, all that begin so. The longest counts. LiteLLM's public list may stand here as it is.
+              maxProperties: 10000
               additionalProperties:
                 type: object
+                description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list.
                 properties:
-                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0}
+                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0, description: Left out beside a price for output it is the same as that.}
                   cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
+                  cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0}
+                  long_context:
+                    type: array
+                    nullable: true
+                    maxItems: 8
+                    description: Prices of whole calls with more input than that, by ascending length.
+                    items:
+                      type: object
+                      required: [above_input_tokens]
+                      properties:
+                        above_input_tokens: {type: integer, format: int64, minimum: 1}
+                        input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As in shorter calls when it is left out.}
+                        cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As in shorter calls when it is left out.}
+                        cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As in shorter calls when it is left out.}
+                        output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As in shorter calls when it is left out.}
+                  mode: {type: string, nullable: true, description: "What the model does, as LiteLLM's list has it."}
+                  litellm_provider: {type: string, nullable: true, description: "The backend of an entry of LiteLLM's list whose name has none."}
+                  input_cost_per_token: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_read_input_token_cost: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_creation_input_token_cost: {$ref: "#/components/schemas/TokenPrice"}
+                  output_cost_per_token: {$ref: "#/components/schemas/TokenPrice"}
+                  input_cost_per_token_above_128k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_read_input_token_cost_above_128k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_creation_input_token_cost_above_128k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  output_cost_per_token_above_128k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  input_cost_per_token_above_200k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_read_input_token_cost_above_200k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_creation_input_token_cost_above_200k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  output_cost_per_token_above_200k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  input_cost_per_token_above_256k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_read_input_token_cost_above_256k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_creation_input_token_cost_above_256k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  output_cost_per_token_above_256k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  input_cost_per_token_above_272k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_read_input_token_cost_above_272k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  cache_creation_input_token_cost_above_272k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  output_cost_per_token_above_272k_tokens: {$ref: "#/components/schemas/TokenPrice"}
+                  tiered_pricing:
+                    type: array
+                    nullable: true
+                    description: "Prices by the length of the input, as LiteLLM's list has them."
+                    items:
+                      type: object
+                      properties:
+                        range: {type: array, nullable: true, items: {type: number}, description: The shortest and the longest input.}
+                        input_cost_per_token: {$ref: "#/components/schemas/TokenPrice"}
+                        cache_read_input_token_cost: {$ref: "#/components/schemas/TokenPrice"}
+                        cache_creation_input_token_cost: {$ref: "#/components/schemas/TokenPrice"}
+                        output_cost_per_token: {$ref: "#/components/schemas/TokenPrice"}
             default:
               type: object
-              description: The price of models that the list does not name; it can't be nothing.
+              description: The price of models whose price is not known otherwise; it can't be nothing.
               required: [input_usd_per_million, output_usd_per_million]
               properties:
                 input_usd_per_million: {type: number, minimum: 0, exclusiveMinimum: true, maximum: 1000000}
                 cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
+                cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                 output_usd_per_million: {type: number, minimum: 0, exclusiveMinimum: true, maximum: 1000000}
+    TokenPrice:
+      type: number
+      minimum: 0
+      maximum: 1
+      nullable: true
+      description: "In US dollars for one token, as LiteLLM's public list has it."
     Price:
       type: object
       required: [input_usd_per_million, cached_input_usd_per_million, output_usd_per_million]
       properties:
         input_usd_per_million: {type: number, minimum: 0}
         cached_input_usd_per_million: {type: number, minimum: 0}
+        cache_write_usd_per_million: {type: number, minimum: 0, description: The same as other input when it is absent.}
         output_usd_per_million: {type: number, minimum: 0}
+        long_context:
+          type: array
+          description: Prices of whole calls with more input than that, by ascending length.
+          items:
+            type: object
+            required: [above_input_tokens, input_usd_per_million, cached_input_usd_per_million, output_usd_per_million]
+            properties:
+              above_input_tokens: {type: integer, format: int64}
+              input_usd_per_million: {type: number, minimum: 0}
+              cached_input_usd_per_million: {type: number, minimum: 0}
+              cache_write_usd_per_million: {type: number, minimum: 0, description: The same as other input when it is absent.}
+              output_usd_per_million: {type: number, minimum: 0}
     PriceAnswer:
       type: object
       required: [prices, tenant_id, correlation_id]
@@ -3860,5 +7763,6 @@ components:
               type: object
               additionalProperties: {$ref: "#/components/schemas/Price"}
             default: {$ref: "#/components/schemas/Price"}
+        warnings: {type: array, items: {type: string}, description: "After a put: which entries were left out."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}

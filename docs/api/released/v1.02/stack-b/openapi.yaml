@@ -37,6 +37,8 @@ paths:
         are ignored. `model` takes whatever `model_ref`
         takes. A model that does not exist, or that the tenant may not use, is 404 with `param: "model"`. With `stream: true`
         an error before the first piece is an ordinary answer; after it, it is the stream's last frame, and no `[DONE]` follows.
+        After 15 s of silence, and every 15 s from then on, the stream has a comment (`: keep-alive`); an error after a comment is
+        in the stream as well.
         The builtin model's directive `/error CODE` makes it fail with any code of the contract: 405, 409 and 508 come of
         nothing else here.
       security:
@@ -63,6 +65,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Route: {$ref: "#/components/headers/Route"}
             X-AgentOS-Policy: {$ref: "#/components/headers/Policy"}
@@ -102,8 +105,8 @@ paths:
       tags: [embeddings]
       summary: Turn texts into vectors, in OpenAI's format
       description: >-
-        `input` is a text or a list of texts; lists of tokens are refused, since they mean other things to other models. The
-        field `user` and fields that nobody knows are ignored. A model that does not exist, or that the tenant may not use, is
+        `input` is a text or a list of texts. Tokens are read as the text that they stand for if the node knows the vocabulary of
+        the model, which holds for OpenAI's; elsewhere they are refused. The field `user` and fields that nobody knows are ignored. A model that does not exist, or that the tenant may not use, is
         404 with `param: "model"`; one that can't embed is 400.
       security:
         - bearer: []
@@ -129,6 +132,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Route: {$ref: "#/components/headers/Route"}
             X-AgentOS-Policy: {$ref: "#/components/headers/Policy"}
@@ -269,6 +273,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -320,6 +325,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -366,6 +372,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -410,6 +417,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -494,6 +502,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -524,6 +533,8 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
         required: true
         description: At most 1 MiB.
@@ -539,6 +550,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -549,6 +562,8 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
             application/json:
@@ -560,6 +575,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -581,6 +597,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
       responses:
         "204":
           description: Removed.
@@ -594,6 +611,7 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -752,7 +770,7 @@ components:
         with the values that stand here, which ask for what is the case anyway: `n`, `logprobs`, `top_logprobs`, `logit_bias`,
         `presence_penalty`, `frequency_penalty`, `store`, `metadata`, `modalities`, `service_tier`. Ignored, as unknown fields
         are: marks for a vendor's own bookkeeping (`user`, `safety_identifier`, `prompt_cache_key`).
-      x-agentos-refused: [functions, function_call, audio, prediction, web_search_options, reasoning_effort, verbosity, top_k, top_a, min_p, repetition_penalty]
+      x-agentos-refused: [functions, function_call, audio, prediction, web_search_options, verbosity, top_k, top_a, min_p, repetition_penalty]
       x-agentos-example: [examples/chat-stream.request.json, examples/chat-tools.request.json]
       required: [model, messages]
       properties:
@@ -797,6 +815,7 @@ components:
               maxItems: 4
               items: {type: string, minLength: 1}
         seed: {type: integer, format: int64, nullable: true}
+        reasoning_effort: {type: string, nullable: true, description: "How long the model should think, in its vendor's words, such as `low`. Models without such a setting ignore it."}
         response_format:
           type: object
           nullable: true
@@ -858,7 +877,8 @@ components:
         name: {type: string, nullable: true}
     ChatAssistantMessage:
       type: object
-      description: An earlier answer, as the client got it.
+      description: >-
+        An earlier answer, as the client got it. Members beyond these go back to the vendor of the model if they are its own.
       x-agentos-refused: [tool_call_id, function_call, audio]
       required: [role]
       properties:
@@ -869,6 +889,8 @@ components:
               nullable: true
             - $ref: "#/components/schemas/ChatContentParts"
         refusal: {type: string, nullable: true, description: "Counts as the content when there is none."}
+        reasoning_content: {type: string, nullable: true, description: "What the model thought. Services that want it back get it."}
+        reasoning: {type: string, nullable: true, description: "Another name of reasoning_content."}
         name: {type: string, nullable: true}
         tool_calls:
           type: array
@@ -907,7 +929,8 @@ components:
           required: [name]
           properties:
             name: {type: string, minLength: 1}
-            arguments: {type: string, default: "{}", nullable: true, description: "JSON, in a string."}
+            arguments: {type: string, default: "{}", nullable: true, description: "JSON, in a string, or what the model wrote in its place."}
+        extra_content: {$ref: "#/components/schemas/ExtraContent"}
     ChatTool:
       type: object
       required: [type, function]
@@ -964,13 +987,30 @@ components:
       type: string
       description: '`stop`, `length` or `tool_calls`; a backend may have words of its own, such as `content_filter`.'
       minLength: 1
+    ExtraContent:
+      type: object
+      nullable: true
+      additionalProperties: true
+      description: >-
+        What the vendor of the model wants back with a tool call. A client returns it as it got it; without it the conversation goes
+        on, but some models then have forgotten what they thought.
+      properties:
+        google:
+          type: object
+          nullable: true
+          additionalProperties: true
+          properties:
+            thought_signature: {type: string, nullable: true, description: "Opaque, and not only from Google's models."}
     ChatMessage:
       type: object
+      description: An answer. Its vendor may add members of its own, such as `reasoning_details`, which a client returns with the message.
       required: [role, content, refusal]
+      additionalProperties: true
       properties:
         role: {type: string, enum: [assistant]}
         content: {type: string, nullable: true, description: "Null when there is nothing but tool calls."}
         refusal: {type: string, nullable: true, description: "Always null."}
+        reasoning_content: {type: string, description: "What the model thought before it answered, if its vendor shows that."}
         tool_calls:
           type: array
           minItems: 1
@@ -986,7 +1026,8 @@ components:
           required: [name, arguments]
           properties:
             name: {type: string}
-            arguments: {type: string, description: "JSON, in a string."}
+            arguments: {type: string, description: "JSON, in a string, as the model wrote it."}
+        extra_content: {$ref: "#/components/schemas/ExtraContent"}
     ChatUsage:
       type: object
       required: [prompt_tokens, completion_tokens, total_tokens]
@@ -996,10 +1037,17 @@ components:
         total_tokens: {type: integer, format: int64, minimum: 0}
         prompt_tokens_details:
           type: object
-          description: Only when the backend took some of the input from its cache.
+          description: Only when the backend took some of the input from its cache, or wrote some to it.
           required: [cached_tokens]
           properties:
             cached_tokens: {type: integer, format: int64, minimum: 0}
+            cache_write_tokens: {type: integer, format: int64, minimum: 0}
+        completion_tokens_details:
+          type: object
+          description: Only when the model used some of the output for thinking.
+          required: [reasoning_tokens]
+          properties:
+            reasoning_tokens: {type: integer, format: int64, minimum: 0}
     ChatStreamEvent:
       description: The JSON of one frame of a stream; the frame `[DONE]` has none.
       oneOf:
@@ -1040,6 +1088,12 @@ components:
               required: [cached_tokens]
               properties:
                 cached_tokens: {type: integer, format: int64, minimum: 0}
+                cache_write_tokens: {type: integer, format: int64, minimum: 0}
+            completion_tokens_details:
+              type: object
+              required: [reasoning_tokens]
+              properties:
+                reasoning_tokens: {type: integer, format: int64, minimum: 0}
         policy_outcome: {$ref: "../common.yaml#/components/schemas/PolicyOutcome"}
         route: {$ref: "#/components/schemas/Route"}
         latency_ms: {type: integer, format: int64, minimum: 0}
@@ -1047,9 +1101,12 @@ components:
         correlation_id: {type: string}
     ChatDelta:
       type: object
+      description: The vendor of the model may add members, as in a whole message.
+      additionalProperties: true
       properties:
         role: {type: string, enum: [assistant]}
         content: {type: string}
+        reasoning_content: {type: string, description: "To be appended."}
         tool_calls:
           type: array
           items:
@@ -1059,6 +1116,7 @@ components:
               index: {type: integer, minimum: 0, description: "Which call this is a piece of."}
               id: {type: string, description: "On a call's first piece."}
               type: {type: string, enum: [function]}
+              extra_content: {$ref: "#/components/schemas/ExtraContent"}
               function:
                 type: object
                 required: [arguments]
@@ -1079,6 +1137,17 @@ components:
               minItems: 1
               maxItems: 2048
               items: {type: string}
+            - type: array
+              description: The tokens of one text.
+              minItems: 1
+              items: {type: integer, format: int64, minimum: 0}
+            - type: array
+              description: The tokens of several texts.
+              minItems: 1
+              maxItems: 2048
+              items:
+                type: array
+                items: {type: integer, format: int64, minimum: 0}
         encoding_format:
           type: string
           enum: [float, base64]
@@ -1134,6 +1203,7 @@ components:
         model_id: {type: string, description: "The full name, with the backend."}
         provider: {type: string, description: "The backend's name."}
         capabilities: {type: array, items: {$ref: "#/components/schemas/Capability"}}
+        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         tiers:
@@ -1259,8 +1329,26 @@ components:
               tool_call_id: {type: string, nullable: true}
               tool_id: {type: string, nullable: true}
               name: {type: string, nullable: true}
-              arguments: {description: "The object that the model gave."}
+              arguments: {description: "As in the answer."}
         tool_call_id: {type: string, nullable: true, description: "Of a tool's message: the call that it answers."}
+        files:
+          type: array
+          nullable: true
+          maxItems: 20
+          description: Uploaded files that the model gets before the content. They need the scope `runs:read`.
+          items:
+            type: object
+            required: [file_id]
+            properties:
+              file_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        reasoning_content: {type: string, nullable: true, description: "Of an assistant's message: as in the answer."}
+        vendor_state:
+          type: object
+          nullable: true
+          description: "Of an assistant's message: as in the answer. Without it, some vendors refuse to go on after a tool call."
+          properties:
+            dialect: {type: string}
+            data: {}
     InvokeTool:
       type: object
       required: [name]
@@ -1308,6 +1396,17 @@ components:
           properties:
             role: {type: string, enum: [assistant]}
             content: {type: string}
+            reasoning_content: {type: string, description: "What the model thought, if its vendor shows it."}
+            vendor_state:
+              type: object
+              description: "What the vendor wants back, unchanged, with this message in the next call."
+              required: [dialect, data]
+              properties:
+                dialect: {type: string}
+                data: {description: "For the vendor alone."}
+        finish_reason:
+          type: string
+          description: "Why the answer ended: `stop`, `length` (it reached its bound, maybe in the middle of a tool call), `tool_calls`, `content_filter`. More may come."
         tool_calls:
           type: array
           items:
@@ -1317,7 +1416,7 @@ components:
               tool_call_id: {type: string}
               tool_id: {type: string, description: "Absent when the model named a tool that was not offered."}
               name: {type: string}
-              arguments: {description: "The object that the model gave."}
+              arguments: {description: "The object that the model gave. What is no JSON, or was cut off, is a string, as the model wrote it."}
     EmbeddingOutput:
       type: object
       required: [type, embeddings]
@@ -1415,6 +1514,12 @@ components:
     RedactionType:
       type: string
       enum: [email, phone, card, iban, ssn, ip, secret]
+    Exception:
+      type: object
+      description: What is left alone although a rule finds it. Either `text` or `pattern`.
+      properties:
+        text: {type: string, minLength: 1, maxLength: 512, description: Equals what was found.}
+        pattern: {type: string, minLength: 1, maxLength: 1024, description: "In RE2's syntax. It matches the whole of what was found."}
     Expression:
       type: object
       required: [name, pattern]
@@ -1461,6 +1566,22 @@ components:
               maxItems: 32
               description: What blocks the call.
               items: {$ref: "#/components/schemas/Expression"}
+            allow:
+              type: array
+              nullable: true
+              maxItems: 256
+              description: What is left alone, such as an organisation's own addresses.
+              items: {$ref: "#/components/schemas/Exception"}
+            report_only:
+              type: boolean
+              nullable: true
+              default: false
+              description: Nothing is changed or blocked; the reasons say what would have been.
+            files:
+              type: string
+              nullable: true
+              enum: [allow, refuse]
+              description: Whether models may get images and PDFs, in which no rule can read. Left out, they are refused if `deny` has rules for what models get.
             limits: {$ref: "#/components/schemas/Limits"}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
@@ -1475,6 +1596,9 @@ components:
         redact: {type: array, items: {$ref: "#/components/schemas/RedactionType"}}
         custom: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
         deny: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
+        allow: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Exception"}}
+        report_only: {type: boolean, description: "Absent is false."}
+        files: {type: string, enum: [allow, refuse], description: "Whether models may get images and PDFs. Absent, `deny` decides."}
         limits:
           type: object
           description: Tokens of one chat; absent is no limit.
