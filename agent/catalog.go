@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -26,13 +27,6 @@ type Options struct {
 	CheckOutputSchema func(schema json.RawMessage) error
 	// ToolWarnings, if set, returns what may keep a tool from working although its definition is accepted.
 	ToolWarnings func(context.Context, *Tool) []string
-	// WaitingRuns, if set, returns an error while a member of the cluster can't execute runs that wait for calls. It keeps the agents and tools
-	// that need them from being put.
-	WaitingRuns func(storage.Reader) error
-	// RunRetention, if set, returns an error while a member of the cluster would lose how long an agent's runs are kept.
-	RunRetention func(storage.Reader) error
-	// A2A, if set, returns an error while a member of the cluster would lose to whom an agent is offered by the Agent2Agent protocol.
-	A2A func(storage.Reader) error
 	// Offers asks a server for the tools that it offers, and returns those that can't be used apart. Without it, servers offer nothing.
 	Offers func(context.Context, *Tool) ([]Offer, []LeftOut, error)
 	// Logger is optional.
@@ -49,9 +43,6 @@ type Catalog struct {
 	check    func(*Tool) error
 	schemas  func(json.RawMessage) error
 	warnings func(context.Context, *Tool) []string
-	waits    func(storage.Reader) error
-	retains  func(storage.Reader) error
-	a2a      func(storage.Reader) error
 	offers   func(context.Context, *Tool) ([]Offer, []LeftOut, error)
 }
 
@@ -62,7 +53,7 @@ func New(o Options) *Catalog {
 	}
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
-		warnings: o.ToolWarnings, waits: o.WaitingRuns, retains: o.RunRetention, a2a: o.A2A, offers: o.Offers,
+		warnings: o.ToolWarnings, offers: o.Offers,
 		agents: tenancy.Records[Agent]{Table: &o.Commands.agents, Store: o.Store, Log: o.Logger},
 		tools:  tenancy.Records[Tool]{Table: &o.Commands.tools, Store: o.Store, Log: o.Logger},
 	}
@@ -124,13 +115,13 @@ func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absen
 	if err := a.normalize(); err != nil {
 		return nil, false, 0, err
 	}
-	if err := c.executable(ctx, a.waits() || a.MemoryOwner != "", c.waits); err != nil {
+	if err := c.executable(ctx, a.waits() || a.MemoryOwner != "", feature.WaitingRuns); err != nil {
 		return nil, false, 0, err
 	}
-	if err := c.executable(ctx, a.RunRetentionMS != nil, c.retains); err != nil {
+	if err := c.executable(ctx, a.RunRetentionMS != nil, feature.RunRetention); err != nil {
 		return nil, false, 0, err
 	}
-	if err := c.executable(ctx, a.A2A != "", c.a2a); err != nil {
+	if err := c.executable(ctx, a.A2A != "", feature.A2A); err != nil {
 		return nil, false, 0, err
 	}
 	if a.OutputSchema, err = OutputSchema("agent.output_schema", a.OutputSchema, c.schemas); err != nil {
@@ -143,12 +134,12 @@ func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absen
 	return &done.Value, done.Created, index, nil
 }
 
-// executable returns an error if a definition needs what a member of the cluster can't do yet, as supported says.
-func (c *Catalog) executable(ctx context.Context, needed bool, supported func(storage.Reader) error) error {
-	if !needed || supported == nil {
+// executable returns an error if a definition needs a feature that the cluster doesn't have yet.
+func (c *Catalog) executable(ctx context.Context, needed bool, f feature.Feature) error {
+	if !needed {
 		return nil
 	}
-	return c.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return supported(s) })
+	return f.Check(ctx, c.store, storage.Read{})
 }
 
 // DeleteAgent deletes an agent, or returns fault.NotFound. Its runs remain; those that are still queued will fail.
@@ -206,7 +197,7 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 			return nil, false, 0, err
 		}
 	}
-	if err := c.executable(ctx, t.waits(), c.waits); err != nil {
+	if err := c.executable(ctx, t.waits(), feature.WaitingRuns); err != nil {
 		return nil, false, 0, err
 	}
 	t.Offers, t.LeftOut, t.Server = nil, nil, ""

@@ -39,7 +39,7 @@ func mustStore(tb testing.TB, reg *storage.Registry) *mem.Store {
 
 func newCatalog(tb testing.TB) (*agent.Catalog, *mem.Store) {
 	reg := storage.NewRegistry()
-	commands, store := agent.Define(reg, nil), mustStore(tb, reg)
+	commands, store := agent.Define(reg), mustStore(tb, reg)
 	return agent.New(agent.Options{
 		Store: store, Commands: commands,
 		Builtins: []agent.Tool{{ID: "tool.kv.put"}, {ID: "tool.echo", InputSchema: json.RawMessage(`{}`)}},
@@ -268,7 +268,7 @@ func TestCatalog_Lists(t *testing.T) {
 // An agent or tool whose definition can't be read doesn't hide the others.
 func TestCatalog_Damaged(t *testing.T) {
 	reg := storage.NewRegistry()
-	commands, store := agent.Define(reg, nil), mustStore(t, reg)
+	commands, store := agent.Define(reg), mustStore(t, reg)
 	set := storage.Define(reg, "test.set", func(tx storage.Tx, key string) (none struct{}, err error) {
 		tx.Set(key, []byte("?"))
 		return none, nil

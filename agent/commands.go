@@ -13,8 +13,6 @@ import (
 type Commands struct {
 	agents tenancy.Table[Agent]
 	tools  tenancy.Table[Tool]
-	// revisions returns why former definitions of agents can't be kept yet. It is nil if they always can.
-	revisions func(storage.Reader) error
 
 	putAgent    storage.Call[putAgent, put[Agent]]
 	deleteAgent storage.Call[remove, struct{}]
@@ -24,10 +22,9 @@ type Commands struct {
 	refreshTool storage.Call[refreshTool, Refreshed]
 }
 
-// Define registers this package's commands with reg. revisions returns why former definitions of agents can't be kept yet. It is nil if they always can.
-func Define(reg *storage.Registry, revisions func(storage.Reader) error) *Commands {
+// Define registers this package's commands with reg.
+func Define(reg *storage.Registry) *Commands {
 	c := &Commands{
-		revisions: revisions,
 		agents: tenancy.Table[Agent]{
 			Part: "agents", Noun: "agent", Plural: "agents", ListedBy: "GET /v1/agents",
 			ID:    func(a *Agent) string { return a.ID },

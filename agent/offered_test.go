@@ -5,17 +5,13 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/storage"
 )
 
 // TestCatalog_Offered: an agent is offered by the Agent2Agent protocol only when all members of the cluster would keep that, and a revert offers
 // nothing again that was withdrawn.
 func TestCatalog_Offered(t *testing.T) {
-	reg := storage.NewRegistry()
-	var missing error = fault.New(fault.UnsupportedCapability, "a member is behind")
-	c := agent.New(agent.Options{
-		Commands: agent.Define(reg, nil), Store: mustStore(t, reg), A2A: func(storage.Reader) error { return missing },
-	})
+	c, setVersion := versionedCatalog(t)
+	setVersion("4")
 	put := func(to string) error {
 		_, _, _, err := c.PutAgent(t.Context(), by("tnt_a"), agent.Agent{ID: "agt_1", A2A: to})
 		return err
@@ -23,7 +19,7 @@ func TestCatalog_Offered(t *testing.T) {
 	if err := put(agent.Public); !fault.Is(err, fault.UnsupportedCapability) {
 		t.Errorf("offered while a member is behind: %v", err)
 	}
-	missing = nil
+	setVersion("5")
 	for _, to := range []string{agent.Public, "none"} {
 		if err := put(to); err != nil {
 			t.Fatal(err)

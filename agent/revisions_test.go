@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
@@ -71,12 +72,26 @@ func TestCatalog_Revisions(t *testing.T) {
 	}
 }
 
+// versionedCatalog returns a catalog, and a function that sets the version of its store.
+func versionedCatalog(t *testing.T) (*agent.Catalog, func(version string)) {
+	reg := storage.NewRegistry()
+	commands := agent.Define(reg)
+	set := storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
+		tx.Set(feature.VersionKey, []byte(v))
+		return none, nil
+	})
+	store := mustStore(t, reg)
+	return agent.New(agent.Options{Store: store, Commands: commands}), func(version string) {
+		if _, _, err := set.Do(t.Context(), store, "", version); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // An agent that was stored before revisions were counted keeps what it was.
 func TestCatalog_Revisions_upgraded(t *testing.T) {
-	reg := storage.NewRegistry()
-	var missing error = fault.New(fault.UnsupportedCapability, "a member is behind")
-	commands := agent.Define(reg, func(storage.Reader) error { return missing })
-	c := agent.New(agent.Options{Store: mustStore(t, reg), Commands: commands})
+	c, setVersion := versionedCatalog(t)
+	setVersion("2")
 	put := func(instructions string, want int64) {
 		t.Helper()
 		if a, _, _, err := c.PutAgent(t.Context(), by("tnt_a"), agent.Agent{ID: "agt_1", Instructions: instructions}); err != nil || a.Revision != want {
@@ -88,7 +103,7 @@ func TestCatalog_Revisions_upgraded(t *testing.T) {
 	if _, _, err := c.RevertAgent(t.Context(), by("tnt_a"), "agt_1", 1); !fault.Is(err, fault.UnsupportedCapability) {
 		t.Errorf("reverted while a member can't read revisions: %v", err)
 	}
-	missing = nil
+	setVersion("3")
 	if got := fmt.Sprint(revisions(t, c, "tnt_a", 0)); got != "[1 one]" {
 		t.Error(got)
 	}

@@ -14,7 +14,7 @@ import (
 // TestCatalog_Servers: what a server offers is pinned when it is put, and changes by a refresh only. Its tools share the names of others.
 func TestCatalog_Servers(t *testing.T) {
 	reg := storage.NewRegistry()
-	commands, store := agent.Define(reg, nil), mustStore(t, reg)
+	commands, store := agent.Define(reg), mustStore(t, reg)
 	var offers []agent.Offer
 	offer := func(names ...string) {
 		offers = nil

@@ -110,10 +110,10 @@ func newWorld(t testing.TB, change func(*api.Options)) *world {
 func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *world {
 	t.Helper()
 	reg := storage.NewRegistry()
-	tenantCommands, agentCommands, memoryCommands, queueCommands := tenancy.Define(reg), agent.Define(reg, nil), memory.Define(reg), queue.Define(reg)
+	tenantCommands, agentCommands, memoryCommands, queueCommands := tenancy.Define(reg), agent.Define(reg), memory.Define(reg), queue.Define(reg)
 	modelCommands, policyCommands, meterCommands := model.Define(reg), policy.Define(reg), meter.Define(reg)
 	memberCommands, peeringCommands := registry.Define(reg), registry.DefinePeerings(reg)
-	runCommands, routeCommands := run.Define(reg, tenantCommands, agentCommands, func(storage.Reader) error { return nil }), placement.Define(reg)
+	runCommands, routeCommands := run.Define(reg, tenantCommands, agentCommands), placement.Define(reg)
 	forwardCommands := forward.Define(reg, runCommands)
 	w := &world{t: t, org: trusttest.New(t, organization+".test"), federation: "127.0.0.1:8421"}
 	w.cut = storage.Define(reg, "test.cut", func(tx storage.Tx, a cutArgs) (none struct{}, err error) {
@@ -126,7 +126,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Store: w.store, Commands: peeringCommands, Denials: w, Cluster: func() registry.Cluster { return record },
 		Addresses: func() []string { return []string{w.federation} },
 	})
-	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: oidc.Define(reg, nil)})
+	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: oidc.Define(reg)})
 	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands, Tokens: w.issuers})
 	w.periods = audit.NewRetention(audit.RetentionOptions{Store: w.store, Commands: audit.Define(reg), Signer: unsigned{}})
 	w.memory = memory.New(memory.Options{Store: w.store, Commands: memoryCommands})
@@ -134,13 +134,13 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	tariff, err := meter.New(meter.Options{})
 	w.must(err)
 	prices := meter.NewPrices(meter.PricesOptions{Store: w.store, Commands: meterCommands, Meter: tariff})
-	w.backends, err = backend.New(backend.Options{Store: w.store, Commands: backend.Define(reg, nil), Taken: []string{builtin.Name}, Seal: trust.NewSealKey()})
+	w.backends, err = backend.New(backend.Options{Store: w.store, Commands: backend.Define(reg), Taken: []string{builtin.Name}, Seal: trust.NewSealKey()})
 	w.must(err)
 	w.backups = backup.New(backup.Options{
-		Store: w.store, Commands: backup.Define(reg, func(storage.Reader) error { return nil }), Seal: trust.NewSealKey(),
+		Store: w.store, Commands: backup.Define(reg), Seal: trust.NewSealKey(),
 		Backup: func(context.Context) (*replica.Backup, error) { return nil, errors.New("this store has no copies") },
 	})
-	w.files = file.New(file.Options{Store: w.store, Commands: file.Define(reg, func(storage.Reader) error { return nil })})
+	w.files = file.New(file.Options{Store: w.store, Commands: file.Define(reg)})
 	gateway, err := model.New(model.Options{
 		Providers: []model.Provider{builtin.New()}, Connected: w.backends.Connected, Policy: policy.New(policy.Options{Lookup: w.sets.Lookup}), Routes: route.New(route.Options{}),
 		Meter: tariff, Budget: model.NewLedger(w.store, modelCommands), NodeID: "stk_a", Files: w.files,
@@ -150,7 +150,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), noFetch{}), tool.KindHTTP: tool.NewWebhook(noFetch{}),
 	}})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands, Builtins: tool.Builtins(), CheckTool: tools.Check, ToolWarnings: tools.Warnings})
-	w.webhooks = webhook.New(webhook.Options{Store: w.store, Commands: webhook.Define(reg, func(storage.Reader) error { return nil }), Client: noFetch{}, Seal: trust.NewSealKey()})
+	w.webhooks = webhook.New(webhook.Options{Store: w.store, Commands: webhook.Define(reg), Client: noFetch{}, Seal: trust.NewSealKey()})
 	w.routes, w.others = placement.NewRoutes(placement.RoutesOptions{Store: w.store, Commands: routeCommands}), new(others)
 	placer := placement.New(placement.Options{
 		Routes: w.routes, Agents: w.catalog, Nodes: w.others, Peers: w.others, Peerings: w.others, StackID: "stk_a", Organization: "acme",
@@ -160,7 +160,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	w.runs = run.New(run.Options{
 		Store: w.store, Commands: runCommands, QueueCommands: queueCommands, StackID: "stk_a", Organization: "acme", Region: "local", Session: sessions, Policy: gateway, Placer: placer, Files: w.files,
 	})
-	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: schedule.Define(reg, func(storage.Reader) error { return nil }), Runs: w.runs, Principals: w.tenants})
+	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: schedule.Define(reg), Runs: w.runs, Principals: w.tenants})
 	runtime := loop.New(loop.Options{
 		StackID: "stk_a", Runs: w.runs, Leases: sessions, Agents: w.catalog, Tenants: w.tenants, Gateway: gateway, Tools: tools, Deltas: hub.Delta,
 	})

@@ -73,7 +73,7 @@ func TestTargets_Schedule(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		reg := storage.NewRegistry()
-		commands := backup.Define(reg, func(storage.Reader) error { return nil })
+		commands := backup.Define(reg)
 		store := mem.New(mem.Options{Registry: reg})
 		var broken atomic.Bool
 		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context) (*replica.Backup, error) {
@@ -127,7 +127,7 @@ func TestTargets_Share(t *testing.T) {
 	dir, stream := t.TempDir(), copied(t)
 	synctest.Test(t, func(t *testing.T) {
 		reg := storage.NewRegistry()
-		commands := backup.Define(reg, func(storage.Reader) error { return nil })
+		commands := backup.Define(reg)
 		store := mem.New(mem.Options{Registry: reg})
 		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context) (*replica.Backup, error) {
 			return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(stream)), Size: int64(len(stream))}, nil
@@ -170,7 +170,7 @@ func TestTargets_Share(t *testing.T) {
 // Requirements: N7.
 func TestTargets_Keep(t *testing.T) {
 	reg := storage.NewRegistry()
-	commands := backup.Define(reg, func(storage.Reader) error { return nil })
+	commands := backup.Define(reg)
 	store := mem.New(mem.Options{Registry: reg})
 	targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context) (*replica.Backup, error) {
 		return nil, errors.New("not now")
@@ -219,7 +219,7 @@ func TestTargets_Tried(t *testing.T) {
 	stream, dir := copied(t), t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		reg := storage.NewRegistry()
-		commands := backup.Define(reg, func(storage.Reader) error { return nil })
+		commands := backup.Define(reg)
 		store := mem.New(mem.Options{Registry: reg})
 		takes := time.Second
 		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(ctx context.Context) (*replica.Backup, error) {

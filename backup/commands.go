@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -23,11 +24,11 @@ type Commands struct {
 	report storage.Call[reportArgs, struct{}]
 }
 
-// Define registers the commands with reg. usable returns an error while a member of the cluster would not make the backups that it leads.
-func Define(reg *storage.Registry, usable func(storage.Reader) error) *Commands {
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
 	return &Commands{
 		put: storage.Define(reg, "backup.target.put", func(tx storage.Tx, a putArgs) (putResult, error) {
-			if err := usable(tx); err != nil {
+			if err := feature.BackupTargets.Require(tx); err != nil {
 				return putResult{}, err
 			}
 			return a.run(tx)

@@ -26,7 +26,7 @@ func TestTargets_Deleted(t *testing.T) {
 	ours := noted(t, `{"cluster_id":"clu_a","seal_key":"one"}`)
 	synctest.Test(t, func(t *testing.T) {
 		reg := storage.NewRegistry()
-		commands := backup.Define(reg, func(storage.Reader) error { return nil })
+		commands := backup.Define(reg)
 		remove := storage.Define(reg, "test.remove", func(tx storage.Tx, tenantID string) (struct{}, error) {
 			tx.Set(tenancy.DeletionKeys+tenantID, []byte(`{"tenant_id":"`+tenantID+`","status":"ending_runs","requested_at":"2026-11-25T08:00:00Z"}`))
 			return struct{}{}, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/a2a"
 	openaiwire "github.com/nexixai/agentos/api/openai"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/peer/forward"
@@ -17,13 +18,48 @@ import (
 func (n *Node) newAPI() (*api.Server, error) {
 	w := &n.w
 	d, err := api.New(api.Options{
-		Preconditions: n.preconditions,
-		Store:         w.store, Tenants: w.directory, Issuers: w.issuers, Runs: w.runs, Events: w.hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: w.gateway, Rulesets: w.rulesets, Prices: w.prices, Backends: w.backends, Backups: w.backups, Cluster: n.cluster.membership, Peerings: n.pairing(), Routes: w.routes, Placement: w.placer, OpenAI: openaiwire.Dialect{Vocabulary: w.meter.Text}, A2A: a2a.Protocol{},
-		Denials: w.denials, AuditRetention: w.auditRetention, Observe: w.metrics.request, Dependencies: n.dependencies,
-		Executor: forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: w.commands.forward, Runs: w.runs, ClusterID: n.dir.id.ClusterID}),
-		About:    n.about(), Peers: n.federation.peers,
-		Federation: &api.Federation{Active: n.activePeering, Members: n.federationAddresses, Nodes: n.nodeNames, CAs: n.peerCAs, Load: n.load, Connected: n.connected, RecordContact: n.federation.peers.RecordCall},
-		Recover:    n.recoverAdmin, AdminApart: n.o.Mode == Prod, AllowedOrigins: n.o.APIAllowOrigins, Logger: n.log.Named("api"),
+		Preconditions:  n.preconditions,
+		Store:          w.store,
+		Tenants:        w.directory,
+		Issuers:        w.issuers,
+		Runs:           w.runs,
+		Events:         w.hub,
+		Catalog:        w.catalog,
+		Webhooks:       w.webhooks,
+		Schedules:      w.schedules,
+		Files:          w.files,
+		Memory:         w.memory,
+		Models:         w.gateway,
+		Rulesets:       w.rulesets,
+		Prices:         w.prices,
+		Backends:       w.backends,
+		Backups:        w.backups,
+		Cluster:        n.cluster.membership,
+		Peerings:       n.pairing(),
+		Routes:         w.routes,
+		Placement:      w.placer,
+		OpenAI:         openaiwire.Dialect{Vocabulary: w.meter.Text},
+		A2A:            a2a.Protocol{},
+		Denials:        w.denials,
+		AuditRetention: w.auditRetention,
+		Observe:        w.metrics.request,
+		Dependencies:   n.dependencies,
+		Executor:       forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: w.commands.forward, Runs: w.runs, ClusterID: n.dir.id.ClusterID}),
+		About:          n.about(),
+		Peers:          n.federation.peers,
+		Federation: &api.Federation{
+			Active:        n.activePeering,
+			Members:       n.federationAddresses,
+			Nodes:         n.nodeNames,
+			CAs:           n.peerCAs,
+			Load:          n.load,
+			Connected:     n.connected,
+			RecordContact: n.federation.peers.RecordCall,
+		},
+		Recover:        n.recoverAdmin,
+		AdminApart:     n.o.Mode == Prod,
+		AllowedOrigins: n.o.APIAllowOrigins,
+		Logger:         n.log.Named("api"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("api: %w", err)
@@ -67,8 +103,8 @@ func (n *Node) dependencies(context.Context) map[string]error {
 
 // preconditions returns an error while a member of the cluster would ignore those of changes. Only the error needs the store.
 func (n *Node) preconditions(ctx context.Context) error {
-	if n.cluster.members.Load().StoreVersion() >= 5 {
+	if feature.Preconditions.In(n.cluster.members.Load().StoreVersion()) {
 		return nil
 	}
-	return n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error { return version5(r) })
+	return feature.Preconditions.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale})
 }

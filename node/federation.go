@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/directory"
@@ -226,7 +227,7 @@ func (n *Node) nodeNames() []string {
 
 // followsCAs reports whether this cluster follows a peer that replaces its CA.
 func (n *Node) followsCAs() bool {
-	return n.cluster.members.Load().StoreVersion() >= registry.CAsVersion
+	return feature.CAReplacement.In(n.cluster.members.Load().StoreVersion())
 }
 
 // peerCAs returns what peers are told about this organisation's CAs.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
@@ -15,34 +16,22 @@ import (
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/route"
-	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
 
-// backendsVersion is the store version with which connected backends came.
-const backendsVersion = 2
-
-// workersUsable returns an error while runs can't wait for the calls of tool workers.
-func (n *Node) workersUsable() error {
-	return n.w.store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error { return version3(r) })
-}
-
-// questionsUsable returns an error while runs can't wait for the answers to questions of MCP servers.
-func (n *Node) questionsUsable() error {
-	return n.w.store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error { return version4(r) })
+// gate returns a function that fails while this node's copy of the store lacks the feature.
+func (n *Node) gate(f feature.Feature) func() error {
+	return func() error {
+		return f.Check(context.Background(), n.w.store, storage.Read{Consistency: storage.Stale})
+	}
 }
 
 // checkOutputSchema returns an error if answers can't be checked against schema.
 func (n *Node) checkOutputSchema(schema json.RawMessage) error {
-	if err := n.workersUsable(); err != nil {
+	if err := n.gate(feature.OutputSchemas)(); err != nil {
 		return err
 	}
 	return n.w.tools.CheckSchema(schema)
-}
-
-// backendsUsable returns an error while a member of the cluster can't read connected backends.
-func backendsUsable(r storage.Reader) error {
-	return registry.RequireStoreVersion(r, backendsVersion)
 }
 
 // openModels creates Stack B.
@@ -68,8 +57,16 @@ func (n *Node) openModels(context.Context) error {
 	w.files = file.New(file.Options{Store: w.store, Commands: w.commands.file, Logger: n.log.Named("file")})
 	w.router = route.New(route.Options{})
 	w.gateway, err = model.New(model.Options{
-		Providers: own, Connected: w.backends.Connected, Policy: policy.New(policy.Options{Lookup: w.rulesets.Lookup}), Routes: w.router, Meter: tariff, Observer: w.metrics,
-		Budget: model.NewLedger(w.store, w.commands.model), Files: w.files, NodeID: n.dir.id.StackID, Logger: n.log.Named("model"),
+		Providers: own,
+		Connected: w.backends.Connected,
+		Policy:    policy.New(policy.Options{Lookup: w.rulesets.Lookup}),
+		Routes:    w.router,
+		Meter:     tariff,
+		Observer:  w.metrics,
+		Budget:    model.NewLedger(w.store, w.commands.model),
+		Files:     w.files,
+		NodeID:    n.dir.id.StackID,
+		Logger:    n.log.Named("model"),
 	})
 	if err != nil {
 		return fmt.Errorf("models: %w", err)

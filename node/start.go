@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/internal/running"
@@ -105,30 +106,18 @@ type commands struct {
 	forward  *forward.Commands
 }
 
-// version3 returns an error while a member of the cluster can't read what came with the third store version: runs that wait for calls, and
-// former definitions of agents.
-func version3(r storage.Reader) error { return registry.RequireStoreVersion(r, 3) }
-
-// version4 returns an error while a member of the cluster can't read what came with the fourth store version: files, and runs from
-// elsewhere that wait.
-func version4(r storage.Reader) error { return registry.RequireStoreVersion(r, 4) }
-
-// version5 returns an error while a member of the cluster can't read what came with the fifth store version: deleted tenants, audit logs
-// without their beginning, what nodes send elsewhere, and agents that are offered to others.
-func version5(r storage.Reader) error { return registry.RequireStoreVersion(r, 5) }
-
 func define() commands {
 	reg := storage.NewRegistry()
-	c := commands{registry: reg, tenancy: tenancy.Define(reg), audit: audit.Define(reg), file: file.Define(reg, version4), agent: agent.Define(reg, version3)}
-	c.feed = feed.Define(reg, version5)
+	c := commands{registry: reg, tenancy: tenancy.Define(reg), audit: audit.Define(reg), file: file.Define(reg), agent: agent.Define(reg)}
+	c.feed = feed.Define(reg)
 	c.sweep = sweep.Define(reg, c.file.Expire)
-	c.issuers = oidc.Define(reg, version5)
-	c.backup = backup.Define(reg, version5)
+	c.issuers = oidc.Define(reg)
+	c.backup = backup.Define(reg)
 	c.memory, c.queue, c.model = memory.Define(reg), queue.Define(reg), model.Define(reg)
 	c.policy, c.meter = policy.Define(reg), meter.Define(reg)
-	c.backend = backend.Define(reg, backendsUsable)
-	c.run = run.Define(reg, c.tenancy, c.agent, version3)
-	c.webhook, c.schedule = webhook.Define(reg, version3), schedule.Define(reg, version3)
+	c.backend = backend.Define(reg)
+	c.run = run.Define(reg, c.tenancy, c.agent)
+	c.webhook, c.schedule = webhook.Define(reg), schedule.Define(reg)
 	c.members, c.peerings = registry.Define(reg), registry.DefinePeerings(reg)
 	c.routes = placement.Define(reg)
 	c.reports = registry.DefineReports(reg)
@@ -172,13 +161,13 @@ func (n *Node) openTenancy(context.Context) error {
 	n.down.close("issuers", w.issuers.Close)
 	w.metrics.total("issuer_fetches_total", "How often this node has read the keys of issuers.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.total("issuer_fetch_failures_total", "How often that has failed.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
-	w.directory = tenancy.New(tenancy.Options{Store: w.store, Commands: w.commands.tenancy, Tokens: w.issuers, WaitingRuns: version3, Files: version4, RunRetention: version4, Deletion: version5, Unended: run.Unended, Logger: n.log.Named("tenancy")})
+	w.directory = tenancy.New(tenancy.Options{Store: w.store, Commands: w.commands.tenancy, Tokens: w.issuers, Unended: run.Unended, Logger: n.log.Named("tenancy")})
 	n.down.close("tenants", w.directory.Close)
 	sweeper := sweep.New(sweep.Options{Store: w.store, Commands: w.commands.sweep, Logger: n.log.Named("sweep")})
 	n.down.close("sweeper", sweeper.Close)
 	w.denials = audit.New(audit.Options{Store: w.store, Commands: w.commands.audit, Logger: n.log.Named("audit")})
 	n.down.close("refusals", w.denials.Close)
-	retention := audit.RetentionOptions{Store: w.store, Commands: w.commands.audit, Signer: signer{n.cluster.credentials.tls, n}, Usable: version5, Logger: n.log.Named("audit")}
+	retention := audit.RetentionOptions{Store: w.store, Commands: w.commands.audit, Signer: signer{n.cluster.credentials.tls, n}, Logger: n.log.Named("audit")}
 	if n.o.PostgresURLFile != "" {
 		retention.Copied = func(tenantID string) uint64 { return w.postgres.Copied(tenantID) } // which is opened before the store starts
 	}
@@ -234,21 +223,33 @@ func (n *Node) openAgents(context.Context) error {
 		return err
 	}
 	n.openWebhooks()
-	servers := tool.NewServer(tool.ServerOptions{Client: w.outside, Usable: n.workersUsable, Waits: n.questionsUsable, Reported: n.reportedTools, Version: n.o.Build.Version})
+	servers := tool.NewServer(tool.ServerOptions{
+		Client:   w.outside,
+		Usable:   n.gate(feature.ToolWorkers),
+		Waits:    n.gate(feature.ServerQuestions),
+		Reported: n.reportedTools,
+		Version:  n.o.Build.Version,
+	})
 	n.down.close("MCP servers", servers.Close)
 	w.tools = tool.New(tool.Options{
 		Kinds: map[string]tool.Kind{
 			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.public),
 			tool.KindHTTP:    tool.NewWebhook(w.outside),
-			tool.KindWorker:  &tool.Worker{Usable: n.workersUsable},
+			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
 			tool.KindAgent:   tool.Agents{},
 			tool.KindMCP:     servers,
 		},
 		Logger: n.log.Named("tool"),
 	})
 	w.catalog = agent.New(agent.Options{
-		Store: w.store, Commands: w.commands.agent, Builtins: tool.Builtins(), CheckTool: w.tools.Check, CheckOutputSchema: n.checkOutputSchema,
-		ToolWarnings: w.tools.Warnings, WaitingRuns: version3, RunRetention: version4, A2A: version5, Offers: w.tools.Offers, Logger: n.log,
+		Store:             w.store,
+		Commands:          w.commands.agent,
+		Builtins:          tool.Builtins(),
+		CheckTool:         w.tools.Check,
+		CheckOutputSchema: n.checkOutputSchema,
+		ToolWarnings:      w.tools.Warnings,
+		Offers:            w.tools.Offers,
+		Logger:            n.log,
 	})
 	w.hub = event.New(event.Options{Store: w.store, Organization: n.o.Organization, Heartbeat: heartbeat})
 	n.down.close("event hub", w.hub.Close)
@@ -257,8 +258,20 @@ func (n *Node) openAgents(context.Context) error {
 	})
 	w.placer = n.newPlacer()
 	w.runs = run.New(run.Options{
-		Store: w.store, Commands: w.commands.run, QueueCommands: w.commands.queue, StackID: who.StackID, Organization: n.o.Organization, Region: n.o.Region,
-		Session: w.sessions, Policy: w.gateway, Placer: w.placer, Files: w.files, CheckAnswer: w.tools.CheckAnswer, CheckOutputSchema: n.checkOutputSchema, WaitsAbroad: version4, Resumed: w.running.Resumed, Logger: n.log.Named("run"),
+		Store:             w.store,
+		Commands:          w.commands.run,
+		QueueCommands:     w.commands.queue,
+		StackID:           who.StackID,
+		Organization:      n.o.Organization,
+		Region:            n.o.Region,
+		Session:           w.sessions,
+		Policy:            w.gateway,
+		Placer:            w.placer,
+		Files:             w.files,
+		CheckAnswer:       w.tools.CheckAnswer,
+		CheckOutputSchema: n.checkOutputSchema,
+		Resumed:           w.running.Resumed,
+		Logger:            n.log.Named("run"),
 	})
 	n.down.close("runs", w.runs.Close)
 	if err := n.openReceivers(); err != nil {
@@ -280,7 +293,13 @@ func (n *Node) openAgents(context.Context) error {
 		Runs: w.runs, Leases: w.sessions, Peers: n.federation.peers, Peerings: n.cluster.peerings, Wire: wire{n.federation.links},
 		ClusterID: n.dir.id.ClusterID, StackID: who.StackID, Deltas: w.hub.Delta, Now: w.running.Now, Observer: w.metrics, Logger: n.log.Named("forward"),
 	})
-	notifier := forward.NewNotifier(forward.NotifierOptions{Store: w.store, News: w.runs, Peers: n.federation.peers, Wire: wire{n.federation.links}, Logger: n.log.Named("notify")})
+	notifier := forward.NewNotifier(forward.NotifierOptions{
+		Store:  w.store,
+		News:   w.runs,
+		Peers:  n.federation.peers,
+		Wire:   wire{n.federation.links},
+		Logger: n.log.Named("notify"),
+	})
 	n.down.close("notifier", notifier.Close)
 	return nil
 }

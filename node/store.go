@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
@@ -51,7 +52,7 @@ func (n *Node) checkVersion(ctx context.Context) error {
 }
 
 func readable(r storage.Reader, stackID string, highest int) error {
-	version, err := registry.GetStoreVersion(r)
+	version, err := feature.StoreVersion(r)
 	if err != nil {
 		return err
 	}

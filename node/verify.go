@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
@@ -86,7 +87,7 @@ func (r *BackupReport) read(s storage.Snapshot, seal *trust.SealKey) error {
 		return err
 	}
 	r.Organization, r.ClusterID = record.Organization, record.ID
-	if r.StoreVersion, err = registry.GetStoreVersion(s); err != nil {
+	if r.StoreVersion, err = feature.StoreVersion(s); err != nil {
 		return err
 	}
 	tenants := []string{""} // the platform's chain

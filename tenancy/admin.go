@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -73,35 +74,35 @@ func (d *Directory) newTenant(ctx context.Context, c TenantCreate) (*Tenant, err
 		c.ID = id.New(id.Tenant)
 	}
 	t := c.tenant()
-	if err := d.storable(ctx, t.RunRetentionMS, d.retains); err != nil {
+	if err := d.storable(ctx, t.RunRetentionMS, feature.RunRetention); err != nil {
 		return nil, err
 	}
-	if err := d.storable(ctx, t.Quotas.Runs.MaxWaitingRuns, d.waits); err != nil {
+	if err := d.storable(ctx, t.Quotas.Runs.MaxWaitingRuns, feature.WaitingRuns); err != nil {
 		if c.Quotas.Runs.MaxWaitingRuns.Set {
 			return nil, err
 		}
 		t.Quotas.Runs.MaxWaitingRuns = nil
 	}
-	if err := d.storable(ctx, c.Quotas.Storage.MaxFileBytes.Value, d.files); err != nil { // the plan's default comes back by itself
+	if err := d.storable(ctx, c.Quotas.Storage.MaxFileBytes.Value, feature.Files); err != nil { // the plan's default comes back by itself
 		return nil, err
 	}
 	return t, t.validate("tenant_create.")
 }
 
-// storable returns an error if limit is set and a member of the cluster would lose it, as known says.
-func (d *Directory) storable(ctx context.Context, limit *int64, known func(storage.Reader) error) error {
-	if limit == nil || known == nil {
+// storable returns an error if limit is set and the cluster doesn't have its feature yet.
+func (d *Directory) storable(ctx context.Context, limit *int64, f feature.Feature) error {
+	if limit == nil {
 		return nil
 	}
-	return d.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return known(s) })
+	return f.Check(ctx, d.store, storage.Read{})
 }
 
 // storableAll is storable for all limits that not every version knows.
 func (d *Directory) storableAll(ctx context.Context, waitingRuns, fileBytes *int64) error {
-	if err := d.storable(ctx, waitingRuns, d.waits); err != nil {
+	if err := d.storable(ctx, waitingRuns, feature.WaitingRuns); err != nil {
 		return err
 	}
-	return d.storable(ctx, fileBytes, d.files)
+	return d.storable(ctx, fileBytes, feature.Files)
 }
 
 // UpdateTenant changes the fields of a tenant that are set in u. A tenant admin may change the name, the default policy, the
@@ -119,7 +120,7 @@ func (d *Directory) UpdateTenant(ctx context.Context, by Actor, tenantID string,
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := d.storable(ctx, u.RunRetentionMS.Value, d.retains); err != nil {
+	if err := d.storable(ctx, u.RunRetentionMS.Value, feature.RunRetention); err != nil {
 		return nil, 0, err
 	}
 	if err := d.storableAll(ctx, u.Quotas.Runs.MaxWaitingRuns.Value, u.Quotas.Storage.MaxFileBytes.Value); err != nil {

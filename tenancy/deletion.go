@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -211,10 +212,8 @@ func (d *Directory) DeleteTenant(ctx context.Context, by Actor, tenantID string)
 	if by.Auth.HomeTenantID == tenantID {
 		return nil, 0, fault.New(fault.Conflict, "Your own key belongs to this tenant; use a platform admin's key of another one.")
 	}
-	if d.deletes != nil {
-		if err := d.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return d.deletes(s) }); err != nil {
-			return nil, 0, err
-		}
+	if err := feature.TenantDeletion.Check(ctx, d.store, storage.Read{}); err != nil {
+		return nil, 0, err
 	}
 	a, err := by.act("tenant.delete", tenantID)
 	if err != nil {

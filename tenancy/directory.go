@@ -23,16 +23,8 @@ type Options struct {
 	Store    storage.Store
 	Commands *Commands
 	Logger   *zap.Logger
-	// WaitingRuns, if set, returns an error while a member of the cluster can't store limits on waiting runs.
-	WaitingRuns func(storage.Reader) error
-	// Files does the same for limits on files.
-	Files func(storage.Reader) error
-	// RunRetention, if set, returns an error while a member of the cluster would lose how long a tenant's runs are kept.
-	RunRetention func(storage.Reader) error
 	// Tokens accepts tokens of issuers; nil accepts API keys alone.
 	Tokens Tokens
-	// Deletion, if set, returns an error while a member of the cluster doesn't know deleted tenants, and would use their ids again.
-	Deletion func(storage.Reader) error
 	// Unended says which runs a tenant's deletion waits for that began at since; nil leaves that out.
 	Unended func(r storage.Reader, tenantID string, since time.Time) ([]UnendedRuns, error)
 	// Now is the clock that decides whether keys have expired; nil means time.Now.
@@ -42,13 +34,11 @@ type Options struct {
 // Directory looks up tenants and keys. It keeps them in memory, updated by a watch on the store. A name is reported as
 // not found only after memory has caught up with the cluster. A Directory is safe for concurrent use.
 type Directory struct {
-	store storage.Store
-	cmds  *Commands
-	now   func() time.Time
-	// waits, files, retains and deletes are Options.WaitingRuns, Files, RunRetention and Deletion.
-	waits, files, retains, deletes func(storage.Reader) error
-	tokens                         Tokens
-	unended                        func(r storage.Reader, tenantID string, since time.Time) ([]UnendedRuns, error)
+	store   storage.Store
+	cmds    *Commands
+	now     func() time.Time
+	tokens  Tokens
+	unended func(r storage.Reader, tenantID string, since time.Time) ([]UnendedRuns, error)
 
 	tenants   Records[Tenant]
 	keys      Records[keyRecord]
@@ -67,7 +57,7 @@ func New(o Options) *Directory {
 		o.Now = time.Now
 	}
 	d := &Directory{
-		store: o.Store, cmds: o.Commands, now: o.Now, waits: o.WaitingRuns, files: o.Files, retains: o.RunRetention, tokens: o.Tokens, deletes: o.Deletion,
+		store: o.Store, cmds: o.Commands, now: o.Now, tokens: o.Tokens,
 		unended: o.Unended, memory: follow(o.Store, o.Logger),
 	}
 	d.tenants = Records[Tenant]{Table: &o.Commands.tenants, Store: o.Store, Log: o.Logger}

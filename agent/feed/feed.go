@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -166,23 +167,22 @@ func Held(r storage.Reader) (from time.Time, err error) {
 
 // Commands are the commands that change the feed.
 type Commands struct {
-	usable func(storage.Reader) error
-	open   storage.Call[registered, struct{}]
-	close  storage.Call[closeArgs, struct{}]
-	done   storage.Call[doneArgs, struct{}]
+	open  storage.Call[registered, struct{}]
+	close storage.Call[closeArgs, struct{}]
+	done  storage.Call[doneArgs, struct{}]
 }
 
-// Define registers the commands with reg. usable returns an error while a member of the cluster doesn't know of the feed.
-func Define(reg *storage.Registry, usable func(storage.Reader) error) *Commands {
-	c := &Commands{usable: usable}
-	c.open = storage.Define(reg, "feed.open", c.evalOpen)
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
+	c := new(Commands)
+	c.open = storage.Define(reg, "feed.open", evalOpen)
 	c.close = storage.Define(reg, "feed.close", evalClose)
 	c.done = storage.Define(reg, "feed.done", evalDone)
 	return c
 }
 
-func (c *Commands) evalOpen(tx storage.Tx, a registered) (none struct{}, err error) {
-	if err := c.usable(tx); err != nil {
+func evalOpen(tx storage.Tx, a registered) (none struct{}, err error) {
+	if err := feature.Feed.Require(tx); err != nil {
 		return none, err
 	}
 	list, err := readReceivers(tx)

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/agent/feed"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 )
@@ -63,15 +64,19 @@ type ending struct {
 
 // world is a store in which runs end.
 type world struct {
-	store    *mem.Store
-	service  *feed.Service
-	end      storage.Call[ending, struct{}]
-	unusable error
+	store   *mem.Store
+	service *feed.Service
+	end     storage.Call[ending, struct{}]
+	version storage.Call[string, struct{}]
 }
 
 func newWorld(targets map[string]feed.Target) *world {
 	w, reg := new(world), storage.NewRegistry()
-	commands := feed.Define(reg, func(storage.Reader) error { return w.unusable })
+	commands := feed.Define(reg)
+	w.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
+		tx.Set(feature.VersionKey, []byte(v))
+		return none, nil
+	})
 	w.end = storage.Define(reg, "test.end", func(tx storage.Tx, e ending) (none struct{}, err error) {
 		return none, feed.Note(tx, "tnt_a", e.RunID, 7, !e.Waiting)
 	})
@@ -169,7 +174,9 @@ func TestFeed_bounded(t *testing.T) {
 func TestFeed_off(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(map[string]feed.Target{"away": {Receiver: &receiver{hangs: true}}})
-		w.unusable = errors.New("a member is behind")
+		if _, _, err := w.version.Do(t.Context(), w.store, "", "4"); err != nil {
+			t.Fatal(err)
+		}
 		w.store.Start()
 		defer w.close()
 		time.Sleep(time.Minute)
@@ -179,7 +186,7 @@ func TestFeed_off(t *testing.T) {
 	})
 	synctest.Test(t, func(t *testing.T) {
 		reg := storage.NewRegistry()
-		commands := feed.Define(reg, func(storage.Reader) error { return nil })
+		commands := feed.Define(reg)
 		store := mem.New(mem.Options{Registry: reg})
 		with := feed.New(feed.Options{Store: store, Commands: commands, Targets: map[string]feed.Target{"old": {Receiver: new(receiver)}}})
 		defer with.Close()

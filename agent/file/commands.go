@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -20,7 +21,6 @@ const uploadTime = 15 * time.Minute
 // Commands are the commands that change files.
 type Commands struct {
 	table  tenancy.Table[stored]
-	usable func(storage.Reader) error
 	write  storage.Call[writeArgs, struct{}]
 	commit storage.Call[commitArgs, committed]
 	drop   storage.Call[dropArgs, struct{}]
@@ -28,9 +28,9 @@ type Commands struct {
 	touch  storage.Call[dropArgs, struct{}]
 }
 
-// Define registers the commands with reg. usable returns an error while a member of the cluster can't read files.
-func Define(reg *storage.Registry, usable func(storage.Reader) error) *Commands {
-	c := &Commands{usable: usable, table: newTable()}
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
+	c := &Commands{table: newTable()}
 	c.write = storage.Define(reg, "file.write", c.evalWrite)
 	c.commit = storage.Define(reg, "file.commit", c.evalCommit)
 	c.drop = storage.Define(reg, "file.drop", c.evalDrop)
@@ -112,7 +112,7 @@ func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err err
 	case u == nil && a.Piece > 0:
 		return none, errGivenUp()
 	case u == nil:
-		if err := c.usable(tx); err != nil {
+		if err := feature.Files.Require(tx); err != nil {
 			return none, err
 		}
 		u = new(upload)

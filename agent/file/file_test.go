@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
@@ -35,7 +36,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	reg := storage.NewRegistry()
-	w, commands := &world{T: t}, file.Define(reg, func(storage.Reader) error { return nil })
+	w, commands := &world{T: t}, file.Define(reg)
 	tenants, sweeps := tenancy.Define(reg), sweep.Define(reg, commands.Expire)
 	w.do = storage.Define(reg, "test.do", func(tx storage.Tx, f func(storage.Tx) error) (none struct{}, err error) { return none, f(tx) })
 	w.store = mem.New(mem.Options{Registry: reg})
@@ -235,13 +236,19 @@ func TestCreate_Again(t *testing.T) {
 // TestCreate_Upgrade: while a member of the cluster can't read files, none may be stored.
 func TestCreate_Upgrade(t *testing.T) {
 	reg := storage.NewRegistry()
-	behind := fault.New(fault.UnsupportedCapability, "stk_b is behind.")
-	commands := file.Define(reg, func(storage.Reader) error { return behind })
+	commands := file.Define(reg)
+	setVersion := storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
+		tx.Set(feature.VersionKey, []byte(v))
+		return none, nil
+	})
 	store := mem.New(mem.Options{Registry: reg})
 	store.Start()
 	defer store.Close()
+	if _, _, err := setVersion.Do(t.Context(), store, "", "3"); err != nil {
+		t.Fatal(err)
+	}
 	s := file.New(file.Options{Store: store, Commands: commands})
-	if _, _, _, err := s.Create(t.Context(), actor("tnt_a", ""), file.Upload{Name: "a", Body: strings.NewReader("x")}); !errors.Is(err, behind) {
+	if _, _, _, err := s.Create(t.Context(), actor("tnt_a", ""), file.Upload{Name: "a", Body: strings.NewReader("x")}); !fault.Is(err, fault.UnsupportedCapability) {
 		t.Errorf("an upload during an upgrade: %v", err)
 	}
 }

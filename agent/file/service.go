@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -105,7 +106,7 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *Fi
 // begin reports whether a file was uploaded under an idempotency key, or returns an error while there can't be any files.
 func (s *Service) begin(ctx context.Context, key string) (known bool, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		if err := s.c.usable(r); err != nil || key == "" {
+		if err := feature.Files.Require(r); err != nil || key == "" {
 			return err
 		}
 		raw, err := r.Get(key)

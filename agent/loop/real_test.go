@@ -76,9 +76,9 @@ func (noFetch) Do(*http.Request) (*http.Response, error) {
 func newNode(tb testing.TB, quotas string) *node {
 	tb.Helper()
 	reg := storage.NewRegistry()
-	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg, nil)
+	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg)
 	n := &node{queue: queue.Define(reg)}
-	runCommands, memoryCommands := run.Define(reg, tenantCommands, agentCommands, func(storage.Reader) error { return nil }), memory.Define(reg)
+	runCommands, memoryCommands := run.Define(reg, tenantCommands, agentCommands), memory.Define(reg)
 	n.store = mem.New(mem.Options{Registry: reg})
 	n.tenants = tenancy.New(tenancy.Options{Store: n.store, Commands: tenantCommands})
 	n.memory = memory.New(memory.Options{Store: n.store, Commands: memoryCommands})

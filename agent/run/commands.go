@@ -10,8 +10,6 @@ import (
 type Commands struct {
 	tenants *tenancy.Commands
 	agents  *agent.Commands
-	// parks returns why runs can't wait for calls yet, or nil.
-	parks func(storage.Reader) error
 
 	create   storage.Call[createArgs, created]
 	append   storage.Call[Append, uint64]
@@ -39,10 +37,9 @@ type Commands struct {
 	reopen   storage.Call[reopenArgs, struct{}]
 }
 
-// Define adds the commands to reg. tenants and agents must belong to the same registry. parks returns why runs of this cluster can't wait
-// for calls yet, or nil: all members have to support it.
-func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Commands, parks func(storage.Reader) error) *Commands {
-	c := &Commands{tenants: tenants, agents: agents, parks: parks}
+// Define adds the commands to reg. tenants and agents must belong to the same registry.
+func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Commands) *Commands {
+	c := &Commands{tenants: tenants, agents: agents}
 	c.create = storage.Define(reg, "run.create", c.evalCreate)
 	c.append = storage.Define(reg, "run.append", c.evalAppend)
 	c.settle = storage.Define(reg, "run.settle", evalSettle)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -118,7 +119,7 @@ func (s *Service) findConversation(ctx context.Context, a *createArgs) error {
 		return nil
 	}
 	return s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		if err := s.commands.parks(r); err != nil || a.Conversation == nil {
+		if err := feature.Conversations.Require(r); err != nil || a.Conversation == nil {
 			return err
 		}
 		c, err := readConversation(r, a.TenantID, a.Conversation.ID)

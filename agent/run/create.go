@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -73,7 +74,7 @@ func (s *Service) executable(ctx context.Context, r *Request) error {
 	if len(r.Tooling.RequireApproval) == 0 && r.Options.MaxWaitMS == 0 {
 		return nil
 	}
-	return s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) error { return s.commands.parks(v) })
+	return feature.WaitingRuns.Check(ctx, s.store, storage.Read{})
 }
 
 // prepare validates a create request and encodes it for the writer.

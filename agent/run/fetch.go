@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -89,7 +90,7 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 		return nil, 0, err
 	}
 	if f.Offers != nil {
-		if err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return s.commands.parks(r) }); err != nil {
+		if err := feature.ToolWorkers.Check(ctx, s.store, storage.Read{}); err != nil {
 			return nil, 0, err
 		}
 		if err := s.keepOffers(ctx, tenantID, f.Queue, f.Offers); err != nil {
@@ -136,10 +137,10 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 // fetchable reports whether a fetch would find something to do, as far as this node knows.
 func (s *Service) fetchable(ctx context.Context, a *fetchArgs) (due bool, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		if err := s.commands.parks(r); err != nil {
+		if err := feature.ToolWorkers.Require(r); err != nil {
 			return err
 		}
-		a.Once = s.abroad(r) == nil // both came with the same store version
+		a.Once = feature.IdempotentFetch.Require(r) == nil
 		given, err := readGiven(r, a.TenantID, a.WorkerID)
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
@@ -50,7 +51,7 @@ func (st *state) notifyOrigin(tx storage.Tx) error {
 // waitsAbroad reports whether all members of this cluster know runs that cross organisations and wait.
 func (s *Service) waitsAbroad(ctx context.Context) (yes bool, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		err := s.abroad(r)
+		err := feature.RemoteWaiting.Require(r)
 		if yes = err == nil; fault.Is(err, fault.UnsupportedCapability) {
 			err = nil
 		}

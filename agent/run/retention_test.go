@@ -310,7 +310,7 @@ func TestRetention_Held(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := mustWorld(t, tenancy.Quotas{})
 		f := feed.New(feed.Options{
-			Store: w.store, Commands: feed.Define(w.reg, func(storage.Reader) error { return nil }), Targets: map[string]feed.Target{"database": {Receiver: away{}, Holds: true}},
+			Store: w.store, Commands: feed.Define(w.reg), Targets: map[string]feed.Target{"database": {Receiver: away{}, Holds: true}},
 		})
 		defer f.Close()
 		before := w.mustEnded(t, text("before the receiver was known"))

@@ -41,9 +41,6 @@ type Options struct {
 	Placer Placer
 	// Files, if set, describes the files that messages name. Without it, messages can't name any.
 	Files Files
-	// WaitsAbroad returns why runs that cross organisations can't wait for calls yet, or nil: all members of this cluster have to support
-	// it. If WaitsAbroad is nil, they do.
-	WaitsAbroad func(storage.Reader) error
 	// CheckAnswer, if set, checks an answer against the schema in the input of its call.
 	CheckAnswer func(input, output json.RawMessage) error
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
@@ -68,7 +65,6 @@ type Service struct {
 	policy     Policy
 	placer     Placer
 	files      Files
-	abroad     func(storage.Reader) error
 	answers    func(input, output json.RawMessage) error
 	schemas    func(schema json.RawMessage) error
 	log        *zap.Logger
@@ -84,15 +80,12 @@ func New(o Options) *Service {
 	if o.Grace <= 0 {
 		o.Grace = defaultGrace
 	}
-	if o.WaitsAbroad == nil {
-		o.WaitsAbroad = func(storage.Reader) error { return nil }
-	}
 	if o.Resumed == nil {
 		o.Resumed = func() time.Time { return time.Time{} }
 	}
 	return &Service{
 		store: o.Store, commands: o.Commands, stackID: o.StackID, org: o.Organization, region: o.Region,
-		session: o.Session, policy: o.Policy, placer: o.Placer, files: o.Files, abroad: o.WaitsAbroad, answers: o.CheckAnswer, schemas: o.CheckOutputSchema, log: o.Logger, reconciler: newReconciler(&o),
+		session: o.Session, policy: o.Policy, placer: o.Placer, files: o.Files, answers: o.CheckAnswer, schemas: o.CheckOutputSchema, log: o.Logger, reconciler: newReconciler(&o),
 		fetches: newFetches(o.Store),
 	}
 }

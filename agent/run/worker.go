@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -135,7 +136,7 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 			}
 		}
 		w.Deadline = timeOf(st.DeadlineMS) // it moves while a run waits for calls
-		w.CanPark = (!st.Remote.in() || st.Remote.waits()) && s.commands.parks(r) == nil
+		w.CanPark = (!st.Remote.in() || st.Remote.waits()) && feature.WaitingRuns.Require(r) == nil
 		w.Waited = st.HasCalls && st.Epoch > 1
 		if err := st.readOutside(r, w); err != nil {
 			return err

@@ -55,9 +55,9 @@ func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*run.Options
 	tb.Helper()
 	w := &world{reg: storage.NewRegistry(), session: &fakeSession{}}
 	tenantCommands := tenancy.Define(w.reg)
-	agentCommands := agent.Define(w.reg, nil)
+	agentCommands := agent.Define(w.reg)
 	w.queue = queue.Define(w.reg)
-	w.commands = run.Define(w.reg, tenantCommands, agentCommands, func(storage.Reader) error { return nil })
+	w.commands = run.Define(w.reg, tenantCommands, agentCommands)
 	w.group = storage.Define(w.reg, "test.group", func(tx storage.Tx, cmds []storage.Command) (none struct{}, err error) {
 		began := time.Now()
 		defer func() { w.writing += time.Since(began) }()

@@ -17,16 +17,15 @@ const dueKeys = "schedule-due/"
 // Commands are the commands that change schedules.
 type Commands struct {
 	table  tenancy.Table[stored]
-	usable func(storage.Reader) error
 	put    storage.Call[putArgs, putDone]
 	remove storage.Call[removeArgs, struct{}]
 	status storage.Call[statusArgs, Schedule]
 	record storage.Call[recordArgs, struct{}]
 }
 
-// Define registers the commands with reg. usable returns an error while a member of the cluster can't read schedules.
-func Define(reg *storage.Registry, usable func(storage.Reader) error) *Commands {
-	c := &Commands{usable: usable, table: tenancy.Table[stored]{
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
+	c := &Commands{table: tenancy.Table[stored]{
 		Part: "schedules", Noun: "schedule", Plural: "schedules", ListedBy: "GET /v1/schedules", Max: MaxSchedules,
 		ID:    func(s *stored) string { return s.ID },
 		Dates: func(s *stored) (created, updated *time.Time) { return &s.CreatedAt, &s.UpdatedAt },

@@ -84,7 +84,7 @@ func begin(t *testing.T, r *runs, v schedule.Schedule) (get func() *schedule.Sch
 		}
 	}
 	reg := storage.NewRegistry()
-	tenants, commands := tenancy.Define(reg), schedule.Define(reg, func(storage.Reader) error { return nil })
+	tenants, commands := tenancy.Define(reg), schedule.Define(reg)
 	store := mem.New(mem.Options{Registry: reg})
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
 	s := schedule.New(schedule.Options{Store: store, Commands: commands, Runs: r, Principals: r})

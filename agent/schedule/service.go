@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -85,7 +86,7 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Sch
 	if err != nil {
 		return nil, false, 0, err
 	}
-	if err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return s.o.Commands.usable(r) }); err != nil {
+	if err := feature.Schedules.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, false, 0, err
 	}
 	agentID, req, err := v.request()

@@ -30,16 +30,15 @@ const (
 // Commands are the commands that change webhooks and their deliveries.
 type Commands struct {
 	table     tenancy.Table[stored]
-	usable    func(storage.Reader) error
 	put       storage.Call[putArgs, putDone]
 	remove    storage.Call[removeArgs, struct{}]
 	record    storage.Call[recordArgs, struct{}]
 	redeliver storage.Call[redeliverArgs, Delivery]
 }
 
-// Define registers the commands with reg. usable returns an error while a member of the cluster can't read webhooks.
-func Define(reg *storage.Registry, usable func(storage.Reader) error) *Commands {
-	c := &Commands{usable: usable, table: newTable()}
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
+	c := &Commands{table: newTable()}
 	c.put = storage.Define(reg, "webhook.put", c.evalPut)
 	c.remove = storage.Define(reg, "webhook.delete", c.evalRemove)
 	c.record = storage.Define(reg, "webhook.record", c.evalRecord)

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -95,7 +96,7 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, w Webhook) (_ *Webh
 	if s.o.Seal == nil {
 		return nil, false, 0, fault.New(fault.Unavailable, "This node has no seal key to keep the webhook's secret with; ask another node.").With("service", "seal")
 	}
-	if err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return s.o.Commands.usable(r) }); err != nil {
+	if err := feature.Webhooks.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, false, 0, err
 	}
 	var key [32]byte

@@ -103,7 +103,7 @@ var by = tenancy.Actor{Auth: &tenancy.Auth{TenantID: "tnt_a", HomeTenantID: "tnt
 
 func newWorld(t *testing.T, answer func(n int) (int, error)) *world {
 	reg := storage.NewRegistry()
-	tenants, commands := tenancy.Define(reg), webhook.Define(reg, func(storage.Reader) error { return nil })
+	tenants, commands := tenancy.Define(reg), webhook.Define(reg)
 	w := &world{T: t, receiver: &receiver{answer: answer}}
 	w.happen = storage.Define(reg, "test.happen", func(tx storage.Tx, n webhook.News) (none struct{}, err error) {
 		return none, webhook.Notify(tx, "tnt_a", func() (*webhook.News, error) { return &n, nil })

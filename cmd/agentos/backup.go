@@ -10,7 +10,6 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/peer/registry"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -97,7 +96,7 @@ backups lies the list of them. For other backups, name it with --deletions.`,
 				return err
 			}
 			if deletions == "" && len(b.DeletedElsewhere) > 0 {
-				a.say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", registry.Enumerate(b.DeletedElsewhere))
+				a.say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", fault.Enumerate(b.DeletedElsewhere))
 			}
 			clusterID, index, err := node.Restore(config.Options, b)
 			if err != nil {
@@ -114,7 +113,7 @@ backups lies the list of them. For other backups, name it with --deletions.`,
 				for i := range gone {
 					ids[i] = gone[i].TenantID
 				}
-				t.row("stay deleted", registry.Enumerate(ids))
+				t.row("stay deleted", fault.Enumerate(ids))
 			}
 			t.row("next", startCommand(cmd.Flags(), config.Options.DataDir))
 			return t.flush()

@@ -162,3 +162,12 @@ func CodeOf(err error) Code {
 
 // Is reports whether err has the given code.
 func Is(err error, code Code) bool { return err != nil && CodeOf(err) == code }
+
+// Enumerate lists names for a message.
+func Enumerate(names []string) string {
+	const most = 10
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}

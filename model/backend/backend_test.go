@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
@@ -51,18 +52,18 @@ type node struct {
 	store   *mem.Store
 	tenants *tenancy.Directory
 	by      tenancy.Actor
+	version storage.Call[string, struct{}]
 }
 
 func newNode(t *testing.T, change func(*backend.Options)) *node {
 	t.Helper()
-	return newNodeWhere(t, nil, change)
-}
-
-func newNodeWhere(t *testing.T, usable func(storage.Reader) error, change func(*backend.Options)) *node {
-	t.Helper()
 	reg := storage.NewRegistry()
 	n := &node{t: t}
-	commands, tenants := backend.Define(reg, usable), tenancy.Define(reg)
+	commands, tenants := backend.Define(reg), tenancy.Define(reg)
+	n.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
+		tx.Set(feature.VersionKey, []byte(v))
+		return none, nil
+	})
 	n.store = mem.New(mem.Options{Registry: reg})
 	n.store.Start()
 	t.Cleanup(func() { n.store.Close() })
@@ -241,10 +242,11 @@ func TestConnect_Refused(t *testing.T) {
 	}
 }
 
-// While a member of the cluster can't read backends, nothing is written, and the error says who is behind.
+// While a member of the cluster can't read backends, nothing is written.
 func TestConnect_Unusable(t *testing.T) {
-	behind := fault.New(fault.UnsupportedCapability, "stk_b is behind.")
-	n := newNodeWhere(t, func(storage.Reader) error { return behind }, nil)
+	n := newNode(t, nil)
+	_, _, err := n.version.Do(t.Context(), n.store, "", "1")
+	n.must(err)
 	server := vendors.Start(t, "llamacpp")
 	if _, err := n.connect("local", backend.Request{URL: server.URL}); !fault.Is(err, fault.UnsupportedCapability) || len(server.Calls()) > 0 {
 		t.Errorf("%v after %d calls", err, len(server.Calls()))

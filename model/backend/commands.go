@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -29,22 +30,17 @@ const (
 
 // Commands are the commands that change backends and tiers.
 type Commands struct {
-	usable  func(storage.Reader) error
 	put     storage.Call[putArgs, putResult]
 	remove  storage.Call[removeArgs, removal]
 	setTier storage.Call[tierArgs, struct{}]
 }
 
-// Define registers the commands with reg. usable returns an error while a member of the cluster can't read what they write; nil means that
-// all can.
-func Define(reg *storage.Registry, usable func(storage.Reader) error) *Commands {
-	if usable == nil {
-		usable = func(storage.Reader) error { return nil }
-	}
-	c := &Commands{usable: usable}
-	c.put = storage.Define(reg, "backend.put", func(tx storage.Tx, a putArgs) (putResult, error) { return a.run(tx, usable) })
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
+	c := new(Commands)
+	c.put = storage.Define(reg, "backend.put", func(tx storage.Tx, a putArgs) (putResult, error) { return a.run(tx) })
 	c.remove = storage.Define(reg, "backend.remove", remove)
-	c.setTier = storage.Define(reg, "backend.tier", func(tx storage.Tx, a tierArgs) (struct{}, error) { return struct{}{}, a.run(tx, usable) })
+	c.setTier = storage.Define(reg, "backend.tier", func(tx storage.Tx, a tierArgs) (struct{}, error) { return struct{}{}, a.run(tx) })
 	return c
 }
 
@@ -60,8 +56,8 @@ type putResult struct {
 	New    bool   `json:"new"`
 }
 
-func (a putArgs) run(tx storage.Tx, usable func(storage.Reader) error) (done putResult, err error) {
-	if err := usable(tx); err != nil {
+func (a putArgs) run(tx storage.Tx) (done putResult, err error) {
+	if err := feature.ConnectedBackends.Require(tx); err != nil {
 		return done, err
 	}
 	all, err := list(tx)
@@ -158,8 +154,8 @@ type tierArgs struct {
 	Models []string   `json:"models"`
 }
 
-func (a tierArgs) run(tx storage.Tx, usable func(storage.Reader) error) error {
-	if err := usable(tx); err != nil {
+func (a tierArgs) run(tx storage.Tx) error {
+	if err := feature.ConnectedBackends.Require(tx); err != nil {
 		return err
 	}
 	if a.Models == nil {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -45,7 +46,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	var old *Record
 	var warnings []string
 	err = b.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
-		if err := b.o.Commands.usable(s); err != nil {
+		if err := feature.ConnectedBackends.Require(s); err != nil {
 			return err
 		}
 		if warnings, err = narrow(s, tenants); err != nil {

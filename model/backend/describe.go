@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -136,7 +137,7 @@ func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string
 			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "The backend of %.128q isn't connected.", m)
 		}
 	}
-	err := b.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return b.o.Commands.usable(s) })
+	err := feature.ConnectedBackends.Check(ctx, b.o.Store, storage.Read{})
 	if err != nil {
 		return 0, err
 	}

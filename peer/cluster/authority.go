@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
@@ -79,7 +80,7 @@ func (m *Membership) RotateCA(ctx context.Context, by tenancy.Actor, force bool)
 
 // canRotate returns an error if the CA can't be replaced now.
 func canRotate(r storage.Reader, force bool) error {
-	if err := registry.RequireStoreVersion(r, registry.CAsVersion); err != nil || force {
+	if err := feature.CAReplacement.Require(r); err != nil || force {
 		return err
 	}
 	lost, err := registry.LosesPeers(r)
@@ -88,7 +89,7 @@ func canRotate(r storage.Reader, force bool) error {
 	}
 	shown := lost[:min(len(lost), maxBehind)]
 	return fault.New(fault.UnsupportedCapability, "The other sides of these peerings would refuse the nodes of this organisation, because they haven't said that they can follow: %s. They may need a later release, or are away.",
-		registry.Enumerate(lost)).With("peerings", shown)
+		fault.Enumerate(lost)).With("peerings", shown)
 }
 
 // RetireCA ends the trust in the former CA, whether all have followed or not. Members that have not get a certificate when they return. Peers

@@ -127,9 +127,9 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	t.Helper()
 	reg := storage.NewRegistry()
 	c := &cell{name: name}
-	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg, nil)
+	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg)
 	c.queue = queue.Define(reg)
-	runCommands := run.Define(reg, tenantCommands, agentCommands, func(storage.Reader) error { return nil })
+	runCommands := run.Define(reg, tenantCommands, agentCommands)
 	c.commands = forward.Define(reg, runCommands)
 	c.put = storage.Define(reg, "test.put", func(tx storage.Tx, kv [2]string) (struct{}, error) {
 		tx.Set(kv[0], []byte(kv[1]))

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/listener"
@@ -185,8 +186,7 @@ func (s *Service) SetAddresses(ctx context.Context, by tenancy.Actor, peeringID 
 // SetCA replaces the CA certificates, in PEM, by which the other side's nodes are verified. When the other side replaces
 // its CA, the cluster follows by itself.
 func (s *Service) SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle string) (*registry.Peering, uint64, error) {
-	usable := func(r storage.Snapshot) error { return registry.RequireStoreVersion(r, registry.CAsVersion) }
-	if err := s.o.Store.View(ctx, storage.Read{}, usable); err != nil { // an earlier leader doesn't know the command
+	if err := feature.CAReplacement.Check(ctx, s.o.Store, storage.Read{}); err != nil { // an earlier leader doesn't know the command
 		return nil, 0, err
 	}
 	p, index, err := s.o.Commands.SetCA.Do(ctx, s.o.Store, "", registry.PeeringCA{PeeringID: peeringID, Bundle: []byte(bundle), By: by.ForPlatform()})

@@ -60,7 +60,7 @@ func (w *watched) View(ctx context.Context, r storage.Read, read func(storage.Sn
 func newFixture(tb testing.TB) *fixture {
 	tb.Helper()
 	reg := storage.NewRegistry()
-	commands, agents, tenants := placement.Define(reg), agent.Define(reg, nil), tenancy.Define(reg)
+	commands, agents, tenants := placement.Define(reg), agent.Define(reg), tenancy.Define(reg)
 	h := &fixture{wipe: storage.Define(reg, "test.wipe", func(tx storage.Tx, prefix string) (bool, error) {
 		tx.DeleteRange(storage.Prefix(prefix))
 		return true, nil

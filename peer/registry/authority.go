@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
@@ -109,7 +110,7 @@ func replaceCA(tx storage.Tx, n NewCA) (done ReplacedCA, err error) {
 }
 
 func (n *NewCA) apply(tx storage.Tx) error {
-	if err := RequireStoreVersion(tx, CAsVersion); err != nil {
+	if err := feature.CAReplacement.Require(tx); err != nil {
 		return err
 	}
 	c, former, err := own(tx)

@@ -25,7 +25,7 @@ type Commands struct {
 	SecretJoin   storage.Call[SecretJoin, Cluster]
 	// Finalize is unknown to leaders whose release supports store version 1 only (OutdatedLeader).
 	Finalize storage.Call[Finalization, Finalized]
-	// ReplaceCA and RetireCA need CAsVersion.
+	// ReplaceCA and RetireCA need feature.CAReplacement.
 	ReplaceCA storage.Call[NewCA, ReplacedCA]
 	RetireCA  storage.Call[CARetirement, ReplacedCA]
 }

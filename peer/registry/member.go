@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -142,7 +143,7 @@ func (m *Member) check(r storage.Reader) error {
 	case m.ClusterAddr == "" || len(m.ClusterAddr) > 512:
 		return fault.Invalid("cluster_addr", "A member says at which host:port its cluster listener is.")
 	}
-	inUse, err := GetStoreVersion(r)
+	inUse, err := feature.StoreVersion(r)
 	if err != nil {
 		return err
 	}

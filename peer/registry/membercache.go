@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
 )
@@ -87,7 +88,7 @@ func readClusterTables(s storage.Snapshot) (*clusterTables, error) {
 	if _, err := get(s, transferKey, &next.transfer); err != nil {
 		return nil, err
 	}
-	if next.version, err = GetStoreVersion(s); err != nil {
+	if next.version, err = feature.StoreVersion(s); err != nil {
 		return nil, err
 	}
 	return next, nil

@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
-
-// CAsVersion is the store version from which a cluster can replace its CA, and follows a peer that does. Members of earlier releases
-// don't accept the certificates of the new one.
-const CAsVersion = 5
 
 // PeerCAs are the CAs of a node's organisation, as the node announces them to a peer, and what its cluster knows of the peer's.
 type PeerCAs struct {
@@ -25,7 +22,7 @@ type PeerCAs struct {
 // follow adopts what the nodes of the other organisation announce about their CAs. An announcement that nothing vouches for is ignored:
 // what is trusted stays, and the node's other data is still needed.
 func (p *Peering) follow(tx storage.Tx, a *PeerCAs, by tenancy.By) (changed bool, err error) {
-	if a == nil || len(a.Bundle)+len(a.Endorsements) > maxBundle || RequireStoreVersion(tx, CAsVersion) != nil {
+	if a == nil || len(a.Bundle)+len(a.Endorsements) > maxBundle || feature.CAReplacement.Require(tx) != nil {
 		return false, nil
 	}
 	next, err := trust.Follow(p.Bundle, trust.Announcement{Bundle: []byte(a.Bundle), Endorsements: []byte(a.Endorsements)}, tx.Now())
@@ -56,7 +53,7 @@ type PeeringCA struct {
 }
 
 func setPeeringCA(tx storage.Tx, c PeeringCA) (Peering, error) {
-	if err := RequireStoreVersion(tx, CAsVersion); err != nil {
+	if err := feature.CAReplacement.Require(tx); err != nil {
 		return Peering{}, err
 	}
 	p, err := GetPeering(tx, c.PeeringID)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -23,13 +24,20 @@ type follower struct {
 func newFollower(t *testing.T) *follower {
 	t.Helper()
 	acme, globex, _ := paired(t)
+	older := storage.Define(globex.reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
+		tx.Set(feature.VersionKey, []byte(v))
+		return none, nil
+	})
+	if _, _, err := older.Do(t.Context(), globex.store, "", "4"); err != nil {
+		t.Fatal(err)
+	}
 	return &follower{cell: globex, acme: acme, members: globex.members, reports: registry.DefineReports(globex.reg)}
 }
 
 // upgrade makes globex use the store version with which it follows peers.
 func (f *follower) upgrade() {
 	f.t.Helper()
-	m := registry.Member{StackID: "stk_g", ServerID: "stk_g.1", ClusterAddr: "a:1", StoreVersion: registry.CAsVersion}
+	m := registry.Member{StackID: "stk_g", ServerID: "stk_g.1", ClusterAddr: "a:1", StoreVersion: int(feature.CAReplacement)}
 	if _, _, err := f.members.AddFirstMember.Do(f.t.Context(), f.store, "", m); err != nil {
 		f.t.Fatal(err)
 	}

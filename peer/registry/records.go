@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -13,11 +14,11 @@ import (
 const (
 	allKeys     = "cluster/"
 	clusterKey  = "cluster/record"
-	memberKeys  = "cluster/members/"
+	memberKeys  = feature.MemberKeys
 	tokenKeys   = "cluster/join-tokens/"
 	secretKeys  = "cluster/join-secrets/"
 	transferKey = "cluster/office" // the requested transfer of leadership; the key is that of the first release
-	versionKey  = "cluster/version"
+	versionKey  = feature.VersionKey
 )
 
 // find reads one record. If there is none, the error is fault.NotFound with the given message.

@@ -1,11 +1,10 @@
 package registry
 
 import (
-	"fmt"
 	"math"
-	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -57,12 +56,12 @@ func finalize(tx storage.Tx, f Finalization) (done Finalized, err error) {
 // Refusal returns the error that says why the upgrade can't become final: some members are behind.
 func (u Upgrade) Refusal() error {
 	return fault.New(fault.UnsupportedCapability, "The upgrade to store version %d can't become final, because these members' releases don't support it: %s. Upgrade or remove them first.",
-		u.Highest, Enumerate(u.Behind)).With("store_version", u.InUse).With("required_store_version", u.Highest).With("behind", u.Behind)
+		u.Highest, fault.Enumerate(u.Behind)).With("store_version", u.InUse).With("required_store_version", u.Highest).With("behind", u.Behind)
 }
 
 // GetUpgrade compares the members' binaries with the store version in use.
 func GetUpgrade(r storage.Reader) (Upgrade, error) {
-	now, err := GetStoreVersion(r)
+	now, err := feature.StoreVersion(r)
 	if err != nil {
 		return Upgrade{}, err
 	}
@@ -146,34 +145,4 @@ func (m *Member) joined(tx storage.Tx, old Member) (time.Time, error) {
 		last = tx.Now()
 	}
 	return last, err
-}
-
-// RequireStoreVersion returns nil if the cluster's store version is at least version. Otherwise it returns
-// fault.UnsupportedCapability, and the message names the members that have to be upgraded first, or says how to finalise the
-// upgrade. What a store version adds must be refused with it until that version is in use, because a member of an earlier release
-// may still have to read the store.
-func RequireStoreVersion(r storage.Reader, version int) error {
-	now, err := GetStoreVersion(r)
-	if err != nil || now >= version {
-		return err
-	}
-	members, err := Members(r)
-	if err != nil {
-		return err
-	}
-	if names := behind(members, version); len(names) > 0 {
-		return fault.New(fault.UnsupportedCapability, "This needs version %d of the cluster's store, which these members' releases don't support: %s. Upgrade or remove them, then finalise the upgrade with 'agentos cluster finalize'.",
-			version, Enumerate(names)).With("store_version", now).With("required_store_version", version).With("behind", names)
-	}
-	return fault.New(fault.UnsupportedCapability, "This needs version %d of the cluster's store, and version %d is in use. All members support it: finalise the upgrade with 'agentos cluster finalize'. After that, no member can return to the earlier release.",
-		version, now).With("store_version", now).With("required_store_version", version)
-}
-
-// Enumerate lists names for a message.
-func Enumerate(names []string) string {
-	const most = 10
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
 }

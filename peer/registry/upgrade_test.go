@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -27,7 +28,7 @@ func (f *fixture) upgrade() (u registry.Upgrade) {
 // requires returns what refuses a feature that needs a store version.
 func (f *fixture) requires(version int) error {
 	f.t.Helper()
-	return f.store.View(f.t.Context(), storage.Read{}, func(s storage.Snapshot) error { return registry.RequireStoreVersion(s, version) })
+	return f.store.View(f.t.Context(), storage.Read{}, func(s storage.Snapshot) error { return feature.Feature(version).Require(s) })
 }
 
 // runs stores a member whose binary supports store versions up to version.

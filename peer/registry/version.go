@@ -8,7 +8,7 @@ import (
 
 // StoreVersion is the highest store version that this code supports, that is, all layouts that it reads and writes and all
 // commands that it evaluates. A change that adds one that earlier code can't read must increment it, and must not use the new
-// layout or command until the cluster's version (GetStoreVersion, MemberCache.StoreVersion) has reached the new value: until then, a
+// layout or command until the cluster's version has reached the new value (see package feature): until then, a
 // member of an earlier release may have to read it.
 const StoreVersion = 5
 
@@ -27,13 +27,6 @@ func raiseVersion(tx storage.Tx, by tenancy.By) (int, error) {
 		return u.InUse, err
 	}
 	return u.Supported, putAudited(tx, versionKey, u.Supported, by, "cluster.store_version", "cluster", map[string]any{"from": u.InUse, "to": u.Supported})
-}
-
-// GetStoreVersion reads the cluster's store version: the highest that all members supported when it was last raised.
-func GetStoreVersion(r storage.Reader) (int, error) {
-	v := firstVersion
-	_, err := get(r, versionKey, &v)
-	return v, err
 }
 
 // CheckStoreVersion returns fault.UnsupportedCapability if the cluster's version is higher than own, the highest version that the

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -24,7 +25,7 @@ type versions struct {
 
 func (v *versions) read(t *rapid.T) (version int) {
 	if err := v.store.View(v.t.Context(), storage.Read{}, func(s storage.Snapshot) (err error) {
-		version, err = registry.GetStoreVersion(s)
+		version, err = feature.StoreVersion(s)
 		return err
 	}); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -84,8 +85,6 @@ type RetentionOptions struct {
 	Store    storage.Store
 	Commands *Commands
 	Signer   Signer
-	// Usable returns an error while a member of the cluster can't read a chain without its beginning. Optional.
-	Usable func(storage.Reader) error
 	// Copied, if set, returns up to which record a chain has been copied to a place outside. Later ones are kept for it, up to maxHeld longer.
 	Copied func(tenantID string) (sequence uint64)
 	Logger *zap.Logger
@@ -153,10 +152,8 @@ func (r *Retention) Put(ctx context.Context, by tenancy.Actor, tenantID string, 
 				return p, 0, err
 			}
 		}
-		if r.o.Usable != nil {
-			if err := r.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.o.Usable(s) }); err != nil {
-				return p, 0, err
-			}
+		if err := feature.AuditRetention.Check(ctx, r.o.Store, storage.Read{}); err != nil {
+			return p, 0, err
 		}
 	}
 	_, index, err = r.o.Commands.period.Do(ctx, r.o.Store, id.New(id.Command), periodArgs{By: by.ForPlatform(), TenantID: tenantID, RetentionMS: ms})

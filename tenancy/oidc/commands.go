@@ -19,19 +19,15 @@ const (
 
 // Commands are the commands that change issuers.
 type Commands struct {
-	usable func(storage.Reader) error
 	put    storage.Call[putArgs, putResult]
 	remove storage.Call[removeArgs, struct{}]
 	keep   storage.Call[keepArgs, struct{}]
 }
 
-// Define registers the commands with reg. usable returns an error while a member of the cluster doesn't know them; nil means that all do.
-func Define(reg *storage.Registry, usable func(storage.Reader) error) *Commands {
-	if usable == nil {
-		usable = func(storage.Reader) error { return nil }
-	}
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
 	return &Commands{
-		usable: usable, put: storage.Define(reg, "issuer.put", put), remove: storage.Define(reg, "issuer.remove", remove),
+		put: storage.Define(reg, "issuer.put", put), remove: storage.Define(reg, "issuer.remove", remove),
 		keep: storage.Define(reg, "issuer.keep", keep),
 	}
 }

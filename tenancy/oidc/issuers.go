@@ -13,6 +13,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
@@ -175,7 +176,7 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 	if err := i.validate(by.Auth); err != nil {
 		return nil, false, 0, err
 	}
-	if err := s.usable(ctx); err != nil {
+	if err := feature.Issuers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForPlatform(), Issuer: i})
@@ -188,7 +189,7 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 
 // Delete ends the trust in an issuer, and with it all its tokens, or returns fault.NotFound.
 func (s *Issuers) Delete(ctx context.Context, by tenancy.Actor, issuerID string) (index uint64, err error) {
-	if err := s.usable(ctx); err != nil {
+	if err := feature.Issuers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return 0, err
 	}
 	_, index, err = s.o.Commands.remove.Do(ctx, s.o.Store, id.New(id.Command), removeArgs{By: by.ForPlatform(), ID: issuerID})
@@ -196,10 +197,6 @@ func (s *Issuers) Delete(ctx context.Context, by tenancy.Actor, issuerID string)
 		s.reach(ctx, index)
 	}
 	return index, err
-}
-
-func (s *Issuers) usable(ctx context.Context) error {
-	return s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return s.o.Commands.usable(r) })
 }
 
 // reach waits until this node uses what was stored at index. The change has happened in any case, so there is no error.

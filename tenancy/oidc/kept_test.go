@@ -37,7 +37,7 @@ func (w *world) restart() {
 	w.dir.Close()
 	w.issuers.Close()
 	reg := storage.NewRegistry()
-	cmds, commands := tenancy.Define(reg), oidc.Define(reg, nil)
+	cmds, commands := tenancy.Define(reg), oidc.Define(reg)
 	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: commands})
 	w.dir = tenancy.New(tenancy.Options{Store: w.store, Commands: cmds, Tokens: w.issuers})
 }

@@ -29,7 +29,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	reg := storage.NewRegistry()
-	cmds, commands := tenancy.Define(reg), oidc.Define(reg, nil)
+	cmds, commands := tenancy.Define(reg), oidc.Define(reg)
 	w := &world{T: t, store: mem.New(mem.Options{Registry: reg}), issuer: issuer.Start(t)}
 	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: commands})
 	w.dir = tenancy.New(tenancy.Options{Store: w.store, Commands: cmds, Tokens: w.issuers})

@@ -1,0 +1,123 @@
+// Package feature maps each feature to the store version that introduced it. During an upgrade, a
+// member of an earlier release may still have to read the store, so code that writes a newer layout
+// or proposes a newer command first calls Require or Check on its feature.
+package feature
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+)
+
+// A Feature is a capability that all members of a cluster have to support. Its value is the store
+// version that introduced it.
+type Feature int
+
+// The features, by store version.
+const (
+	ConnectedBackends Feature = 2
+
+	AgentRevisions Feature = 3
+	Conversations  Feature = 3
+	OutputSchemas  Feature = 3
+	Schedules      Feature = 3
+	ToolWorkers    Feature = 3
+	WaitingRuns    Feature = 3 // runs that wait for calls, and the quota on them
+	Webhooks       Feature = 3
+
+	Files           Feature = 4
+	IdempotentFetch Feature = 4 // a tool worker's repeated fetch returns the same calls
+	RemoteWaiting   Feature = 4 // forwarded runs that wait for calls
+	RunRetention    Feature = 4
+	ServerQuestions Feature = 4 // questions that MCP servers ask
+
+	A2A            Feature = 5
+	AuditRetention Feature = 5
+	BackupTargets  Feature = 5
+	CAReplacement  Feature = 5 // of the cluster's own CA, and of a peer's
+	Feed           Feature = 5
+	Issuers        Feature = 5
+	Preconditions  Feature = 5 // If-Match and If-None-Match on changes
+	TenantDeletion Feature = 5
+)
+
+// The keys that a gate reads. Package peer/registry writes them.
+const (
+	VersionKey = "cluster/version"
+	MemberKeys = "cluster/members/"
+)
+
+// StoreVersion reads the cluster's store version: the highest that all members supported when it
+// was last raised. A store from before versions existed has version 1.
+func StoreVersion(r storage.Reader) (int, error) {
+	version, _, err := readVersion(r)
+	return version, err
+}
+
+func readVersion(r storage.Reader) (version int, stored bool, err error) {
+	raw, err := r.Get(VersionKey)
+	if err != nil || raw == nil {
+		return 1, false, err
+	}
+	if err := json.Unmarshal(raw, &version); err != nil {
+		return 1, true, fmt.Errorf("feature: %s: %w", VersionKey, err)
+	}
+	return version, true, nil
+}
+
+// In reports whether a store of the given version has the feature.
+func (f Feature) In(storeVersion int) bool { return storeVersion >= int(f) }
+
+// Require returns nil if the feature may be used. Otherwise it returns fault.UnsupportedCapability,
+// and the message names the members to upgrade first, or says how to finalise the upgrade. A store
+// with neither a version nor members belongs to no cluster, and has every feature.
+func (f Feature) Require(r storage.Reader) error {
+	now, stored, err := readVersion(r)
+	if err != nil || f.In(now) {
+		return err
+	}
+	members, behind, err := f.membersBehind(r)
+	if err != nil || !stored && members == 0 {
+		return err
+	}
+	if len(behind) > 0 {
+		return fault.New(fault.UnsupportedCapability,
+			"This needs version %d of the cluster's store, which these members' releases don't support: %s. "+
+				"Upgrade or remove them, then finalise the upgrade with 'agentos cluster finalize'.",
+			int(f), fault.Enumerate(behind),
+		).With("store_version", now).With("required_store_version", int(f)).With("behind", behind)
+	}
+	return fault.New(fault.UnsupportedCapability,
+		"This needs version %d of the cluster's store, and version %d is in use. All members support it: finalise the "+
+			"upgrade with 'agentos cluster finalize'. After that, no member can return to the earlier release.",
+		int(f), now,
+	).With("store_version", now).With("required_store_version", int(f))
+}
+
+// Check is Require for callers outside of a transaction or snapshot.
+func (f Feature) Check(ctx context.Context, store storage.Store, read storage.Read) error {
+	return store.View(ctx, read, func(s storage.Snapshot) error { return f.Require(s) })
+}
+
+// membersBehind counts the members, and returns the ids of those whose binaries lack the feature.
+func (f Feature) membersBehind(r storage.Reader) (members int, behind []string, err error) {
+	var bad error
+	err = r.Scan(storage.Prefix(MemberKeys), func(key string, raw []byte) bool {
+		var m struct {
+			StackID      string `json:"stack_id"`
+			State        string `json:"state"`
+			StoreVersion int    `json:"store_version"`
+		}
+		if err := json.Unmarshal(raw, &m); err != nil {
+			bad = fmt.Errorf("feature: %s: %w", key, err)
+		} else if members++; m.State != "removed" && !f.In(m.StoreVersion) {
+			behind = append(behind, m.StackID)
+		}
+		return bad == nil
+	})
+	return members, behind, cmp.Or(err, bad)
+}
