@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,12 +16,44 @@ import (
 type place interface {
 	// check returns why nothing can be stored there, if that shows without storing a backup.
 	check(ctx context.Context) error
-	// put stores size bytes under a name that appears only when all of them are there, and check has accepted what was stored.
+	// put stores size bytes under a name that appears only when all of them are there, and reads them
+	// back for check. A file that can't be read back stays, and the error is errUnchecked.
 	put(ctx context.Context, name string, r io.Reader, size int64, check func(io.Reader) error) error
 	// open opens a file, list returns the names of all, and delete removes one.
 	open(ctx context.Context, name string) (io.ReadCloser, error)
 	list(ctx context.Context) ([]string, error)
 	delete(ctx context.Context, name string) error
+}
+
+// errUnchecked means that reading a file back failed, which says nothing about the file.
+var errUnchecked = errors.New("was written and is kept, but could not be checked")
+
+// readBack calls check with a stored file. If the reading failed, the error is errUnchecked.
+func readBack(ctx context.Context, at place, name string, check func(io.Reader) error) error {
+	f, err := at.open(ctx, name)
+	if err == nil {
+		defer f.Close()
+		r := &errorReader{Reader: f}
+		wrong := check(r)
+		if err = cmp.Or(context.Cause(ctx), r.err); wrong == nil || err == nil {
+			return wrong
+		}
+	}
+	return fmt.Errorf("%s %w: %w", strings.TrimSuffix(name, unfinished), errUnchecked, inWords(err))
+}
+
+// errorReader remembers the error of a read. A check can't tell a broken connection from a short file.
+type errorReader struct {
+	io.Reader
+	err error
+}
+
+func (r *errorReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if err != nil && err != io.EOF {
+		r.err = err
+	}
+	return n, err
 }
 
 // directory is a directory of the machine. It has to exist: if the disk that belongs there isn't mounted, backups must not fill another.
@@ -39,7 +72,7 @@ func (d directory) check(context.Context) error {
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
-func (d directory) put(_ context.Context, name string, r io.Reader, size int64, check func(io.Reader) error) (err error) {
+func (d directory) put(ctx context.Context, name string, r io.Reader, size int64, check func(io.Reader) error) (err error) {
 	d.clear(name)
 	final := filepath.Join(string(d), name)
 	f, err := os.OpenFile(final+unfinished, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -58,23 +91,21 @@ func (d directory) put(_ context.Context, name string, r io.Reader, size int64, 
 	if err == nil {
 		err = f.Sync()
 	}
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err == nil {
-		err = check(f)
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), final)
-	}
 	if err != nil {
+		return err
+	}
+	checked := readBack(ctx, d, name+unfinished, check)
+	if checked != nil && !errors.Is(checked, errUnchecked) {
+		return checked
+	}
+	if err := os.Rename(f.Name(), final); err != nil {
 		return err
 	}
 	dir, err := os.Open(string(d))
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(checked, dir.Sync(), dir.Close())
 }
 
 // clear removes what a killed node has left of earlier backups of the same target. Those of another cluster may be in progress.

@@ -62,14 +62,13 @@ func (b *bucket) put(ctx context.Context, name string, r io.Reader, size int64, 
 	if err != nil {
 		return inWords(err)
 	}
-	stored, err := b.open(ctx, name)
-	if err == nil {
-		err = errors.Join(check(stored), stored.Close())
+	err = readBack(ctx, b, name, check)
+	// The list of deleted tenants has replaced the only other one. A restore reports a damaged list,
+	// but can't notice a missing one.
+	if err == nil || errors.Is(err, errUnchecked) || strings.HasSuffix(name, deletedSuffix) {
+		return err
 	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("read again: %w", err), b.delete(ctx, name))
-	}
-	return nil
+	return errors.Join(fmt.Errorf("read again: %w", err), b.delete(ctx, name))
 }
 
 func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {

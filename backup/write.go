@@ -108,7 +108,7 @@ func (t *Targets) attempt(ctx context.Context, v *Target, began time.Time) (secr
 	defer stop()
 	check := func(stored io.Reader) error { return replica.Check(&watched{moving, stored}) }
 	if err := at.put(moving.ctx, name, &watched{moving, copied}, copied.Size, check); err != nil {
-		if cause := context.Cause(moving.ctx); cause != nil {
+		if cause := context.Cause(moving.ctx); cause != nil && !errors.Is(err, errUnchecked) {
 			err = cause
 		}
 		return secret, nil, err
