@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // for machines without zone files, such as the container image
 
 	"github.com/robfig/cron/v3"
 
@@ -56,7 +57,8 @@ func read(text string) (*cron.SpecSchedule, error) {
 	for i, what := range []string{"minute is 0 to 59", "hour is 0 to 23", "day of the month is 1 to 31", "month is 1 to 12 or jan to dec", "day of the week is 0 to 7 or sun to sat"} {
 		alone := []string{"*", "*", "*", "*", "*"}
 		alone[i] = fields[i]
-		if _, err := parser.Parse(strings.Join(alone, " ")); err != nil {
+		// The parser takes an empty list of minutes or hours, and would search years for one of them.
+		if _, err := parser.Parse(strings.Join(alone, " ")); err != nil || i < 2 && strings.Trim(fields[i], ",") == "" {
 			return nil, fault.Invalid("schedule.cron", "The %s, with lists such as 1,3, ranges such as 1-5 and steps such as */2; %q can't be read.", what, strings.Fields(text)[i]).Because(err)
 		}
 	}
@@ -106,6 +108,11 @@ func (l *line) next(t time.Time) time.Time {
 	for within := t.In(l.zone); ; { // a period in which the clocks don't change
 		offset, clock := offsetAt(within), t.Add(offsetAt(within)).UTC()
 		begin, end := within.ZoneBounds()
+		if !end.IsZero() && !end.After(within) {
+			// Where a zone is given by a rule, ZoneBounds also ends a period after 365 days of the year
+			// in UTC. On the last day of a leap year, that end has passed.
+			end = within.Truncate(24 * time.Hour).Add(24 * time.Hour)
+		}
 		if !begin.IsZero() && !l.finer {
 			// If the clocks went back, they showed what comes before this time once already.
 			if seen := begin.Add(offsetAt(begin.Add(-1)) - 1).UTC(); offset < offsetAt(begin.Add(-1)) && clock.Before(seen) {
@@ -113,6 +120,9 @@ func (l *line) next(t time.Time) time.Time {
 			}
 		}
 		shown := l.spec.Next(clock)
+		if shown.IsZero() { // Next looks five years ahead, and leap days can be eight apart
+			shown = l.spec.Next(clock.AddDate(5, 0, 0))
+		}
 		if shown.IsZero() {
 			return shown
 		}

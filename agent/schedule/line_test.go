@@ -29,6 +29,10 @@ func TestLine_Next(t *testing.T) {
 		"until Sunday, by names":   {"0 0 * * wed,fri-Sun", "UTC", "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z 2026-12-26T00:00:00Z 2026-12-27T00:00:00Z 2026-12-30T00:00:00Z"},
 		"each third day":           {"0 0 * * 1-7/3", "UTC", "2026-12-24T00:00:00Z", "2026-12-27T00:00:00Z 2026-12-28T00:00:00Z 2026-12-31T00:00:00Z"},
 		"one day of a range":       {"0 0 * * 1-7/9223372036854775807", "UTC", "2026-12-24T00:00:00Z", "2026-12-28T00:00:00Z 2027-01-04T00:00:00Z"},
+		"29 February":              {"0 9 29 2 *", "Europe/Berlin", "2036-03-01T00:00:00Z", "2040-02-29T08:00:00Z 2044-02-29T08:00:00Z"},
+		"2100 is no leap year":     {"0 9 29 2 *", "Europe/Berlin", "2096-02-01T00:00:00Z", "2096-02-29T08:00:00Z 2104-02-29T08:00:00Z"},
+		"the end of a leap year":   {"0 9 * * *", "Europe/Berlin", "2040-12-30T12:00:00Z", "2040-12-31T08:00:00Z 2041-01-01T08:00:00Z"},
+		"either field of days":     {"0 0 1-2 * */7", "UTC", "2026-12-24T00:00:00Z", "2026-12-27T00:00:00Z 2027-01-01T00:00:00Z 2027-01-02T00:00:00Z 2027-01-03T00:00:00Z"},
 		"UTC":                      {"59 23 31 12 *", "UTC", "2026-12-31T23:59:00Z", "2027-12-31T23:59:00Z"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,6 +57,7 @@ func TestLine_refused(t *testing.T) {
 	for line, want := range map[string]string{
 		"0 8 * *": "has 4", "@daily": "has 1", "x 8 * * *": `minute is 0 to 59`, "0 24 * * *": `hour is 0 to 23`, "0 0 0 * *": `day of the month is 1 to 31`,
 		"0 0 1 13 *": `"13" can't`, "0 0 * * 8": `"8" can't`, "0 0 * * 5-9": "0 to 7", "0 0 * * 1-7/0": `"1-7/0" can't`, "*/99999999999999999999 * * * *": "minute",
+		", * * * *": "minute is 0 to 59", "0 0 30 2 *": "no such day",
 	} {
 		_, err := schedule.Next(line, "UTC", time.Now())
 		if !fault.Is(err, fault.InvalidRequest) || !strings.Contains(fault.Of(err).Message, want) || strings.Contains(fault.Of(err).Message, "strconv") {
