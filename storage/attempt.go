@@ -21,7 +21,7 @@ func Attempt(tx Tx, do func() error) (err error) {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("storage: a part of a command panicked: %v\n%s", p, debug.Stack())
 		}
-		if err == nil {
+		if g.failure != nil { // a refused write is the cause of whatever went wrong after it
 			err = g.failure
 		}
 		if err != nil {

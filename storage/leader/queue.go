@@ -1,0 +1,153 @@
+package leader
+
+import (
+	"container/list"
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nexixai/agentos/storage"
+)
+
+// maxWait limits how long a timer is trusted: entries refer to the wall clock, which may be changed.
+const maxWait = time.Minute
+
+// queue mirrors the due part of an index in memory, by lane. It reads each key from the store
+// once, however long that waits for its turn, and learns of later changes from the watch.
+type queue struct {
+	// Only passes use these.
+	known map[string]*list.Element // of its lane's entries, by key
+	lanes map[string]*lane
+	turns list.List // of *lane; the one that was served longest ago comes first
+
+	mu      sync.Mutex
+	horizon string   // the keys below it are mirrored; "" if the mirror has to be rebuilt
+	changes []change // to those keys, since the last load
+}
+
+type change struct {
+	key    string
+	exists bool
+}
+
+type lane struct {
+	entries list.List // of Entry
+	turn    *list.Element
+}
+
+func (q *queue) reset() {
+	q.observe(nil)
+	q.clear()
+}
+
+func (q *queue) clear() {
+	q.known, q.lanes = map[string]*list.Element{}, map[string]*lane{}
+	q.turns.Init()
+}
+
+func (q *queue) observe(changes []storage.Change) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if changes == nil || changes[0].RangeEnd != "" {
+		q.horizon, q.changes = "", nil
+	}
+	for _, c := range changes {
+		if c.Key < q.horizon {
+			q.changes = append(q.changes, change{strings.Clone(c.Key), c.Value != nil})
+		}
+	}
+}
+
+// Due returns up to limit entries of Options.Queue that are due and Ready, one from each lane in
+// turn, the oldest first. If admit is set, it is asked before each entry is taken, and false skips
+// the rest of that lane. Only a pass may call Due. The task is woken for entries that become due
+// later, but not for those that are left over: return a wait of 0, or use Go.
+func (t *Task) Due(ctx context.Context, limit int, admit func(Entry) bool) (due []Entry, err error) {
+	if err := t.load(ctx); err != nil {
+		t.queue.reset()
+		return nil, err
+	}
+	var later []*list.Element // where the lanes go on that have had a turn
+	take := func(at *list.Element) {
+		for at != nil && !t.Ready(at.Value.(Entry).Key) {
+			at = at.Next()
+		}
+		if at != nil && (admit == nil || admit(at.Value.(Entry))) {
+			due, later = append(due, at.Value.(Entry)), append(later, at.Next())
+		}
+	}
+	for turn := t.queue.turns.Front(); turn != nil && len(due) < limit; turn = turn.Next() {
+		take(turn.Value.(*lane).entries.Front())
+	}
+	for i := 0; i < len(later) && len(due) < limit; i++ {
+		take(later[i])
+	}
+	return due, nil
+}
+
+// load brings the mirror up to date. The horizon moves before the snapshot is taken, so a change
+// is in the snapshot or is observed; applying it twice is harmless.
+func (t *Task) load(ctx context.Context) error {
+	q, x, now := &t.queue, t.o.Queue, time.Now()
+	horizon := x.Key(now.UnixMilli()) + "0" // '0' follows the slash
+	q.mu.Lock()
+	from := q.horizon
+	if from == "" || from > horizon { // or the clock was set back
+		q.clear()
+		from, q.changes = x.Prefix, nil
+	}
+	q.horizon = horizon
+	q.mu.Unlock()
+	t.wakeAt(now.Add(maxWait))
+	err := t.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		return r.Scan(storage.Range{From: from, To: storage.PrefixEnd(x.Prefix)}, func(key string, _ []byte) bool {
+			if key < horizon {
+				t.apply(change{strings.Clone(key), true})
+				return true
+			}
+			e, _ := x.Parse(key)
+			if e.MS > now.UnixMilli() {
+				t.wakeAt(time.UnixMilli(e.MS))
+			}
+			return e.MS <= now.UnixMilli() // a malformed key must not hide the next time
+		})
+	})
+	q.mu.Lock()
+	changes := q.changes
+	q.changes = nil
+	q.mu.Unlock()
+	for _, c := range changes {
+		t.apply(c)
+	}
+	return err
+}
+
+func (t *Task) apply(c change) {
+	q := &t.queue
+	at := q.known[c.key]
+	if c.exists == (at != nil) {
+		return
+	}
+	e, _ := t.o.Queue.Parse(c.key)
+	name := e.TenantID
+	if t.o.Lane != nil {
+		name = t.o.Lane(e)
+	}
+	l := q.lanes[name]
+	if l == nil {
+		l = new(lane)
+		q.lanes[name], l.turn = l, q.turns.PushBack(l)
+	}
+	if c.exists {
+		q.known[c.key] = l.entries.PushBack(e)
+		return
+	}
+	delete(q.known, c.key)
+	l.entries.Remove(at)
+	q.turns.MoveToBack(l.turn)
+	if l.entries.Len() == 0 {
+		delete(q.lanes, name)
+		q.turns.Remove(l.turn)
+	}
+}

@@ -1,0 +1,300 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/storage"
+)
+
+// Idle is what a pass returns if it has nothing to do until the task is woken.
+const Idle = time.Hour
+
+// firstBackoff is the pause after a first failure. It doubles with each further one.
+const firstBackoff = 250 * time.Millisecond
+
+// Options configures a Task. Store, Name and Pass are required.
+type Options struct {
+	Store storage.Store
+	// Name identifies the task in the log, in metrics and in the status.
+	Name string
+	// Pass does the work, and returns the longest time to wait before the next pass. Its ctx ends
+	// with the node's leadership. Passes never overlap.
+	Pass func(ctx context.Context) (wait time.Duration, err error)
+	// Begin and End, if set, are called before the first pass of a leadership and after its last.
+	Begin, End func()
+	// Watch lists prefixes under which any change wakes the task.
+	Watch []string
+	// Indexes lists indexes whose new entries wake the task when they are due. The pass itself has
+	// to find out when older ones are.
+	Indexes []Index
+	// Queue is the index that Task.Due reads. All its entries wake the task when they are due.
+	Queue Index
+	// Lane names the group of entries that takes turns with other groups in Task.Due. The default
+	// is the entry's tenant.
+	Lane func(Entry) string
+	// Gather delays the wake-ups by Indexes, so that one pass handles many entries.
+	Gather time.Duration
+	// MaxBackoff limits the pause after a failed pass or item. The default is 30 seconds.
+	MaxBackoff time.Duration
+	Logger     *zap.Logger
+}
+
+// Task is a task that runs while its node leads. It is safe for concurrent use.
+type Task struct {
+	o       Options
+	stops   []func()
+	sooner  chan struct{} // capacity 1: next has moved
+	workers sync.WaitGroup
+	queue   queue
+
+	mu        sync.Mutex
+	leading   <-chan struct{} // closed when the leadership ends; nil while this node doesn't lead
+	began     time.Time       // of the leadership
+	next      time.Time       // of the next pass
+	passBegan time.Time       // zero between passes
+	succeeded time.Time
+	failed    failure // of the passes since then
+	items     map[string]*failure
+	running   map[string]bool
+}
+
+// Start registers a task with o.Store, which must not have been started. The task must be closed.
+func Start(o Options) *Task {
+	o.MaxBackoff = cmp.Or(o.MaxBackoff, 30*time.Second)
+	o.Logger = cmp.Or(o.Logger, zap.NewNop()).With(zap.String("task", o.Name))
+	t := &Task{o: o, sooner: make(chan struct{}, 1), items: map[string]*failure{}, running: map[string]bool{}}
+	for _, prefix := range o.Watch {
+		t.watch(prefix, func([]storage.Change) { t.Wake() })
+	}
+	for _, x := range o.Indexes {
+		t.watch(x.Prefix, func(changes []storage.Change) { t.wakeFor(x, changes) })
+	}
+	if o.Queue.Prefix != "" {
+		t.watch(o.Queue.Prefix, func(changes []storage.Change) {
+			t.queue.observe(changes)
+			t.wakeFor(o.Queue, changes)
+		})
+	}
+	if m, ok := o.Store.(interface{ register(*Task) }); ok {
+		m.register(t)
+	}
+	o.Store.Lead(t.run)
+	return t
+}
+
+// Close stops watching the store. The passes end with the node's leadership, or with the store.
+func (t *Task) Close() {
+	for _, stop := range t.stops {
+		stop()
+	}
+}
+
+// watcher is a storage.Watcher that gets no changes if the whole state was replaced.
+type watcher func([]storage.Change)
+
+// Applied implements storage.Watcher.
+func (w watcher) Applied(_ uint64, changes []storage.Change) { w(changes) }
+
+// Jumped implements storage.Watcher.
+func (w watcher) Jumped(uint64) { w(nil) }
+
+func (t *Task) watch(prefix string, w watcher) { t.stops = append(t.stops, t.o.Store.Watch(prefix, w)) }
+
+func (t *Task) wakeFor(x Index, changes []storage.Change) {
+	if changes == nil {
+		t.Wake()
+	}
+	for _, c := range changes {
+		if c.Value != nil {
+			e, _ := x.Parse(c.Key)
+			t.wakeAt(time.UnixMilli(e.MS).Add(t.o.Gather))
+		}
+	}
+}
+
+// Wake asks for a pass that begins after this call. It doesn't block, nor cut a backoff short.
+func (t *Task) Wake() { t.wakeAt(time.Now()) }
+
+func (t *Task) wakeAt(at time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if at.Before(t.next) {
+		t.next = at
+		select {
+		case t.sooner <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Began returns when this node's leadership began.
+func (t *Task) Began() time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.began
+}
+
+func (t *Task) run(ctx context.Context) {
+	t.reset(ctx.Done())
+	if t.o.Begin != nil {
+		t.o.Begin()
+	}
+	for t.sleep(ctx) {
+		wait, err := t.o.Pass(ctx)
+		if ctx.Err() != nil {
+			break
+		}
+		if backoff := t.finish(err); err != nil {
+			retry.Wait(ctx, nil, backoff)
+			wait = 0
+		}
+		t.wakeAt(time.Now().Add(wait))
+	}
+	t.workers.Wait()
+	t.reset(nil)
+	if t.o.End != nil {
+		t.o.End()
+	}
+}
+
+// reset forgets what belonged to the former leadership.
+func (t *Task) reset(leading <-chan struct{}) {
+	t.queue.reset()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leading, t.began, t.next = leading, time.Now(), time.Time{}
+	t.passBegan, t.succeeded, t.failed = time.Time{}, time.Time{}, failure{}
+	clear(t.items)
+}
+
+// sleep waits until the next pass is due, and returns false if ctx ends first. It moves next far
+// ahead before the pass reads anything, so a wake-up during the pass is not lost.
+func (t *Task) sleep(ctx context.Context) bool {
+	for {
+		t.mu.Lock()
+		now := time.Now()
+		wait := t.next.Sub(now)
+		if wait <= 0 {
+			t.passBegan, t.next = now, now.AddDate(1, 0, 0)
+		}
+		t.mu.Unlock()
+		if wait <= 0 || !retry.Wait(ctx, t.sooner, wait) {
+			return ctx.Err() == nil
+		}
+	}
+}
+
+// finish records the end of a pass, and returns the backoff if it has failed.
+func (t *Task) finish(err error) (backoff time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	began := t.passBegan
+	t.passBegan = time.Time{}
+	if err != nil {
+		return t.fail(&t.failed, err, "leader task failed; it is retried")
+	}
+	if t.failed.count > 0 {
+		t.o.Logger.Info("leader task recovered")
+	}
+	t.succeeded, t.failed = time.Now(), failure{}
+	for key, f := range t.items {
+		switch {
+		case !f.wanted && !t.running[key] && t.queue.known[key] == nil:
+			delete(t.items, key)
+		case f.retry.After(began) && f.retry.Before(t.next):
+			t.next = f.retry
+		}
+		f.wanted = false
+	}
+	return 0
+}
+
+// failure describes the failures in a row of a pass or an item.
+type failure struct {
+	count        int
+	since, retry time.Time
+	wanted       bool // the current pass has asked for the item, so it still exists
+}
+
+// fail counts a failure and returns the backoff. It logs the first, second, fourth and so on.
+func (t *Task) fail(f *failure, err error, message string, fields ...zap.Field) time.Duration {
+	backoff := min(firstBackoff<<min(f.count, 20), t.o.MaxBackoff)
+	if f.count++; f.count == 1 {
+		f.since = time.Now()
+	}
+	f.retry = time.Now().Add(backoff)
+	if f.count&(f.count-1) == 0 {
+		t.o.Logger.Warn(message, append(fields, zap.Int("failures", f.count), zap.Error(err))...)
+	}
+	return backoff
+}
+
+// Ready reports whether an item is neither running nor backing off. Unless an item is in the Queue,
+// each pass has to ask for it (Try and Go do), or its failures are forgotten.
+func (t *Task) Ready(key string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f := t.items[key]
+	if f != nil {
+		f.wanted = true
+	}
+	return !t.running[key] && (f == nil || !f.retry.After(time.Now()))
+}
+
+// Try does the work for one item, if that is Ready, and reports whether it has succeeded. If it
+// fails, the task is woken once the item's backoff has passed. key appears in the log.
+func (t *Task) Try(key string, do func() error) bool {
+	if !t.Ready(key) {
+		return false
+	}
+	err := do()
+	t.record(key, err)
+	return err == nil
+}
+
+// Go is like Try, but works in a goroutine, and wakes the task when that has ended. Only a pass may
+// call it, and do must return soon after the pass's ctx ends.
+func (t *Task) Go(key string, do func() error) {
+	if !t.Ready(key) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running[key] = true
+	t.workers.Go(func() {
+		t.record(key, do())
+		t.Wake()
+	})
+}
+
+// Running returns how many items that were started by Go have not ended.
+func (t *Task) Running() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.running)
+}
+
+func (t *Task) record(key string, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.running, key)
+	select {
+	case <-t.leading:
+		return // the next leader does it
+	default:
+	}
+	if err == nil {
+		delete(t.items, key)
+		return
+	}
+	f := cmp.Or(t.items[key], &failure{})
+	t.items[strings.Clone(key)], f.wanted = f, true
+	t.fail(f, err, "item of a leader task failed; it is retried alone", zap.String("item", key))
+}
