@@ -29,7 +29,7 @@ func stamped(t *testing.T, version string, storeVersion int) string {
 // released builds the binary of the first release.
 func released(t *testing.T) string {
 	t.Helper()
-	return compile(t, harness.Released(t), "1.01.9", 1)
+	return compile(t, harness.Checkout(t, harness.FirstRelease), "1.01.9", 1)
 }
 
 func compile(t *testing.T, root, version string, storeVersion int) string {

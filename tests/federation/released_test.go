@@ -11,7 +11,7 @@ import (
 
 func releasedBinary(t *testing.T) string {
 	t.Helper()
-	return harness.Compile(t, harness.Released(t), "./cmd/agentos", "agentos-released", "")
+	return harness.Compile(t, harness.Checkout(t, harness.FirstRelease), "./cmd/agentos", "agentos-released", "")
 }
 
 // TestReleased checks that today's nodes and those of the first release tell each other how forwarded runs have ended. tests/released

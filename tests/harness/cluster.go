@@ -397,13 +397,13 @@ func (n *Node) Wait(tb testing.TB) int {
 func (n *Node) MoveTo(h *Host) { n.Machine, n.Host = h, h.Addr }
 
 // Restored adds a node without starting it, so that the test can fill its data directory first.
-func (c *Cluster) Restored(tb testing.TB, name string) *Node {
+func (c *Cluster) Restored(tb testing.TB, name string, args ...string) *Node {
 	tb.Helper()
 	port, err := ports.Free(5)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	n := &Node{Name: name, Host: "127.0.0.1", Port: port, Binary: c.binary, c: c, DataDir: filepath.Join(c.dir, name)}
+	n := &Node{Name: name, Host: "127.0.0.1", Port: port, Binary: c.binary, args: args, c: c, DataDir: filepath.Join(c.dir, name)}
 	c.Nodes = append(c.Nodes, n)
 	return n
 }

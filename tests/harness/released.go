@@ -6,23 +6,32 @@ import (
 	"time"
 )
 
-// FirstRelease is the first commit whose binaries, data and messages later versions have to work with (docs/stability.md, "Store
-// versions").
-const FirstRelease = "1402a29"
+// The released commits, whose binaries, data and messages later versions have to work with
+// (docs/stability.md).
+const (
+	FirstRelease  = "1402a29"
+	LatestRelease = "7bed3b09"
+)
 
-// Released writes the source of FirstRelease, from the repository's history, into a new directory.
-func Released(tb testing.TB) string {
+// ReleasedBinary builds a commit of the repository's history and returns the path of the binary.
+func ReleasedBinary(tb testing.TB, commit string) string {
+	tb.Helper()
+	return Compile(tb, Checkout(tb, commit), "./cmd/agentos", "agentos-"+commit, "")
+}
+
+// Checkout writes the source of a commit of the repository's history into a new directory.
+func Checkout(tb testing.TB, commit string) string {
 	tb.Helper()
 	root, err := Root()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if Command(tb, time.Minute, root, nil, "git", "cat-file", "-e", FirstRelease+"^{commit}").Code != 0 {
-		tb.Fatalf("the repository's history lacks the released commit %s. In a shallow clone, this adds it: git fetch --unshallow", FirstRelease)
+	if Command(tb, time.Minute, root, nil, "git", "cat-file", "-e", commit+"^{commit}").Code != 0 {
+		tb.Fatalf("the repository's history lacks the released commit %s. In a shallow clone, this adds it: git fetch --unshallow", commit)
 	}
 	dir := tb.TempDir()
 	index := []string{"GIT_INDEX_FILE=" + filepath.Join(tb.TempDir(), "index")} // leaves the repository's own alone
-	for _, argv := range [][]string{{"git", "read-tree", FirstRelease}, {"git", "checkout-index", "--all", "--prefix=" + dir + "/"}} {
+	for _, argv := range [][]string{{"git", "read-tree", commit}, {"git", "checkout-index", "--all", "--prefix=" + dir + "/"}} {
 		if out := Command(tb, time.Minute, root, index, argv...); out.Code != 0 {
 			tb.Fatalf("%v: %s", argv, out.Stderr)
 		}

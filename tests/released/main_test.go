@@ -23,7 +23,7 @@ type release struct{ source, binary string }
 //
 // Requirements: N5, P2, V3.
 func TestReleased(t *testing.T) {
-	source := harness.Released(t)
+	source := harness.Checkout(t, harness.FirstRelease)
 	r := release{source: source, binary: harness.Compile(t, source, "./cmd/agentos", "agentos-released", "")}
 	for name, test := range map[string]func(*testing.T, release){
 		"examples": examples, "client": program, "upgrade": upgrade, "pairing": pairing,
