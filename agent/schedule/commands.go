@@ -1,13 +1,11 @@
 package schedule
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -37,18 +35,10 @@ func Define(reg *storage.Registry) *Commands {
 	return c
 }
 
-func dueKey(ms int64, tenantID, scheduleID string) string {
-	return fmt.Sprintf("%s%013d/%s/%s", dueKeys, ms, tenantID, scheduleID)
-}
+func dueIndex() leader.Index { return leader.Index{Prefix: dueKeys} }
 
-// parseDue returns when which schedule is due.
-func parseDue(key string) (ms int64, tenantID, scheduleID string, ok bool) {
-	part := strings.Split(strings.TrimPrefix(key, dueKeys), "/")
-	if len(part) != 3 {
-		return 0, "", "", false
-	}
-	ms, err := strconv.ParseInt(part[0], 10, 64)
-	return ms, part[1], part[2], err == nil
+func dueKey(ms int64, tenantID, scheduleID string) string {
+	return dueIndex().Key(ms, tenantID, scheduleID)
 }
 
 // due moves the schedule's entry in the index to ms; 0 removes it. s is not saved.

@@ -2,11 +2,9 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"sync"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
@@ -14,94 +12,58 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 const (
-	// atOnce is how many schedules are worked on at a time.
-	atOnce = 16
-	// later is when a run that has to wait is looked at again.
+	// atOnce is how many schedules are worked on at a time, and perTenant how many of one tenant.
+	atOnce, perTenant = 64, 4
+	// later is when a schedule is looked at again that has failed, or whose run has to wait.
 	later = 5 * time.Second
 	// late is how late a run may always be created.
 	late = time.Minute
-	// maxPause limits how long a timer is trusted: times refer to the wall clock, which may be changed.
-	maxPause = time.Minute
 )
 
-// watcher wakes the leader's task when the index of what is due changes.
-type watcher Service
-
-var _ storage.Watcher = (*watcher)(nil)
-
-// Applied implements storage.Watcher.
-func (w *watcher) Applied(uint64, []storage.Change) { w.Jumped(0) }
-
-// Jumped implements storage.Watcher.
-func (w *watcher) Jumped(uint64) {
-	select {
-	case w.changed <- struct{}{}:
-	default:
+// pass starts the work on the schedules that are due, taking tenants in turn.
+func (s *Service) pass(ctx context.Context) (time.Duration, error) {
+	started, busy := s.task.Started(), map[string]int{}
+	for _, e := range started {
+		busy[e.TenantID]++
 	}
-}
-
-// run creates the runs that are due until ctx is done.
-func (s *Service) run(ctx context.Context) {
-	for wait := time.Duration(0); retry.Wait(ctx, s.changed, wait); {
-		keys, next, err := s.due(ctx)
-		wait = next
-		var all sync.WaitGroup
-		var mu sync.Mutex
-		for _, key := range keys {
-			all.Go(func() {
-				if one := s.fire(ctx, key); one != nil {
-					mu.Lock()
-					defer mu.Unlock()
-					err = one
-				}
-			})
-		}
-		all.Wait()
-		if err != nil && ctx.Err() == nil {
-			s.o.Logger.Warn("schedules that are due have to wait", zap.Error(err))
-			wait = time.Second
-		}
-	}
-}
-
-// due returns the keys of what can be done now, and after which time to look again.
-func (s *Service) due(ctx context.Context) (keys []string, wait time.Duration, err error) {
-	now := time.Now().UnixMilli()
-	wait = maxPause
-	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
-		return r.Scan(storage.Prefix(dueKeys), func(key string, _ []byte) bool {
-			if ms, _, _, ok := parseDue(key); ok && ms > now {
-				wait = min(wait, time.Duration(ms-now)*time.Millisecond)
-				return false
-			} else if ok {
-				keys = append(keys, key)
-			}
-			if len(keys) == atOnce {
-				wait = 0
-			}
-			return len(keys) < atOnce
-		})
+	due, err := s.task.Due(ctx, atOnce-len(started), func(e leader.Entry) bool {
+		busy[e.TenantID]++
+		return busy[e.TenantID] <= perTenant
 	})
-	return keys, wait, err
+	for _, e := range due {
+		s.task.Go(e.Key, func() error { return s.fire(ctx, e) })
+	}
+	return leader.Idle, err
 }
 
 // fire does what is due of one schedule, and records it. If another leader does the same, the second create finds the run of the first.
-func (s *Service) fire(ctx context.Context, key string) error {
-	ms, tenantID, scheduleID, _ := parseDue(key)
-	args := recordArgs{TenantID: tenantID, ID: scheduleID, DueMS: ms}
-	v, _, err := s.records.Get(ctx, storage.Read{}, tenantID, scheduleID)
-	if err == nil && v.DueMS == ms {
-		err = s.decide(ctx, v, &args)
+func (s *Service) fire(ctx context.Context, e leader.Entry) error {
+	if e.Key != dueKey(e.MS, e.TenantID, e.ID) {
+		return errors.New("schedule: malformed entry in the index")
 	}
+	found := recordArgs{TenantID: e.TenantID, ID: e.ID, DueMS: e.MS}
+	args := found
+	v, _, err := s.records.Get(ctx, storage.Read{}, e.TenantID, e.ID)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	_, _, err = s.o.Commands.record.Do(ctx, s.o.Store, "", args)
-	return err
+	var failure error
+	if err == nil && v.DueMS == e.MS {
+		failure = s.decide(ctx, v, &args)
+	}
+	if failure != nil { // the schedule stays as it is, and moves back in the index
+		args = found
+		args.NextMS, args.QueuedMS, args.AgainMS = v.NextMS, v.QueuedMS, time.Now().Add(later).UnixMilli()
+	}
+	if ctx.Err() == nil {
+		_, _, err = s.o.Commands.record.Do(ctx, s.o.Store, "", args)
+	}
+	return errors.Join(failure, err)
 }
 
 func (a *recordArgs) skip(at time.Time, reason string) {
@@ -164,6 +126,9 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 	auth := v.Auth
 	auth.HomeTenantID = v.HomeTenantID
 	auth, err := s.o.Principals.Renew(ctx, auth)
+	if err == nil {
+		err = v.checkScopes(&auth)
+	}
 	if fault.Is(err, fault.Forbidden) {
 		a.Pause = fault.Of(err).Message
 		return nil

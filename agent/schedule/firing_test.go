@@ -71,7 +71,7 @@ func (r *runs) Renew(_ context.Context, auth tenancy.Auth) (tenancy.Auth, error)
 	return auth, r.allowed
 }
 
-var by = tenancy.Actor{Auth: &tenancy.Auth{TenantID: "tnt_a", HomeTenantID: "tnt_a", Principal: tenancy.Principal{ID: "usr_a"}}}
+var by = member("tnt_a", tenancy.RunsCancel)
 
 // begin returns a schedule at each full hour, which is stored 10 minutes before one.
 func begin(t *testing.T, r *runs, v schedule.Schedule) (get func() *schedule.Schedule) {

@@ -129,6 +129,15 @@ func (s *Schedule) normalize() (*line, error) {
 	return l, err
 }
 
+// checkScopes returns fault.Forbidden if auth lacks a scope that the schedule's overlap needs.
+func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
+	if s.Overlap != cancel || auth.Has(tenancy.RunsCancel) {
+		return nil
+	}
+	err := fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which overlap needs to be cancel.")
+	return err.With("scope", string(tenancy.RunsCancel))
+}
+
 // show fills in what isn't stored.
 func (s *Schedule) show(now time.Time) {
 	s.NextAt = []time.Time{}

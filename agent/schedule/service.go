@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -42,8 +43,7 @@ type Options struct {
 type Service struct {
 	o       Options
 	records tenancy.Records[stored]
-	changed chan struct{} // something may be due earlier
-	stop    func()
+	task    *leader.Task
 }
 
 // New returns a Service, which must be closed. It must be called before the store starts.
@@ -51,14 +51,13 @@ func New(o Options) *Service {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}, changed: make(chan struct{}, 1)}
-	s.stop = o.Store.Watch(dueKeys, (*watcher)(s))
-	o.Store.Lead(s.run)
+	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
+	s.task = leader.Start(leader.Options{Store: o.Store, Name: "schedules", Queue: dueIndex(), Pass: s.pass, Logger: o.Logger})
 	return s
 }
 
 // Close stops watching the store.
-func (s *Service) Close() { s.stop() }
+func (s *Service) Close() { s.task.Close() }
 
 // Get returns one schedule, or fault.NotFound.
 func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, scheduleID string) (*Schedule, uint64, error) {
@@ -83,6 +82,9 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Sch
 	}
 	v.TenantID, v.PrincipalID = by.Auth.TenantID, by.Auth.Principal.ID
 	l, err := v.normalize()
+	if err == nil {
+		err = v.checkScopes(by.Auth)
+	}
 	if err != nil {
 		return nil, false, 0, err
 	}

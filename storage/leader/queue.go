@@ -86,6 +86,18 @@ func (t *Task) Due(ctx context.Context, limit int, admit func(Entry) bool) (due 
 	return due, nil
 }
 
+// Started returns the entries of Options.Queue that were started by Go and have not ended.
+func (t *Task) Started() []Entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	entries := make([]Entry, 0, len(t.running))
+	for key := range t.running {
+		e, _ := t.o.Queue.Parse(key)
+		entries = append(entries, e)
+	}
+	return entries
+}
+
 // load brings the mirror up to date. The horizon moves before the snapshot is taken, so a change
 // is in the snapshot or is observed; applying it twice is harmless.
 func (t *Task) load(ctx context.Context) error {
