@@ -3,13 +3,14 @@ package webhook
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -72,6 +73,8 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putDone, error) {
 		a.Webhook.Sealed = former.Sealed
 	case !fault.Is(err, fault.NotFound):
 		return putDone{}, err
+	default: // an older release leaves the deliveries of a deleted webhook for a while
+		deleteDeliveries(tx, a.TenantID, a.Webhook.ID)
 	}
 	tx.Set(anyKey(a.TenantID), nil)
 	created, err := c.table.Put(tx, a.By, &a.Webhook, map[string]any{"url": a.Webhook.URL})
@@ -83,34 +86,38 @@ type removeArgs struct {
 	ID string `json:"webhook_id"`
 }
 
-// evalRemove leaves the deliveries to the sender, which finds them without a webhook.
 func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
-	tx.Delete(openKey(a.TenantID, a.ID))
-	return none, c.table.Delete(tx, a.By, a.ID)
+	if err := c.table.Delete(tx, a.By, a.ID); err != nil {
+		return none, err
+	}
+	deleteDeliveries(tx, a.TenantID, a.ID)
+	return none, nil
+}
+
+// deleteDeliveries deletes a webhook's deliveries. The sender removes their entries from the index.
+func deleteDeliveries(tx storage.Tx, tenantID, webhookID string) {
+	tx.Delete(openKey(tenantID, webhookID))
+	tx.DeleteRange(storage.Prefix(deliveryKey(tenantID, webhookID, "")))
 }
 
 // anyKey exists if the tenant has, or had, webhooks. Looking one key up is much cheaper than a scan, and most tenants have none.
 func anyKey(tenantID string) string { return tenancy.TenantKey(tenantID, "webhook-any", "") }
 
 // Notify stores a delivery for every webhook of the tenant that wants to hear of an event, as part of the command that appends it. news is
-// called only if the tenant has webhooks.
+// called only if the tenant has webhooks. It writes at most 160 KiB, so that the end of a run fits
+// into its command.
 func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 	if known, err := tx.Get(anyKey(tenantID)); err != nil || known == nil {
 		return err
 	}
 	var hooks []*stored
-	var broken error
 	table := newTable()
 	err := tx.Scan(storage.Prefix(table.Key(tenantID, "")), func(key string, raw []byte) bool {
-		var w *stored
-		if w, broken = table.Decode(key, raw); broken == nil {
+		if w, err := table.Decode(key, raw); err == nil { // a damaged webhook must not keep runs from ending
 			hooks = append(hooks, w)
 		}
-		return broken == nil
+		return true
 	})
-	if err == nil {
-		err = broken
-	}
 	if err != nil || len(hooks) == 0 {
 		return err
 	}
@@ -118,20 +125,16 @@ func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 	if err != nil {
 		return err
 	}
+	hooks = slices.DeleteFunc(hooks, func(w *stored) bool { return !w.wants(n) })
+	data, err := shareLabels(tx, tenantID, n, len(hooks))
+	if err != nil {
+		return err
+	}
 	for _, w := range hooks {
-		if !w.wants(n) {
-			continue
-		}
-		open, err := count(tx, tenantID, w.ID, 1)
-		if err != nil {
+		if _, err := count(tx, tenantID, w.ID, 1); err != nil {
 			return err
 		}
-		if open >= MaxOpen {
-			if err := pause(tx, &table, tenantID, w.ID, fmt.Sprintf("%d deliveries wait.", open)); err != nil {
-				return err
-			}
-		}
-		d := &storedDelivery{Delivery: Delivery{ID: n.EventID, WebhookID: w.ID, Type: n.Type, Status: Pending, Timestamp: n.Time, Data: n.Data, Attempts: []Attempt{}}}
+		d := &storedDelivery{Delivery: Delivery{ID: n.EventID, WebhookID: w.ID, Type: n.Type, Status: Pending, Timestamp: n.Time, Data: data, Attempts: []Attempt{}}}
 		if err := d.save(tx, tenantID, tx.Now()); err != nil {
 			return err
 		}
@@ -182,8 +185,10 @@ func deliveryKey(tenantID, webhookID, eventID string) string {
 	return tenancy.TenantKey(tenantID, "deliveries", webhookID+"/"+eventID)
 }
 
+func dueIndex() leader.Index { return leader.Index{Prefix: dueKeys} }
+
 func (d *storedDelivery) due(tenantID string) string {
-	return fmt.Sprintf("%s%013d/%s/%s/%s", dueKeys, d.DueMS, tenantID, d.WebhookID, d.ID)
+	return dueIndex().Key(d.DueMS, tenantID, d.WebhookID, d.ID)
 }
 
 // save stores d, about which there is something to do at a certain time.
@@ -196,7 +201,7 @@ func (d *storedDelivery) save(tx storage.Tx, tenantID string, at time.Time) erro
 		at = at.UTC()
 		d.NextAt = &at
 	}
-	raw, err := json.Marshal(d)
+	raw, err := storage.Encode(d)
 	if err != nil {
 		return fmt.Errorf("webhook: encode delivery: %w", err)
 	}
@@ -233,16 +238,6 @@ type entry struct {
 	TenantID  string `json:"tenant_id"`
 	WebhookID string `json:"webhook_id"`
 	EventID   string `json:"event_id"`
-	ms        int64
-}
-
-func parseEntry(key string) (e entry, ok bool) {
-	part := strings.Split(strings.TrimPrefix(key, dueKeys), "/")
-	if len(part) != 4 {
-		return e, false
-	}
-	ms, err := strconv.ParseInt(part[0], 10, 64)
-	return entry{key, part[1], part[2], part[3], ms}, err == nil
 }
 
 type recordArgs struct {
@@ -263,6 +258,11 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 		return none, err
 	}
 	if a.Attempt == nil {
+		if used, err := c.labelsInUse(tx, e.TenantID, d); err != nil {
+			return none, err
+		} else if used {
+			return none, d.save(tx, e.TenantID, tx.Now().Add(recheckLabels))
+		}
 		tx.Delete(e.Key)
 		tx.Delete(deliveryKey(e.TenantID, e.WebhookID, e.EventID))
 		return none, nil
@@ -281,10 +281,16 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 	default:
 		next = tx.Now().Add(pauses[d.Tries-1])
 	}
+	var change int64
 	if d.Status != Pending {
-		if _, err := count(tx, e.TenantID, e.WebhookID, -1); err != nil {
-			return none, err
-		}
+		change = -1
+	}
+	open, err := count(tx, e.TenantID, e.WebhookID, change)
+	if err != nil {
+		return none, err
+	}
+	if open >= MaxOpen && why == "" { // not in Notify, whose command has no room for many webhooks
+		why = fmt.Sprintf("%d deliveries wait.", open)
 	}
 	if why != "" {
 		if err := pause(tx, &c.table, e.TenantID, e.WebhookID, why); err != nil && !fault.Is(err, fault.NotFound) {
@@ -316,6 +322,9 @@ func (c *Commands) evalRedeliver(tx storage.Tx, a redeliverArgs) (Delivery, erro
 	}
 	d.Status, d.Tries = Pending, 0
 	if err := d.save(tx, a.TenantID, tx.Now()); err != nil {
+		return Delivery{}, err
+	}
+	if err := d.loadLabels(tx, a.TenantID); err != nil {
 		return Delivery{}, err
 	}
 	return d.Delivery, a.Audit(tx, "webhook.redeliver", "webhook/"+a.WebhookID, map[string]any{"delivery_id": a.EventID})

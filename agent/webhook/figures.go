@@ -33,8 +33,8 @@ func (s *Service) Figures() metric.Delivery {
 	f := metric.Delivery{Delivered: s.sent.delivered.Load(), Failed: s.sent.failed.Load(), Dropped: s.sent.dropped.Load()}
 	_ = s.o.Store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		return r.Scan(storage.Prefix(dueKeys), func(key string, _ []byte) bool {
-			if e, ok := parseEntry(key); ok {
-				f.Oldest = max(time.Since(time.UnixMilli(e.ms)), 0)
+			if e, ok := dueIndex().Parse(key); ok {
+				f.Oldest = max(time.Since(time.UnixMilli(e.MS)), 0)
 			}
 			return false
 		})

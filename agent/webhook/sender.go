@@ -2,7 +2,6 @@ package webhook
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,128 +10,80 @@ import (
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 const (
 	// answerIn is how long a receiver may take.
 	answerIn = 15 * time.Second
-	retry    = time.Second
+	// atOnce limits the requests at a time, perTenant those of one tenant, and perWebhook those to one
+	// webhook. The second half of atOnce is reserved for tenants without a request, so that even many
+	// tenants with slow receivers don't delay another.
+	atOnce, perTenant, perWebhook = 256, 32, 4
 )
 
-// watcher wakes the sender when something may have become due.
-type watcher Service
+// lane returns the tenant and the webhook of an entry. Webhooks take turns.
+func lane(e leader.Entry) string {
+	webhookID, _, _ := strings.Cut(e.ID, "/")
+	return e.TenantID + "/" + webhookID
+}
 
-var _ storage.Watcher = (*watcher)(nil)
-
-// Applied implements storage.Watcher.
-func (w *watcher) Applied(_ uint64, changes []storage.Change) {
-	for i := range changes {
-		if changes[i].Value != nil {
-			w.change(changes[i].Key)
-			return
-		}
+// pass starts the deliveries that are due, as far as the limits allow.
+func (s *Service) pass(ctx context.Context) (time.Duration, error) {
+	total, tenants, webhooks := 0, map[string]int{}, map[string]int{}
+	add := func(e leader.Entry) {
+		total++
+		tenants[e.TenantID]++
+		webhooks[lane(e)]++
 	}
-}
-
-// Jumped implements storage.Watcher.
-func (w *watcher) Jumped(uint64) { w.change(dueKeys) }
-
-// change tells the sender that entries of the index from key on are new.
-func (w *watcher) change(key string) {
-	w.mu.Lock()
-	if w.changed == "" || key < w.changed {
-		w.changed = strings.Clone(key)
+	for _, e := range s.task.Started() {
+		add(e)
 	}
-	w.mu.Unlock()
-	select {
-	case w.due <- struct{}{}:
-	default:
+	due, err := s.task.Due(ctx, atOnce-total, func(e leader.Entry) bool {
+		busy := tenants[e.TenantID]
+		if busy > 0 && (total >= atOnce/2 || busy >= perTenant || webhooks[lane(e)] >= perWebhook) {
+			return false
+		}
+		add(e)
+		return true
+	})
+	for _, e := range due {
+		webhookID, eventID, _ := strings.Cut(e.ID, "/")
+		s.task.Go(e.Key, func() error { return s.deliver(ctx, entry{e.Key, e.TenantID, webhookID, eventID}) })
 	}
+	return leader.Idle, err
 }
 
-// takeChanged returns the first key that is new since the last call; without any, it's one after all others.
-func (s *Service) takeChanged() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	key := cmp.Or(s.changed, storage.PrefixEnd(dueKeys))
-	s.changed = ""
-	return key
-}
-
-// ending is the end of a delivery.
-type ending struct {
-	entry
-	recorded bool
-}
-
-// send delivers what is due until ctx is done.
-func (s *Service) send(ctx context.Context) {
-	b, ended := newBacklog(), make(chan ending)
-	defer func() {
-		for ; b.busy > 0; b.busy-- {
-			<-ended
-		}
-	}()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case e := <-ended:
-			b.end(e.entry, e.recorded)
-		case <-s.due:
-		case <-timer.C:
-		}
-		wait, err := b.load(ctx, s.o.Store, s.takeChanged())
-		if err != nil && ctx.Err() == nil {
-			s.o.Logger.Warn("due deliveries of webhooks can't be read yet", zap.Error(err))
-			wait = retry
-		}
-		for e, ok := b.next(); ok; e, ok = b.next() {
-			go func() { ended <- ending{e, s.deliver(ctx, e)} }()
-		}
-		timer.Reset(wait)
-	}
-}
-
-// deliver makes one attempt and records it, or removes what has been in the log for long enough. It reports whether that was recorded.
-func (s *Service) deliver(ctx context.Context, e entry) (recorded bool) {
+// deliver makes one attempt and records it, or removes what has been in the log for long enough.
+func (s *Service) deliver(ctx context.Context, e entry) error {
 	var w *stored
 	var d *storedDelivery
 	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		if w, err = s.o.Commands.table.Get(r, e.TenantID, e.WebhookID); err == nil {
-			d, err = readDelivery(r, e.TenantID, e.WebhookID, e.EventID)
+		if w, err = s.o.Commands.table.Get(r, e.TenantID, e.WebhookID); err != nil {
+			return err
 		}
-		return err
+		if d, err = readDelivery(r, e.TenantID, e.WebhookID, e.EventID); err != nil || d.Status != Pending {
+			return err
+		}
+		return d.loadLabels(r, e.TenantID)
 	})
-	args := recordArgs{Entry: e}
-	switch {
-	case err != nil && !fault.Is(err, fault.NotFound):
-	case err == nil && d.Status == Pending && d.due(e.TenantID) == e.Key:
-		args.Attempt = s.attempt(ctx, w, d)
-		if ctx.Err() != nil {
-			return false // the next leader tries again
-		}
-		fallthrough
-	default:
-		_, _, err = s.o.Commands.record.Do(ctx, s.o.Store, "", args)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
 	}
+	args := recordArgs{Entry: e}
+	if err == nil && d.Status == Pending && d.due(e.TenantID) == e.Key {
+		args.Attempt = s.attempt(ctx, w, d)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err() // the next leader tries again
+	}
+	_, _, err = s.o.Commands.record.Do(ctx, s.o.Store, "", args)
 	if err == nil && args.Attempt != nil {
 		s.sent.record(args.Attempt, d)
 	}
-	if err != nil && ctx.Err() == nil {
-		s.o.Logger.Warn("delivery to a webhook isn't recorded, and is repeated", zap.String("webhook_id", e.WebhookID), zap.String("event_id", e.EventID), zap.Error(err))
-		select { // so that a damaged record doesn't keep the sender busy
-		case <-ctx.Done():
-		case <-time.After(retry):
-		}
-	}
-	return err == nil
+	return err
 }
 
 // attempt sends one request.

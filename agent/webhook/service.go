@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -16,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -47,13 +47,8 @@ type Options struct {
 type Service struct {
 	o       Options
 	records tenancy.Records[stored]
-	due     chan struct{} // something may be due earlier
-	stop    func()
+	task    *leader.Task
 	sent    totals
-
-	mu sync.Mutex
-	// changed is the first key of the index of due deliveries that is new since the sender looked last; "" if there is none.
-	changed string
 }
 
 // New returns a Service, which must be closed. It must be called before the store starts.
@@ -61,14 +56,15 @@ func New(o Options) *Service {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}, due: make(chan struct{}, 1)}
-	s.stop = o.Store.Watch(dueKeys, (*watcher)(s))
-	o.Store.Lead(s.send)
+	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
+	s.task = leader.Start(leader.Options{
+		Store: o.Store, Name: "webhooks", Queue: dueIndex(), Lane: lane, Pass: s.pass, Logger: o.Logger,
+	})
 	return s
 }
 
 // Close stops watching the store.
-func (s *Service) Close() { s.stop() }
+func (s *Service) Close() { s.task.Close() }
 
 func purpose(tenantID, webhookID string) string { return "webhook/" + tenantID + "/" + webhookID }
 
@@ -129,7 +125,7 @@ func (s *Service) Warnings(ctx context.Context, w *Webhook) []string {
 	return nil
 }
 
-// Delete deletes a webhook, or returns fault.NotFound. What has not been delivered is dropped.
+// Delete deletes a webhook, or returns fault.NotFound. Its deliveries are deleted with it.
 func (s *Service) Delete(ctx context.Context, by tenancy.Actor, webhookID string) (index uint64, err error) {
 	_, index, err = s.o.Commands.remove.Do(ctx, s.o.Store, id.New(id.Command), removeArgs{By: by.ForTenant(), ID: webhookID})
 	return index, err
@@ -169,6 +165,9 @@ func (s *Service) Deliveries(ctx context.Context, r storage.Read, tenantID, webh
 		})
 		if err == nil {
 			err = broken
+		}
+		for i := 0; i < len(list) && err == nil; i++ {
+			err = list[i].loadLabels(v, tenantID)
 		}
 		return err
 	})

@@ -1486,7 +1486,7 @@ paths:
       tags: [webhooks]
       summary: Remove a webhook
       description: >-
-        What it has not been told yet is dropped.
+        Its deliveries are deleted with it, also the pending ones.
       security:
         - bearer: []
         - apiKey: []
@@ -1686,7 +1686,7 @@ paths:
       tags: [schedules]
       summary: Make a schedule, or replace it
       description: >-
-        Its runs belong to whoever put it last.
+        Its runs belong to whoever put it last. The overlap `cancel` also needs the scope `runs:cancel`.
       security:
         - bearer: []
         - apiKey: []
