@@ -182,6 +182,12 @@ func Release(tx storage.Tx, l Lease) (*Session, error) {
 	return s, nil
 }
 
+// HasLease reports whether l's session still has a lease of l's run.
+func HasLease(r storage.Reader, l Lease) (bool, error) {
+	raw, err := r.Get(l.key())
+	return raw != nil, err
+}
+
 // ListLeases returns at most limit leases of a session. The session and the run of a lease are correct even if the rest of it can't be
 // read.
 func ListLeases(r storage.Reader, sessionID string, limit int) ([]Lease, error) {

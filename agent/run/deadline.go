@@ -5,9 +5,12 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 type overrunArgs struct {
+	// Keys are the entries of the deadline index to handle, and EventIDs has one id for each.
+	Keys     []string `json:"keys,omitempty"`
 	EventIDs []string `json:"event_ids"`
 	// GraceMS is how long after its deadline a leased run is left to its worker, which should end the run itself.
 	GraceMS int64 `json:"grace_ms"`
@@ -17,74 +20,53 @@ type overrunArgs struct {
 }
 
 type overrunAnswer struct {
-	// WaitMS is the time until the next deadline, or -1 if there is none.
-	WaitMS int64 `json:"wait_ms"`
-	// Failed says which runs could not be ended. They are due again later.
+	leader.Outcome
+	// WaitMS is when to look for expired notes again, and Failed says why one was not deleted.
+	WaitMS int64    `json:"wait_ms"`
 	Failed []string `json:"failed,omitempty"`
 }
 
-// againMS is when a run is due again that could not be ended.
-const againMS = int64(time.Hour / time.Millisecond)
-
-// evalOverrun ends runs whose deadline has passed, as many as there are event ids. A run whose records can't be read doesn't hold
-// up the others.
+// evalOverrun handles entries of the deadline index, as many as fit into the command. Without any,
+// it deletes expired notes about other organisations' runs.
 func (c *Commands) evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error) {
-	now := tx.Now().UnixMilli()
-	var due []string
-	next := never
-	err = tx.Scan(storage.Prefix(deadlineKeys), func(key string, _ []byte) bool {
-		ms, _, err := parseDeadline(key)
-		if err == nil && ms > now {
-			next = ms
-			return false
-		}
-		if len(due) == len(a.EventIDs) {
-			next = now
-			return false
-		}
-		due = append(due, key)
-		return true
-	})
-	if err != nil {
-		return answer, err
-	}
-	for i, key := range due {
-		var late int64
-		err := storage.Attempt(tx, func() (err error) {
-			late, err = c.overdue(tx, key, a.EventIDs[i], &a)
-			return err
-		})
+	if len(a.Keys) == 0 {
+		n, err := deleteExpired(tx, batch)
 		if err != nil {
-			answer.Failed = append(answer.Failed, key+": "+err.Error())
-			late = postpone(tx, key)
+			answer.Failed = []string{err.Error()}
 		}
-		if late > 0 {
-			next = min(next, max(late, now))
+		if n < batch {
+			answer.WaitMS = time.Minute.Milliseconds()
 		}
+		return answer, nil
 	}
-	switch n, err := deleteExpired(tx, len(a.EventIDs)); {
-	case err != nil:
-		answer.Failed = append(answer.Failed, err.Error())
-	case n == len(a.EventIDs):
-		next = now
-	}
-	answer.WaitMS = -1
-	if next != never {
-		answer.WaitMS = next - now
-	}
+	answer.Outcome = leader.Batch(tx, len(a.Keys), func(i int) error {
+		if there, err := tx.Get(a.Keys[i]); there == nil {
+			return err
+		}
+		switch e, ok := deadlines.Parse(a.Keys[i]); {
+		case !ok:
+			tx.Delete(e.Key)
+		case e.MS <= tx.Now().UnixMilli():
+			_, err := c.overdue(tx, e.Key, a.EventIDs[i], &a)
+			return err
+		default:
+			if ms := dueBefore(tx, e); ms != 0 {
+				tx.Delete(e.Key)
+				tx.Set(deadlineKey(ms, e.TenantID, e.ID), nil)
+			}
+		}
+		return nil
+	})
 	return answer, nil
 }
 
-// postpone makes the run of a deadline due again later, and returns when. A deadline that names no run is removed.
-func postpone(tx storage.Tx, key string) (ms int64) {
-	tx.Delete(key)
-	_, k, err := parseDeadline(key)
-	if err != nil {
-		return 0
+// dueBefore returns when the run of a deadline entry is due by its own state, if that is earlier
+// than the entry says. Otherwise it returns 0.
+func dueBefore(r storage.Reader, e leader.Entry) (ms int64) {
+	if st, err := readState(r, keys{e.TenantID, e.ID}); err == nil && st.WatchMS < e.MS {
+		return st.WatchMS
 	}
-	ms = tx.Now().UnixMilli() + againMS
-	tx.Set(deadlineKey(ms, k.tenantID, k.runID), nil)
-	return ms
+	return 0
 }
 
 // checkSoon makes a run due whose state is lost. The leader then names it in the log, or finds that there is no such run.

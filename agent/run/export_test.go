@@ -57,11 +57,27 @@ func ReadJournal(r storage.Reader, tenantID, runID string, length uint64) ([]eve
 }
 
 // Sweep runs the leader's task for sessions once.
-func (s *Service) Sweep(ctx context.Context) error { return s.reconciler.reclaimAndDispatch(ctx) }
+func (s *Service) Sweep(ctx context.Context) error {
+	_, err := s.reconciler.reclaimAndDispatch(ctx)
+	return err
+}
 
-// Overrun runs the leader's task for deadlines once.
+// Overrun runs the leader's tasks for deadlines and for notes once, by the store's clock.
 func (s *Service) Overrun(ctx context.Context) error {
-	_, _, err := s.commands.overrun.Do(ctx, s.store, "", overrunArgs{EventIDs: newEventIDs(batch), GraceMS: s.reconciler.graceMS})
+	var first []string
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		return r.Scan(storage.Prefix(deadlineKeys), func(key string, _ []byte) bool {
+			first = append(first, key)
+			return len(first) < batch
+		})
+	})
+	if err == nil && len(first) > 0 {
+		args := overrunArgs{Keys: first, EventIDs: newEventIDs(batch), GraceMS: s.reconciler.graceMS}
+		_, _, err = s.commands.overrun.Do(ctx, s.store, "", args)
+	}
+	if err == nil {
+		_, err = s.reconciler.deleteExpiredNotes(ctx)
+	}
 	return err
 }
 

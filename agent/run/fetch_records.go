@@ -136,10 +136,6 @@ func toolWorkerKey(tenantID, workerID string) string {
 	return toolWorkerKeys + tenantID + "/" + workerID
 }
 
-func toolWorkerDueKey(ms int64, tenantID, workerID string) string {
-	return toolWorkerDue + string(appendMS(nil, ms)) + "/" + tenantID + "/" + workerID
-}
-
 // readToolWorker returns nil if a worker has no calls.
 func readToolWorker(r storage.Reader, tenantID, workerID string) (*toolWorker, error) {
 	raw, err := r.Get(toolWorkerKey(tenantID, workerID))
@@ -167,16 +163,16 @@ func (w *toolWorker) check(tx storage.Tx, tenantID, workerID string, ms int64) {
 		return
 	}
 	if w.DueMS != 0 {
-		tx.Delete(toolWorkerDueKey(w.DueMS, tenantID, workerID))
+		tx.Delete(toolWorkerChecks.Key(w.DueMS, tenantID, workerID))
 	}
-	tx.Set(toolWorkerDueKey(ms, tenantID, workerID), nil)
+	tx.Set(toolWorkerChecks.Key(ms, tenantID, workerID), nil)
 	w.DueMS = ms
 }
 
 // forget deletes all that is stored of a worker that has no calls.
 func (w *toolWorker) forget(tx storage.Tx, tenantID, workerID string) {
 	if w.DueMS != 0 {
-		tx.Delete(toolWorkerDueKey(w.DueMS, tenantID, workerID))
+		tx.Delete(toolWorkerChecks.Key(w.DueMS, tenantID, workerID))
 		tx.Delete(toolWorkerKey(tenantID, workerID))
 	}
 }

@@ -2,101 +2,50 @@ package run
 
 import (
 	"context"
-	"strconv"
-	"strings"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
-// toolWorkerWatch wakes the leader's task that looks after tool workers when one has to be looked after.
-type toolWorkerWatch reconciler
-
-var _ storage.Watcher = (*toolWorkerWatch)(nil)
-
-// Applied implements storage.Watcher.
-func (w *toolWorkerWatch) Applied(uint64, []storage.Change) { notify(w.toolWorkers) }
-
-// Jumped implements storage.Watcher.
-func (w *toolWorkerWatch) Jumped(uint64) { notify(w.toolWorkers) }
-
-// watchToolWorkers ends the calls of tool workers that take too long, and takes back those of silent workers, until ctx is done.
-func (r *reconciler) watchToolWorkers(ctx context.Context) {
-	began := time.Now() // without a leader, no worker could be heard
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.toolWorkers:
-		case <-timer.C:
-		}
-		next, err := r.nextToolWorker(ctx)
-		if err == nil && next <= time.Now().UnixMilli() {
-			args := silentArgs{EventIDs: newEventIDs(batch), ListeningMS: max(began.UnixMilli(), r.resumed().UnixMilli())}
-			_, _, err = r.commands.silent.Do(ctx, r.store, "", args)
-			next = 0
-		}
-		wait := min(time.Until(time.UnixMilli(next)), maxWait)
-		if err != nil {
-			if ctx.Err() == nil {
-				r.log.Warn("tool workers not looked after yet", zap.Error(err))
-			}
-			wait = retryPause
-		}
-		timer.Reset(max(wait, 0))
-	}
-}
-
-// nextToolWorker returns when the next worker has to be looked after, in Unix milliseconds.
-func (r *reconciler) nextToolWorker(ctx context.Context) (ms int64, err error) {
-	ms = time.Now().Add(maxWait).UnixMilli()
-	err = r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
-		return v.Scan(storage.Prefix(toolWorkerDue), func(key string, _ []byte) bool {
-			ms, _, _, _ = parseToolWorkerDue(key)
-			return false
+// checkToolWorkers ends the calls of tool workers that take too long, and takes back those of
+// silent workers. Each worker has a command of its own.
+func (r *reconciler) checkToolWorkers(ctx context.Context) (time.Duration, error) {
+	const atOnce = 16
+	entries, err := r.toolWorkers.Due(ctx, atOnce-r.toolWorkers.Running(), nil)
+	for _, e := range entries {
+		r.toolWorkers.Go(e.Key, func() error {
+			args := silentArgs{Key: e.Key, EventIDs: newEventIDs(batch), ListeningMS: r.listeningMS(r.toolWorkers)}
+			_, _, err := r.commands.silent.Do(ctx, r.store, "", args)
+			return err
 		})
-	})
-	return ms, err
-}
-
-func parseToolWorkerDue(key string) (ms int64, tenantID, workerID string, ok bool) {
-	part := strings.Split(strings.TrimPrefix(key, toolWorkerDue), "/")
-	if len(part) != 3 {
-		return 0, "", "", false
 	}
-	ms, err := strconv.ParseInt(part[0], 10, 64)
-	return ms, part[1], part[2], err == nil
+	return leader.Idle, err
 }
 
 type silentArgs struct {
+	// Key is the worker's entry in the index of checks.
+	Key string `json:"key,omitempty"`
 	// EventIDs limits how many calls get an outcome.
 	EventIDs []string `json:"event_ids"`
 	// ListeningMS is since when workers could be heard, in Unix milliseconds.
 	ListeningMS int64 `json:"listening_ms"`
 }
 
-// evalSilent looks after the first worker that is due. The leader calls it again until none is.
+// evalSilent checks on one worker, if that is due.
 func evalSilent(tx storage.Tx, a silentArgs) (none struct{}, err error) {
-	var key string
-	err = tx.Scan(storage.Prefix(toolWorkerDue), func(k string, _ []byte) bool {
-		key = k
-		return false
-	})
-	ms, tenantID, workerID, ok := parseToolWorkerDue(key)
-	if err != nil || key == "" || ok && ms > tx.Now().UnixMilli() {
-		return none, err
+	e, _ := toolWorkerChecks.Parse(a.Key)
+	if a.Key == "" || e.MS > tx.Now().UnixMilli() {
+		return none, nil
 	}
-	tx.Delete(key)
+	tx.Delete(a.Key)
+	tenantID, workerID := e.TenantID, e.ID
 	w, err := readToolWorker(tx, tenantID, workerID)
 	if unreadable(err) { // it must not hold up the others; its next fetch reports it
 		return none, nil
 	}
-	if err != nil || w == nil || w.DueMS != ms {
+	if err != nil || w == nil || w.DueMS != e.MS {
 		return none, err
 	}
 	w.DueMS = 0
@@ -124,41 +73,51 @@ type lookAfter struct {
 	silent             bool // whether it wasn't
 	heardMS            int64
 	next               int64
-	size               int
 }
 
-// calls ends the worker's calls that are over, and all of them if the worker is silent. It reports whether there are more than one command
-// can change.
+// calls ends the worker's calls that are over, and all of them if the worker is silent. It reports
+// whether some are left for the next command. It fails only if it can end none of them.
 func (l *lookAfter) calls() (left bool, err error) {
 	given, err := readGiven(l.tx, l.tenantID, l.workerID)
 	if err != nil {
 		return false, err
 	}
 	now := l.tx.Now().UnixMilli()
+	var over []givenCall
 	for _, g := range given {
-		late := l.heard && g.stopsMS <= now
 		switch {
-		case !l.silent && (g.stopped() || !late):
-			if !g.stopped() && l.heard {
-				l.next = min(l.next, g.stopsMS)
-			}
-			continue
-		case len(l.a.EventIDs) == 0 || l.size > maxFetchInput:
-			l.next = now
-			return true, nil
+		case l.silent:
+			over = append(over, g)
+		case g.stopped() || !l.heard:
+		case g.stopsMS <= now:
+			over = append(over, g)
+		default:
+			l.next = min(l.next, g.stopsMS)
 		}
-		err := storage.Attempt(l.tx, func() error { return l.end(g, late) })
-		if unreadable(err) {
-			err = nil
+	}
+	changed := false
+	out := leader.Batch(l.tx, len(over), func(i int) error {
+		if len(l.a.EventIDs) == 0 {
+			return fault.New(fault.PayloadTooLarge, "The command has no event id left.")
 		}
-		if err != nil {
-			return false, err
+		g, ids := over[i], len(l.a.EventIDs)
+		err := storage.Attempt(l.tx, func() error { return l.end(g, l.heard && g.stopsMS <= now) })
+		if err != nil && !unreadable(err) {
+			return err
 		}
 		if l.silent {
 			l.tx.Delete(givenKey(l.tenantID, l.workerID, g.callID))
 		}
+		changed = changed || l.silent || len(l.a.EventIDs) < ids
+		return nil
+	})
+	if out.Err() != nil && !changed {
+		return false, out.Err()
 	}
-	return false, nil
+	if left = out.Tried < len(over) || out.Err() != nil; left {
+		l.next = now
+	}
+	return left, nil
 }
 
 // end takes one call from its worker. Whether it has had its effect is unknown.
@@ -174,7 +133,6 @@ func (l *lookAfter) end(g givenCall, late bool) error {
 	if c.Repeatable && !l.silent && l.heardMS < g.stopsMS { // perhaps the worker is gone, and another can make the call
 		return nil
 	}
-	l.size += len(c.Input)
 	if c.Repeatable && l.silent {
 		c.WorkerID, c.StopsMS = "", 0
 		return k.saveCall(l.tx, c)
@@ -187,11 +145,10 @@ func (l *lookAfter) end(g givenCall, late bool) error {
 	if late {
 		o = CallError{Code: string(fault.Timeout), Message: "The tool worker did not answer within " + (time.Duration(c.TimeoutMS) * time.Millisecond).String() + "."}
 	}
-	eventID := l.a.EventIDs[0]
-	l.a.EventIDs = l.a.EventIDs[1:]
-	if err := st.resolve(l.tx, c, Resolution{Error: &o}, eventID); err != nil {
+	if err := st.resolve(l.tx, c, Resolution{Error: &o}, l.a.EventIDs[0]); err != nil {
 		return err
 	}
+	l.a.EventIDs = l.a.EventIDs[1:]
 	st.save(l.tx, st.Status)
 	return nil
 }

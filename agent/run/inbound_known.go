@@ -94,7 +94,7 @@ func (k *knownRun) save(tx storage.Tx, key string) error {
 
 // due returns the key under which k, which is stored under key, is listed for deletion.
 func (k *knownRun) due(key string) string {
-	return string(appendMS([]byte(inboundOrder), k.AtMS)) + "/" + key[len(inboundKeys):]
+	return noteExpiries.Key(k.AtMS, key[len(inboundKeys):])
 }
 
 // count updates the number of the peer's notes, as k is about to replace before. If there are too many, a note of a refusal or of an
@@ -136,7 +136,7 @@ func setNotes(tx storage.Tx, key string, n int64) {
 func deleteExpired(tx storage.Tx, limit int) (int, error) {
 	var old []string
 	expired := tx.Now().Add(-knownFor).UnixMilli()
-	err := tx.Scan(storage.Range{From: inboundOrder, To: string(appendMS([]byte(inboundOrder), expired))}, func(key string, _ []byte) bool {
+	err := tx.Scan(storage.Range{From: inboundOrder, To: noteExpiries.Key(expired)}, func(key string, _ []byte) bool {
 		old = append(old, key)
 		return len(old) < limit
 	})

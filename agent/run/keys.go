@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // Store keys of runs. Everything that belongs to a tenant is under tenant/{tenant}/:
@@ -91,20 +91,21 @@ func idempotencyKey(tenantID, principal, agentID, key string) string {
 	return "tenant/" + tenantID + "/run-key/" + hashOf(principal, agentID, key)
 }
 
-func deadlineKey(ms int64, tenantID, runID string) string {
-	b := appendMS(append(make([]byte, 0, 96), deadlineKeys...), ms)
-	b = append(append(b, '/'), tenantID...)
-	return string(append(append(b, '/'), runID...))
-}
+// The time indexes of this package.
+var (
+	deadlines        = leader.Index{Prefix: deadlineKeys}
+	toolWorkerChecks = leader.Index{Prefix: toolWorkerDue}
+	noteExpiries     = leader.Index{Prefix: inboundOrder}
+)
+
+func deadlineKey(ms int64, tenantID, runID string) string { return deadlines.Key(ms, tenantID, runID) }
 
 func parseDeadline(key string) (ms int64, k keys, err error) {
-	part := strings.SplitN(strings.TrimPrefix(key, deadlineKeys), "/", 3)
-	if len(part) == 3 {
-		if ms, err = strconv.ParseInt(part[0], 10, 64); err == nil {
-			return ms, keys{part[1], part[2]}, nil
-		}
+	e, ok := deadlines.Parse(key)
+	if !ok {
+		err = fmt.Errorf("run: broken deadline %q", key)
 	}
-	return 0, keys{}, fmt.Errorf("run: broken deadline %q", key)
+	return e.MS, keys{e.TenantID, e.ID}, err
 }
 
 // appendMS appends Unix milliseconds, zero-padded so that keys sort by time until the year 2286.

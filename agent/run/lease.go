@@ -1,6 +1,8 @@
 package run
 
 import (
+	"slices"
+
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/storage"
 )
@@ -127,23 +129,25 @@ func (c *Commands) evalRelease(tx storage.Tx, a releaseArgs) (none struct{}, err
 }
 
 type reclaimArgs struct {
-	SessionID string   `json:"session_id"`
-	EventIDs  []string `json:"event_ids"`
+	SessionID string `json:"session_id"`
+	// Leases are those to end, and EventIDs has one id for each.
+	Leases   []Lease  `json:"leases,omitempty"`
+	EventIDs []string `json:"event_ids"`
 }
 
-// evalReclaim ends the leases of an ended session, as many as there are event ids, and deletes the session with its last lease.
-// It returns whether some are left.
+// evalReclaim ends leases of an ended session, and deletes the session with its last lease. It
+// returns whether some are left.
 func (c *Commands) evalReclaim(tx storage.Tx, a reclaimArgs) (more bool, err error) {
 	s, err := queue.GetSession(tx, a.SessionID)
 	if err != nil || s == nil || !s.Ended {
 		return false, err
 	}
-	leases, err := queue.ListLeases(tx, a.SessionID, len(a.EventIDs)+1)
-	if err != nil {
-		return false, err
-	}
-	more = len(leases) > len(a.EventIDs)
-	for i, l := range leases[:min(len(leases), len(a.EventIDs))] {
+	for i, l := range a.Leases {
+		if held, err := queue.HasLease(tx, l); err != nil {
+			return false, err
+		} else if !held {
+			continue
+		}
 		st, err := readState(tx, keys{l.TenantID, l.RunID})
 		switch {
 		case unreadable(err):
@@ -158,22 +162,28 @@ func (c *Commands) evalReclaim(tx storage.Tx, a reclaimArgs) (more bool, err err
 			return false, err
 		}
 	}
-	if !more {
+	left, err := queue.ListLeases(tx, a.SessionID, 1)
+	if err != nil {
+		return false, err
+	}
+	if more = len(left) > 0; !more {
 		queue.DeleteSession(tx, a.SessionID)
 	}
-	_, err = dispatch(tx, len(a.EventIDs))
+	_, err = dispatch(tx, len(a.Leases))
 	return more, err
 }
 
 type dispatchArgs struct {
 	Limit int `json:"limit"`
+	// Reclaimed lists ended sessions whose remaining leases can't be reclaimed now. Nobody waits for them.
+	Reclaimed []string `json:"reclaimed,omitempty"`
 }
 
 // evalDispatch leases waiting runs to free workers, and returns whether there may be more to do.
 func (c *Commands) evalDispatch(tx storage.Tx, a dispatchArgs) (more bool, err error) {
 	orphans := false
 	err = queue.EachSession(tx, func(s *queue.Session) bool {
-		orphans = s.Ended && s.Leased+s.Relays > 0
+		orphans = s.Ended && s.Leased+s.Relays > 0 && !slices.Contains(a.Reclaimed, s.ID)
 		return !orphans
 	})
 	if err != nil || orphans {

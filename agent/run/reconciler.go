@@ -2,7 +2,10 @@ package run
 
 import (
 	"context"
+	"errors"
 	"math"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -10,12 +13,13 @@ import (
 
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// reconciler runs the leader's tasks for runs: it reclaims the runs of ended sessions, leases waiting runs when workers become
-// free, and ends overdue runs. It acts when the store reports a change, and at deadlines; it never polls. It also deletes
-// expired runs (retention.go).
+// reconciler runs the leader's tasks for runs: it reclaims the runs of ended sessions, leases
+// waiting runs when workers become free, and ends overdue runs. It also checks on tool workers
+// (fetch_silent.go) and deletes expired runs (retention.go).
 type reconciler struct {
 	store    storage.Store
 	commands *Commands
@@ -23,43 +27,39 @@ type reconciler struct {
 	graceMS  int64
 	resumed  func() time.Time
 	log      *zap.Logger
-	stops    []func()
 
-	sessions  chan struct{} // sessions have changed
-	deadlines chan struct{} // an earlier deadline has been added
-	// toolWorkers: there may be one to look after earlier
-	toolWorkers chan struct{}
-	retention   chan struct{} // how long ended runs are kept has changed
-	next        atomic.Int64  // Unix ms of the next check; 0 during a check, or if this node isn't the leader
-	first       atomic.Int64  // the earliest deadline added since the last check began, in Unix ms
+	sessions, deadlines, toolWorkers, retention *leader.Task
+
+	restored atomic.Bool              // whether restorePostponed has run in this leadership
+	searches map[string]*expirySearch // by tenant
 }
 
-// retryPause is how long a task waits after an error.
-const retryPause = 250 * time.Millisecond
-
-// maxWait limits how long a timer is trusted: deadlines refer to the wall clock, which may be changed.
-const maxWait = time.Minute
-
 func newReconciler(o *Options) *reconciler {
-	r := &reconciler{
-		store: o.Store, commands: o.Commands, graceMS: o.Grace.Milliseconds(), resumed: o.Resumed, log: o.Logger,
-		sessions: make(chan struct{}, 1), deadlines: make(chan struct{}, 1), toolWorkers: make(chan struct{}, 1), retention: make(chan struct{}, 1),
+	r := &reconciler{store: o.Store, commands: o.Commands, graceMS: o.Grace.Milliseconds(), resumed: o.Resumed, log: o.Logger}
+	start := func(task leader.Options) *leader.Task {
+		task.Store, task.Logger = o.Store, o.Logger
+		return leader.Start(task)
 	}
-	r.expirer = queue.NewSessionExpirer(queue.ExpirerOptions{
-		Store: o.Store, Commands: o.QueueCommands, Logger: o.Logger, Changed: func() { notify(r.sessions) },
+	r.sessions = start(leader.Options{Name: "run_leases", Pass: r.reclaimAndDispatch})
+	r.deadlines = start(leader.Options{
+		Name: "run_deadlines", Pass: r.enforceDeadlines, Queue: deadlines, Begin: func() { r.restored.Store(false) },
 	})
-	r.stops = []func(){o.Store.Watch(deadlineKeys, (*deadlineWatch)(r)), o.Store.Watch(toolWorkerDue, (*toolWorkerWatch)(r)), o.Store.Watch(tenancy.RetentionKeys, (*retentionWatch)(r))}
-	o.Store.Lead(r.reconcileSessions)
-	o.Store.Lead(r.enforceDeadlines)
-	o.Store.Lead(r.watchToolWorkers)
-	o.Store.Lead(r.deleteExpiredRuns)
+	r.toolWorkers = start(leader.Options{Name: "tool_workers", Pass: r.checkToolWorkers, Queue: toolWorkerChecks})
+	r.retention = start(leader.Options{
+		Name: "run_retention", Pass: r.deleteExpiredRuns, Watch: []string{tenancy.RetentionKeys}, MaxBackoff: time.Hour,
+		End: func() { r.searches = nil },
+	})
+	start(leader.Options{Name: "inbound_notes", Pass: r.deleteExpiredNotes}) // it watches nothing, so there is nothing to close
+	r.expirer = queue.NewSessionExpirer(queue.ExpirerOptions{
+		Store: o.Store, Commands: o.QueueCommands, Logger: o.Logger, Changed: r.sessions.Wake,
+	})
 	return r
 }
 
 func (r *reconciler) close() {
-	for _, stop := range r.stops {
-		stop()
-	}
+	r.deadlines.Close()
+	r.toolWorkers.Close()
+	r.retention.Close()
 	r.expirer.Close()
 }
 
@@ -70,51 +70,15 @@ func notify(ch chan struct{}) {
 	}
 }
 
-// deadlineWatch wakes the deadline task when a deadline is added that is earlier than the next check.
-type deadlineWatch reconciler
+const never = int64(math.MaxInt64)
 
-var _ storage.Watcher = (*deadlineWatch)(nil)
-
-// Applied implements storage.Watcher.
-func (w *deadlineWatch) Applied(_ uint64, changes []storage.Change) {
-	first := never
-	for i := range changes {
-		if changes[i].Value == nil {
-			continue
-		}
-		if ms, _, err := parseDeadline(changes[i].Key); err == nil {
-			first = min(first, ms)
-		}
-	}
-	for old := w.first.Load(); first < old && !w.first.CompareAndSwap(old, first); old = w.first.Load() {
-	}
-	if first < w.next.Load() {
-		notify(w.deadlines)
-	}
+// listeningMS returns since when a task's node could record what others report, in Unix milliseconds.
+func (r *reconciler) listeningMS(t *leader.Task) int64 {
+	return max(t.Began().UnixMilli(), r.resumed().UnixMilli())
 }
 
-// Jumped implements storage.Watcher.
-func (w *deadlineWatch) Jumped(uint64) { notify(w.deadlines) }
-
-// reconcileSessions takes back the runs of ended sessions and leases waiting runs, until ctx is done.
-func (r *reconciler) reconcileSessions(ctx context.Context) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.sessions:
-		case <-timer.C:
-		}
-		if err := r.reclaimAndDispatch(ctx); err != nil && ctx.Err() == nil {
-			r.log.Warn("runs of ended sessions not reclaimed yet", zap.Error(err))
-			timer.Reset(retryPause)
-		}
-	}
-}
-
-func (r *reconciler) reclaimAndDispatch(ctx context.Context) error {
+// reclaimAndDispatch reclaims the runs of ended sessions, and leases waiting runs.
+func (r *reconciler) reclaimAndDispatch(ctx context.Context) (time.Duration, error) {
 	var ended []string
 	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		return queue.EachSession(r, func(s *queue.Session) bool {
@@ -124,63 +88,101 @@ func (r *reconciler) reclaimAndDispatch(ctx context.Context) error {
 			return true
 		})
 	})
+	for i := 0; i < len(ended) && err == nil; i++ {
+		err = r.reclaim(ctx, ended[i])
+	}
+	for more := true; more && err == nil; {
+		more, _, err = r.commands.dispatch.Do(ctx, r.store, "", dispatchArgs{Limit: batch, Reclaimed: ended})
+	}
+	return leader.Idle, err
+}
+
+// reclaim ends the leases of an ended session. One that fails stays, and is retried with backoff.
+func (r *reconciler) reclaim(ctx context.Context, session string) error {
+	var leases []Lease
+	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) (err error) {
+		leases, err = queue.ListLeases(v, session, math.MaxInt)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	for _, session := range ended {
-		for more := true; more; {
-			args := reclaimArgs{SessionID: session, EventIDs: newEventIDs(batch)}
-			if more, _, err = r.commands.reclaim.Do(ctx, r.store, "", args); err != nil {
-				return err
-			}
+	send := func(part []Lease) error {
+		args := reclaimArgs{SessionID: session, Leases: part, EventIDs: newEventIDs(len(part))}
+		more, _, err := r.commands.reclaim.Do(ctx, r.store, "", args)
+		if err == nil && !more {
+			r.log.Info("runs of an ended session reclaimed", zap.String("session_id", session))
 		}
-		r.log.Info("runs of an ended session reclaimed", zap.String("session_id", session))
+		return err
 	}
-	for more := true; more; {
-		if more, _, err = r.commands.dispatch.Do(ctx, r.store, "", dispatchArgs{Limit: batch}); err != nil {
-			return err
+	if len(leases) == 0 {
+		return send(nil)
+	}
+	var ready []Lease
+	var items []string
+	for _, l := range leases {
+		if item := l.TenantID + "/" + l.RunID; r.sessions.Ready(item) {
+			ready, items = append(ready, l), append(items, item)
 		}
 	}
-	return nil
+	out, err := leader.Split(len(ready), batch, func(from, to int) error { return send(ready[from:to]) })
+	r.sessions.Record(items, out)
+	return err
 }
 
-const never = int64(math.MaxInt64)
-
-// enforceDeadlines ends overdue runs until ctx is done. A deadline that is added during a check is recorded in first, or wakes the
-// task once next is set. So none is missed, and new runs don't keep the task busy.
-func (r *reconciler) enforceDeadlines(ctx context.Context) {
-	began := time.Now() // without a leader, nothing that others reported could be recorded
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	defer r.next.Store(0)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.deadlines:
-		case <-timer.C:
-		}
-		r.next.Store(0)
-		r.first.Store(never)
-		answer, _, err := r.commands.overrun.Do(ctx, r.store, "", overrunArgs{
-			EventIDs: newEventIDs(batch), GraceMS: r.graceMS, ListeningMS: max(began.UnixMilli(), r.resumed().UnixMilli()),
-		})
-		for _, what := range answer.Failed {
-			r.log.Error("overdue run can't be ended; it is tried again in an hour", zap.String("error", what))
-		}
-		wait := maxWait
-		switch {
-		case err != nil:
-			if ctx.Err() == nil {
-				r.log.Warn("overdue runs not ended yet", zap.Error(err))
-			}
-			wait = retryPause
-		case answer.WaitMS >= 0:
-			wait = min(time.Duration(answer.WaitMS)*time.Millisecond, maxWait)
-		}
-		now := time.Now().UnixMilli()
-		next := now + wait.Milliseconds()
-		r.next.Store(next)
-		timer.Reset(time.Duration(min(next, r.first.Load())-now) * time.Millisecond)
+// enforceDeadlines handles one batch of runs whose entry in the deadline index is due.
+func (r *reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error) {
+	if !r.restored.Load() {
+		r.deadlines.Go("postponed deadlines", func() error { return r.restorePostponed(ctx) })
 	}
+	entries, err := r.deadlines.Due(ctx, batch, nil)
+	if len(entries) == 0 {
+		return leader.Idle, err
+	}
+	due := make([]string, len(entries))
+	for i := range entries {
+		due[i] = entries[i].Key
+	}
+	out, err := r.overrun(ctx, due)
+	r.deadlines.Record(due, out)
+	return 0, err
+}
+
+func (r *reconciler) overrun(ctx context.Context, keys []string) (leader.Outcome, error) {
+	answer, _, err := r.commands.overrun.Do(ctx, r.store, "", overrunArgs{
+		Keys: keys, EventIDs: newEventIDs(len(keys)), GraceMS: r.graceMS, ListeningMS: r.listeningMS(r.deadlines),
+	})
+	return answer.Outcome, err
+}
+
+// restorePostponed finds the entries that a leader of an earlier release has moved an hour ahead
+// because their runs didn't fit into its command, and has them moved back.
+func (r *reconciler) restorePostponed(ctx context.Context) error {
+	var postponed []string
+	now := time.Now()
+	span := storage.Range{From: deadlines.Key(now.UnixMilli()), To: deadlines.Key(now.Add(time.Hour + time.Minute).UnixMilli())}
+	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
+		return v.Scan(span, func(key string, _ []byte) bool {
+			if e, _ := deadlines.Parse(key); dueBefore(v, e) != 0 {
+				postponed = append(postponed, strings.Clone(key))
+			}
+			return ctx.Err() == nil
+		})
+	})
+	for part := range slices.Chunk(postponed, batch) {
+		if err == nil {
+			_, err = r.overrun(ctx, part)
+		}
+	}
+	r.restored.Store(err == nil)
+	return err
+}
+
+// deleteExpiredNotes deletes expired notes about other organisations' runs (inbound_known.go).
+func (r *reconciler) deleteExpiredNotes(ctx context.Context) (time.Duration, error) {
+	answer, _, err := r.commands.overrun.Do(ctx, r.store, "", overrunArgs{})
+	if len(answer.Failed) > 0 {
+		err = errors.New(answer.Failed[0])
+	}
+	return time.Duration(answer.WaitMS) * time.Millisecond, err
 }

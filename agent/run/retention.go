@@ -1,10 +1,11 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +14,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -87,88 +88,86 @@ func (p *periods) interval() time.Duration {
 	return min(max(time.Duration(p.shortest)*time.Millisecond/10, time.Second), time.Hour)
 }
 
-// retentionWatch wakes the task that deletes expired runs when a period has changed.
-type retentionWatch reconciler
+// pagesInTurn is how many pages of one tenant's runs are examined before the next tenant's.
+const pagesInTurn = 10
 
-var _ storage.Watcher = (*retentionWatch)(nil)
-
-// Applied implements storage.Watcher.
-func (w *retentionWatch) Applied(uint64, []storage.Change) { notify(w.retention) }
-
-// Jumped implements storage.Watcher.
-func (w *retentionWatch) Jumped(uint64) { notify(w.retention) }
-
-// deleteExpiredRuns deletes ended runs whose time is over until ctx is done.
-func (r *reconciler) deleteExpiredRuns(ctx context.Context) {
-	for wait := time.Duration(0); retry.Wait(ctx, r.retention, wait); {
-		again, err := r.deleteExpiredOnce(ctx)
-		if err != nil && ctx.Err() == nil {
-			r.log.Error("expired runs can't be deleted; it is tried again", zap.Error(err))
-			again = min(again, time.Minute)
-		}
-		wait = again
-	}
-}
-
-// deleteExpiredOnce deletes the expired runs of all tenants, and returns when to look again. One tenant's damaged records don't hold up others.
-func (r *reconciler) deleteExpiredOnce(ctx context.Context) (again time.Duration, err error) {
-	var tenants []string
+// deleteExpiredRuns gives each tenant that has a retention period one turn.
+func (r *reconciler) deleteExpiredRuns(ctx context.Context) (wait time.Duration, err error) {
+	former := r.searches
+	r.searches = map[string]*expirySearch{}
 	err = r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
 		return v.Scan(storage.Prefix(tenancy.RetentionKeys), func(key string, _ []byte) bool {
-			tenants = append(tenants, strings.Clone(key[len(tenancy.RetentionKeys):]))
+			tenantID := strings.Clone(key[len(tenancy.RetentionKeys):])
+			r.searches[tenantID] = cmp.Or(former[tenantID], &expirySearch{tenantID: tenantID})
 			return true
 		})
 	})
-	again = time.Hour
-	for _, tenantID := range tenants {
-		next, failed := r.deleteExpiredOf(ctx, tenantID)
-		if failed != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", tenantID, failed))
-			continue
+	wait = leader.Idle
+	for _, tenantID := range slices.Sorted(maps.Keys(r.searches)) {
+		s := r.searches[tenantID]
+		if r.retention.Try(tenantID, func() error { return r.deleteExpiredOf(ctx, s) }) {
+			wait = min(wait, time.Until(s.again))
 		}
-		again = min(again, next)
 	}
-	return again, err
+	return wait, err
 }
 
-// deleteExpiredOf deletes a tenant's expired runs, the oldest first. It returns when to look again.
-func (r *reconciler) deleteExpiredOf(ctx context.Context, tenantID string) (again time.Duration, err error) {
+// deleteExpiredOf continues the search of a tenant, or begins one if it is time or the periods have
+// changed. It deletes the expired runs that it finds, and sets s.again.
+func (r *reconciler) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 	var p periods
-	err = r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) (err error) {
-		p, err = r.commands.periods(v, tenantID)
+	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) (err error) {
+		p, err = r.commands.periods(v, s.tenantID)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) || err == nil && p.shortest == 0 {
-		return time.Hour, nil
+		*s = expirySearch{tenantID: s.tenantID, again: time.Now().Add(leader.Idle)}
+		return nil
 	}
 	if err != nil {
-		return 0, err
+		return err
 	}
-	deleted := 0
-	s := &expirySearch{tenantID: tenantID, periods: p, nowMS: time.Now().UnixMilli()}
-	for !s.done {
-		s.found = nil
-		if err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error { return s.look(v) }); err != nil {
-			return 0, err
+	if p.tenant != s.periods.tenant || !maps.Equal(p.agents, s.periods.agents) || s.done && !time.Now().Before(s.again) {
+		*s = expirySearch{tenantID: s.tenantID, periods: p, nowMS: time.Now().UnixMilli()}
+	}
+	if s.done {
+		return nil
+	}
+	for page := 0; page < pagesInTurn && !s.done; page++ {
+		if err := r.deletePage(ctx, s); err != nil {
+			return err
 		}
-		if len(s.found) == 0 {
-			continue
-		}
-		n, _, err := r.commands.expire.Do(ctx, r.store, "", expireArgs{TenantID: tenantID, Runs: s.found})
-		if err != nil {
-			return 0, err
-		}
-		deleted += n
+	}
+	if !s.done {
+		return nil
 	}
 	for _, runID := range s.gaps {
-		if _, _, err := r.commands.clear.Do(ctx, r.store, "", clearArgs{TenantID: tenantID, RunID: runID}); err != nil {
-			return 0, err
+		if _, _, err := r.commands.clear.Do(ctx, r.store, "", clearArgs{TenantID: s.tenantID, RunID: runID}); err != nil {
+			return err
 		}
 	}
-	if deleted > 0 {
-		r.log.Info("expired runs deleted", zap.String("tenant_id", tenantID), zap.Int("runs", deleted))
+	if s.deleted > 0 {
+		r.log.Info("expired runs deleted", zap.String("tenant_id", s.tenantID), zap.Int("runs", s.deleted))
 	}
-	return p.interval(), nil
+	if s.failed == nil {
+		s.again = time.Now().Add(p.interval())
+	}
+	return s.failed
+}
+
+// deletePage deletes the next expired runs of a search. One that can't be deleted is left behind.
+func (r *reconciler) deletePage(ctx context.Context, s *expirySearch) error {
+	if err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error { return s.look(v) }); err != nil {
+		*s = expirySearch{tenantID: s.tenantID}
+		return err
+	}
+	out, err := leader.Split(len(s.found), maxExpired, func(from, to int) error {
+		n, _, err := r.commands.expire.Do(ctx, r.store, "", expireArgs{TenantID: s.tenantID, Runs: s.found[from:to]})
+		s.deleted += n
+		return err
+	})
+	s.found, s.failed = nil, cmp.Or(s.failed, err, out.Err())
+	return err
 }
 
 // expirySearch walks through a tenant's runs, the oldest first, and finds those that can be deleted.
@@ -179,6 +178,9 @@ type expirySearch struct {
 	after    string // the last entry examined, or ""
 	done     bool
 	found    []expiredRun
+	deleted  int
+	failed   error     // of the first run that could not be deleted
+	again    time.Time // when the next search begins; zero until this one has succeeded
 	// gaps has the first of the neighbours that were deleted, where there were many, and row counts those at the end of what was examined.
 	gaps []string
 	row  int

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -15,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -223,12 +223,11 @@ func (s *Service) Settle(ctx context.Context, commandID string, l Lease, settle 
 // Release ends the leases of unfinished runs, so that these continue on another node, or here again. A worker that stops before
 // its run's final event must call it, unless it stopped because it lost the lease.
 func (s *Service) Release(ctx context.Context, leases ...Lease) error {
-	for part := range slices.Chunk(leases, batch) {
-		if _, _, err := s.commands.release.Do(ctx, s.store, "", releaseArgs{Leases: part, EventIDs: newEventIDs(len(part))}); err != nil {
-			return err
-		}
-	}
-	return nil
+	out, err := leader.Split(len(leases), batch, func(from, to int) error {
+		_, _, err := s.commands.release.Do(ctx, s.store, "", releaseArgs{Leases: leases[from:to], EventIDs: newEventIDs(to - from)})
+		return err
+	})
+	return cmp.Or(err, out.Err())
 }
 
 // MaxPayload limits one event's payload, in bytes: an output of 256 KiB and the JSON around it.

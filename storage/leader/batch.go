@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -15,25 +16,70 @@ type Outcome struct {
 	Errors map[int]string `json:"errors,omitempty"`
 }
 
+// headroom is how many bytes a batch of several items leaves for the rest of its command.
+const headroom = 16 << 10
+
 // Batch calls do for the items 0 to n-1 within a command. The writes of an item that fails are
 // undone, and the batch goes on. It ends at an item that doesn't fit into the command any more;
-// only one that doesn't fit into an empty batch has failed. The command may be full afterwards, so
-// any later write belongs into a storage.Attempt.
+// only one that doesn't fit into an empty batch has failed.
 func Batch(tx storage.Tx, n int, do func(i int) error) (out Outcome) {
-	for ; out.Tried < n; out.Tried++ {
-		err := storage.Attempt(tx, func() error { return do(out.Tried) })
-		if err == nil {
-			continue
-		}
-		if fault.Is(err, fault.PayloadTooLarge) && out.Tried > len(out.Errors) {
+	written := func() int { return 0 }
+	if g, ok := tx.(*storage.Group); ok {
+		written = g.Bytes
+	}
+	for before := written(); out.Tried < n; out.Tried++ {
+		alone := written() == before
+		err := storage.Attempt(tx, func() error {
+			if err := do(out.Tried); err != nil || alone || written()-before <= storage.MaxCommandBytes-headroom {
+				return err
+			}
+			return fault.New(fault.PayloadTooLarge, "The command is full.")
+		})
+		if fault.Is(err, fault.PayloadTooLarge) && !alone {
 			break
 		}
-		if out.Errors == nil {
-			out.Errors = map[int]string{}
-		}
-		out.Errors[out.Tried] = err.Error()
+		out.note(out.Tried, err)
 	}
 	return out
+}
+
+// Split is Batch for a command that succeeds or fails as a whole. It calls send for the items 0 to
+// n-1, size of them at a time. A part that fails is halved until the failing items are alone. Split
+// stops at a transient error, which is no item's fault, and returns it.
+func Split(n, size int, send func(from, to int) error) (out Outcome, err error) {
+	for width := size; out.Tried < n; {
+		to := min(out.Tried+width, n)
+		switch err := send(out.Tried, to); {
+		case retry.Transient(err):
+			return out, err
+		case err != nil && to-out.Tried > 1:
+			width = (to - out.Tried) / 2
+		default:
+			out.note(out.Tried, err)
+			out.Tried, width = to, min(2*width, size)
+		}
+	}
+	return out, nil
+}
+
+func (o *Outcome) note(i int, err error) {
+	if err == nil {
+		return
+	}
+	if o.Errors == nil {
+		o.Errors = map[int]string{}
+	}
+	o.Errors[i] = err.Error()
+}
+
+// Err returns the error of the first item that has failed, or nil.
+func (o Outcome) Err() error {
+	for i := range o.Tried {
+		if text, failed := o.Errors[i]; failed {
+			return errors.New(text)
+		}
+	}
+	return nil
 }
 
 // Record notes the outcome of a Batch whose items have these keys, as Try would have.

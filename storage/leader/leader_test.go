@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/mem"
@@ -272,6 +273,7 @@ func TestBatch(t *testing.T) {
 	}{
 		{"failing", []int{1, fails, 1}, 3, []int{1}, []int{0, 2}},
 		{"full", []int{part, part, part, 1}, 2, nil, []int{0, 1}},
+		{"headroom", []int{1, storage.MaxCommandBytes - 100}, 1, nil, []int{0}},
 		{"too large", []int{fails, 3 * part, 1}, 3, []int{0, 1}, []int{2}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -296,5 +298,31 @@ func TestBatch(t *testing.T) {
 				t.Errorf("%+v, written %v", out, written)
 			}
 		})
+	}
+}
+
+// TestSplit checks that each item is sent once successfully or fails alone, and that a store that
+// is away doesn't make items fail.
+func TestSplit(t *testing.T) {
+	var sent []int
+	out, err := leader.Split(100, 16, func(from, to int) error {
+		switch {
+		case from <= 5 && 5 < to, from <= 40 && 40 < to:
+			return errors.New("damaged")
+		case from >= 60 && to-from > 3:
+			return fault.New(fault.PayloadTooLarge, "Too large.")
+		}
+		for i := from; i < to; i++ {
+			sent = append(sent, i)
+		}
+		return nil
+	})
+	failed := slices.Sorted(maps.Keys(out.Errors))
+	if err != nil || out.Tried != 100 || out.Err() == nil || !slices.Equal(failed, []int{5, 40}) || len(sent) != 98 || len(slices.Compact(sent)) != 98 {
+		t.Errorf("%+v, %v; sent %v", out, err, sent)
+	}
+	out, err = leader.Split(100, 16, func(int, int) error { return storage.Closed() })
+	if !errors.Is(err, storage.ErrClosed) || out.Tried != 0 || out.Err() != nil {
+		t.Errorf("without a store: %+v, %v", out, err)
 	}
 }

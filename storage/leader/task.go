@@ -220,18 +220,24 @@ func (t *Task) finish(err error) (backoff time.Duration) {
 type failure struct {
 	count        int
 	since, retry time.Time
+	logged       time.Time
 	wanted       bool // the current pass has asked for the item, so it still exists
 }
 
-// fail counts a failure and returns the backoff. It logs the first, second, fourth and so on.
+// fail counts a failure and returns the backoff. The first failure is logged as a warning, and
+// one that lasts as an error, once an hour.
 func (t *Task) fail(f *failure, err error, message string, fields ...zap.Field) time.Duration {
 	backoff := min(firstBackoff<<min(f.count, 20), t.o.MaxBackoff)
 	if f.count++; f.count == 1 {
 		f.since = time.Now()
 	}
 	f.retry = time.Now().Add(backoff)
-	if f.count&(f.count-1) == 0 {
-		t.o.Logger.Warn(message, append(fields, zap.Int("failures", f.count), zap.Error(err))...)
+	fields = append(fields, zap.Int("failures", f.count), zap.Error(err))
+	if f.count == 1 {
+		t.o.Logger.Warn(message, fields...)
+	} else if f.count >= failingAfter && time.Since(f.logged) >= time.Hour {
+		t.o.Logger.Error(message, fields...)
+		f.logged = time.Now()
 	}
 	return backoff
 }
