@@ -1,9 +1,11 @@
 package run
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -76,7 +78,9 @@ type WaitingCall struct {
 	Input json.RawMessage `json:"-"`
 }
 
-// storedCall is a Call as stored, at runs/{run}/calls/{call}. It stays until its run ends, so that a decision can be looked up and repeated.
+// storedCall is a Call as stored. It is at runs/{run}/calls/{call} while it is open or has to be
+// continued, and then at runs/{run}/ended-calls/{call} until its run ends, so that an outcome can
+// be repeated. Commands scan only the former, so their cost doesn't grow with the run.
 type storedCall struct {
 	Call
 	// StepID and SpanID are those of the event that ends the call; empty for a call that has not begun.
@@ -102,6 +106,8 @@ type storedCall struct {
 	Journaled bool   `json:"journaled,omitempty"`
 	// Question is what the tool wants back with the answer, if the call goes on with that.
 	Question json.RawMessage `json:"question,omitempty"`
+	// OutputHash stands for Resolved.Output in an ended call. The journal has the output itself.
+	OutputHash string `json:"output_hash,omitempty"`
 }
 
 // answered reports whether the call goes on because of its outcome, which is the answer to a question of its tool.
@@ -120,6 +126,18 @@ func (c *storedCall) asks(r *Resolve) (Needs, *Resolution) {
 // open reports whether the call still waits.
 func (c *storedCall) open() bool { return c.Resolved == nil }
 
+// dueMS returns when the call ends by itself, in Unix milliseconds. It is positive for any time,
+// because 0 means that a run isn't in the deadline index.
+func (c *storedCall) dueMS() int64 {
+	switch {
+	case c.Until != nil:
+		return max(c.Until.UnixMilli(), 1)
+	case c.Needs == NeedsTimer: // until the zero time
+		return 1
+	}
+	return never
+}
+
 // listKey returns the call's key in the list of calls that wait.
 func (c *storedCall) listKey(tenantID string) string {
 	return callList(tenantID) + string(appendMS(nil, c.RequestedAt.UnixMilli())) + "/" + c.RunID + "/" + c.ID
@@ -129,6 +147,8 @@ func callList(tenantID string) string { return tenancy.TenantKey(tenantID, "run-
 
 func (k keys) call(callID string) string { return k.join("/runs/", "/calls/"+callID) }
 
+func (k keys) endedCall(callID string) string { return k.join("/runs/", "/ended-calls/"+callID) }
+
 func errNoCall() error {
 	return fault.New(fault.NotFound, "There is no such call that waits; see GET /v1/calls for those there are.")
 }
@@ -136,6 +156,9 @@ func errNoCall() error {
 // readCall reads one call of a run, or returns fault.NotFound.
 func (k keys) readCall(r storage.Reader, callID string) (*storedCall, error) {
 	raw, err := r.Get(k.call(callID))
+	if err == nil && raw == nil {
+		raw, err = r.Get(k.endedCall(callID))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("run: read call: %w", err)
 	}
@@ -153,62 +176,41 @@ func (k keys) decodeCall(raw []byte) (*storedCall, error) {
 	return c, nil
 }
 
-// readCalls returns the calls of a run that wait or have been resolved, in no particular order.
-func (k keys) readCalls(r storage.Reader) (calls []*storedCall, err error) {
+// readCalls returns the run's calls that are not archived, in no particular order.
+func (st *state) readCalls(r storage.Reader) (calls []*storedCall, err error) {
+	if !st.HasCalls {
+		return nil, nil
+	}
 	var damaged error
-	err = r.Scan(storage.Prefix(k.call("")), func(_ string, raw []byte) bool {
+	err = r.Scan(storage.Prefix(st.call("")), func(_ string, raw []byte) bool {
 		var c *storedCall
-		c, damaged = k.decodeCall(raw)
-		calls = append(calls, c)
+		if c, damaged = st.decodeCall(raw); damaged == nil {
+			calls = append(calls, c)
+		}
 		return damaged == nil
 	})
-	if err == nil {
-		err = damaged
-	}
-	return calls, err
+	return calls, cmp.Or(err, damaged)
 }
 
-// openAndApproved returns the run's calls that have no outcome yet, and the digests of the approved ones, by their ids.
-func (st *state) openAndApproved(r storage.Reader) (open []WaitingCall, approved map[string]string, err error) {
-	if !st.HasCalls {
-		return nil, nil, nil
-	}
+// openCalls returns the run's calls that have no outcome yet.
+func (st *state) openCalls(r storage.Reader) ([]*storedCall, error) {
 	calls, err := st.readCalls(r)
-	approved = make(map[string]string)
+	return slices.DeleteFunc(calls, func(c *storedCall) bool { return !c.open() }), err
+}
+
+// waitingCalls describes the run's calls that have no outcome yet.
+func (st *state) waitingCalls(r storage.Reader) (waiting []WaitingCall, err error) {
+	calls, err := st.openCalls(r)
 	for _, c := range calls {
-		switch {
-		case c == nil:
-		case c.open():
-			open = append(open, c.waiting())
-		case c.Resolved.Decision == Approve:
-			approved[c.ID] = c.Digest
-		}
+		waiting = append(waiting, c.waiting())
 	}
-	return open, approved, err
+	return waiting, err
 }
 
 // uncertain reports whether a tool worker has a call of the run that must not be made again.
 func (st *state) uncertain(r storage.Reader) (bool, error) {
-	if !st.HasCalls {
-		return false, nil
-	}
-	calls, err := st.readCalls(r)
-	return slices.ContainsFunc(calls, func(c *storedCall) bool { return c != nil && c.open() && c.WorkerID != "" && !c.Repeatable }), err
-}
-
-// questions returns what the tools want back that have asked something, by the ids of their calls.
-func (st *state) questions(r storage.Reader) (questions map[string]json.RawMessage, err error) {
-	if !st.HasCalls {
-		return nil, nil
-	}
-	calls, err := st.readCalls(r)
-	questions = make(map[string]json.RawMessage)
-	for _, c := range calls {
-		if c != nil && c.answered() {
-			questions[c.ID] = c.Question
-		}
-	}
-	return questions, err
+	calls, err := st.openCalls(r)
+	return slices.ContainsFunc(calls, func(c *storedCall) bool { return c.WorkerID != "" && !c.Repeatable }), err
 }
 
 func (c *storedCall) waiting() WaitingCall {
@@ -219,12 +221,41 @@ func (c *storedCall) waiting() WaitingCall {
 	return w
 }
 
-func (k keys) saveCall(tx storage.Tx, c *storedCall) error {
+func (k keys) saveCall(tx storage.Tx, c *storedCall) error { return k.writeCall(tx, k.call(c.ID), c) }
+
+// archiveCall stores a call that is over, with a hash of its output. It keeps the input only if
+// somebody may repeat the outcome, whose response shows it.
+func (k keys) archiveCall(tx storage.Tx, c *storedCall) error {
+	ended, o := *c, *c.Resolved
+	if o.Output != nil {
+		ended.OutputHash, o.Output = hashOf(string(o.Output)), nil
+	}
+	if c.Needs == NeedsRun || o.By == tenancy.NodePrincipal || c.Question != nil {
+		ended.Input = json.RawMessage("{}")
+	}
+	ended.Resolved, ended.Question = &o, nil
+	tx.Delete(k.call(c.ID))
+	return k.writeCall(tx, k.endedCall(c.ID), &ended)
+}
+
+// archiveContinued archives the calls that were approved or answered. They are over once the model
+// is called again.
+func (st *state) archiveContinued(tx storage.Tx) error {
+	calls, err := st.readCalls(tx)
+	for _, c := range calls {
+		if err == nil && !c.open() && (c.Resolved.Decision == Approve || c.answered()) {
+			err = st.archiveCall(tx, c)
+		}
+	}
+	return err
+}
+
+func (k keys) writeCall(tx storage.Tx, key string, c *storedCall) error {
 	raw, err := storage.Encode(c)
 	if err != nil {
 		return err
 	}
-	tx.Set(k.call(c.ID), raw)
+	tx.Set(key, raw)
 	c.assign(tx, k.tenantID, false)
 	if c.open() && c.Elsewhere == "" {
 		tx.Set(c.listKey(k.tenantID), nil)
@@ -236,17 +267,29 @@ func (k keys) saveCall(tx storage.Tx, c *storedCall) error {
 
 // forgetCalls deletes the calls of a run that has ended.
 func (st *state) forgetCalls(tx storage.Tx) error {
-	if !st.HasCalls {
-		return nil
-	}
 	calls, err := st.readCalls(tx)
+	if err != nil || !st.HasCalls {
+		return err
+	}
 	for _, c := range calls {
-		if c != nil {
-			c.abandon(tx, st.tenantID)
-			tx.Delete(st.call(c.ID))
-			tx.Delete(c.listKey(st.tenantID))
-			c.assign(tx, st.tenantID, true)
-		}
+		c.abandon(tx, st.tenantID)
+		tx.Delete(st.call(c.ID))
+		tx.Delete(c.listKey(st.tenantID))
+		c.assign(tx, st.tenantID, true)
+	}
+	// A range keeps the command small, but costs the engine more than a few keys.
+	var ended []string
+	span := storage.Prefix(st.endedCall(""))
+	err = tx.Scan(span, func(key string, _ []byte) bool {
+		ended = append(ended, strings.Clone(key))
+		return len(ended) <= batch
+	})
+	if len(ended) > batch {
+		tx.DeleteRange(span)
+		return err
+	}
+	for _, key := range ended {
+		tx.Delete(key)
 	}
 	return err
 }

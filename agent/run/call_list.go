@@ -129,7 +129,7 @@ func (c *storedCall) setDeadline(r storage.Reader, k keys, ends map[string]int64
 		if err != nil {
 			return err
 		}
-		end = st.latest()
+		end = st.hardDeadline()
 		ends[k.runID] = end
 	}
 	if c.Until != nil {

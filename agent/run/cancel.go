@@ -55,12 +55,13 @@ func evalCancel(tx storage.Tx, a cancelArgs) (eventID string, err error) {
 	return eventID, err
 }
 
-// cancelRun ends a run that nobody is working on yet, and otherwise asks the run's worker to end it. Repeating it is harmless.
 func cancelRun(tx storage.Tx, a cancelArgs) error {
-	st, err := readState(tx, keys{a.TenantID, a.RunID})
-	if err != nil {
-		return err
-	}
+	return update(tx, keys{a.TenantID, a.RunID}, func(st *state) error { return st.cancel(tx, &a) })
+}
+
+// cancel ends a run that nobody is working on yet, and otherwise asks the run's worker to end it.
+// Repeating it is harmless.
+func (st *state) cancel(tx storage.Tx, a *cancelArgs) error {
 	if st.Status.Final() {
 		again, err := endedBy(tx, st, a.EventID) // a retry of the same cancel
 		if err != nil || again {
@@ -75,8 +76,9 @@ func cancelRun(tx storage.Tx, a cancelArgs) error {
 	if err := st.executor().cancel(tx, st, a.EventID); err != nil {
 		return err
 	}
-	_, err = audit.Append(tx, audit.Record{
-		TenantID: a.TenantID, Principal: a.By, Action: "run.cancel", Resource: "run/" + a.RunID, Outcome: "ok", CorrelationID: a.CorrelationID, Peer: a.Peer,
+	_, err := audit.Append(tx, audit.Record{
+		TenantID: st.tenantID, Principal: a.By, Action: "run.cancel", Resource: "run/" + st.runID, Outcome: "ok",
+		CorrelationID: a.CorrelationID, Peer: a.Peer,
 	})
 	return err
 }

@@ -4,13 +4,11 @@ import (
 	"context"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/internal/field"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // maxGeneration is how deep agents may call agents: the first caller's run is generation 0.
@@ -35,25 +33,8 @@ type family struct {
 	ParentID, CallID string
 	Generation       int64 // how many runs are above it
 	HasChildren      bool
-	// Held is set while the run has no slot and so can't begin.
-	Held bool
 	// Below is what all runs below this one have spent.
 	Below spent
-}
-
-func (f *family) append(b []byte) []byte {
-	b = field.Bool(field.Bool(field.String(field.String(b, f.ParentID), f.CallID), f.HasChildren), f.Held)
-	for _, n := range [...]int64{f.Generation, f.Below.InputTokens, f.Below.OutputTokens, f.Below.TotalTokens, f.Below.CostNUSD} {
-		b = field.Int(b, n)
-	}
-	return b
-}
-
-func (f *family) read(in *field.Reader) {
-	f.ParentID, f.CallID, f.HasChildren, f.Held = in.String(), in.String(), in.Bool(), in.Bool()
-	for _, n := range [...]*int64{&f.Generation, &f.Below.InputTokens, &f.Below.OutputTokens, &f.Below.TotalTokens, &f.Below.CostNUSD} {
-		*n = in.Int()
-	}
 }
 
 // PrepareChild decides where the run of a call goes that the holder of by's lease is about to announce, and encodes it for the writer. An
@@ -111,7 +92,7 @@ func (c *Child) refuse(err error) {
 	c.Create, c.Refused = nil, &CallError{Code: string(f.Code), Message: f.Message}
 }
 
-// createChildren creates the runs of calls that have just been registered. A call whose run can't be created ends at once. st is not saved.
+// createChildren creates the runs of calls that have just been registered. A call whose run can't be created ends at once.
 func (c *Commands) createChildren(tx storage.Tx, st *state, calls []OpenCall) error {
 	for i := range calls {
 		child := calls[i].Child
@@ -158,12 +139,7 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state, callID string, a *cr
 	}
 	st := a.newState(tx, tenant, &options)
 	st.ParentID, st.CallID, st.Generation = parent.runID, callID, parent.Generation+1
-	err = quota.AdmitRun(tx, tenant)
-	if fault.Is(err, fault.RateLimited) {
-		st.Held, st.Slotless = true, true
-		err = parent.holdChild(tx, tenant, st.runID)
-	}
-	if err != nil {
+	if err := parent.admitChild(tx, tenant, st); err != nil {
 		return err
 	}
 	if err := st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
@@ -204,12 +180,12 @@ func (st *state) endCall(tx storage.Tx) error {
 	if err := parent.resolve(tx, call, st.resolution(event.Type(last.Type), last.Payload), call.EndID); err != nil {
 		return err
 	}
-	parent.save(tx, parent.Status)
+	parent.save(tx)
 	siblings, err := parent.openChildren(tx)
 	if err != nil {
 		return err
 	}
-	return beginHeld(tx, siblings) // one may have st's slot
+	return offerSlot(tx, siblings) // one may have st's slot
 }
 
 // openCall returns the call that created st, with its run, or nil if the call has ended.
@@ -265,9 +241,8 @@ func (c *storedCall) abandon(tx storage.Tx, tenantID string) {
 	}
 }
 
-// cancelOrphan cancels a run whose result nobody waits for, because the call that created it has ended without it. key is the entry in the
-// deadline index for which the run is looked at.
-func (st *state) cancelOrphan(tx storage.Tx, key, eventID string) (canceled bool, err error) {
+// cancelOrphan cancels a child whose call has ended without it, and reports whether it did.
+func (st *state) cancelOrphan(tx storage.Tx, eventID string) (canceled bool, err error) {
 	if st.ParentID == "" || st.CancelMS != 0 {
 		return false, nil
 	}
@@ -278,13 +253,16 @@ func (st *state) cancelOrphan(tx storage.Tx, key, eventID string) (canceled bool
 	if parent, err := readState(tx, keys{st.tenantID, st.ParentID}); err == nil && parent.CancelBy != "" {
 		by = parent.CancelBy
 	}
-	if err := cancelRun(tx, cancelArgs{TenantID: st.tenantID, RunID: st.runID, EventID: eventID, By: by}); err != nil {
-		return false, err
+	return true, st.cancel(tx, &cancelArgs{EventID: eventID, By: by})
+}
+
+// openChildren returns the runs that the run waits for.
+func (st *state) openChildren(r storage.Reader) (children []keys, err error) {
+	calls, err := st.openCalls(r)
+	for _, c := range calls {
+		if c.ChildRunID != "" {
+			children = append(children, keys{st.tenantID, c.ChildRunID})
+		}
 	}
-	tx.Delete(key)
-	now, err := readState(tx, st.keys)
-	if err == nil && now.WatchMS != 0 { // key may have been the run's own entry
-		tx.Set(deadlineKey(now.WatchMS, st.tenantID, st.runID), nil)
-	}
-	return true, err
+	return children, err
 }

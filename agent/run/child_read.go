@@ -51,7 +51,7 @@ func (st *state) spendAbove(tx storage.Tx, before spent) error {
 			return err
 		}
 		parent.Below = parent.Below.plus(more)
-		parent.save(tx, parent.Status)
+		parent.save(tx)
 		parentID = parent.ParentID
 	}
 	return nil

@@ -54,11 +54,6 @@ type position struct {
 	Earlier int64
 }
 
-// waitsForTurn reports whether the run waits until those before it in its conversation have ended. It is parked meanwhile.
-func (st *state) waitsForTurn() bool {
-	return st.SinceMS != 0 && st.StartedMS == 0 && st.ConversationID != ""
-}
-
 // conversation is what is stored of a conversation. Its runs are linked by their states, the latest first.
 type conversation struct {
 	// FirstRunID tells the conversation from a forgotten one with the same id.
@@ -166,17 +161,17 @@ func (a *createArgs) findTurn(tx storage.Tx) (*turn, error) {
 // errBusy says that the conversation of st takes no other run, because st has not ended.
 func (st *state) errBusy(r storage.Reader) error {
 	err := fault.New(fault.Conflict, "The conversation has an unfinished run; wait for its end, or set conversation.if_busy to enqueue or cancel.").With("run_id", st.runID)
-	if st.SinceMS == 0 {
+	if st.phase() != awaitingCalls {
 		return err
 	}
-	calls, _, failed := st.openAndApproved(r)
+	calls, failed := st.waitingCalls(r)
 	if failed != nil {
 		return failed
 	}
 	return err.With("calls", calls)
 }
 
-// join adds a new run to its conversation. If it isn't the run's turn yet, the run is parked. st is not saved.
+// join adds a new run to its conversation. If it isn't the run's turn yet, the run is parked.
 func (t *turn) join(tx storage.Tx, a *createArgs, st *state) error {
 	if t == nil {
 		return nil
@@ -192,7 +187,8 @@ func (t *turn) join(tx storage.Tx, a *createArgs, st *state) error {
 		t.Waiting = append(t.Waiting, st.runID)
 	}
 	if t.before != nil {
-		st.SinceMS, st.Slotless = st.CreatedMS, true
+		st.Slotless = true
+		st.park(awaitingTurn, tx.Now())
 	}
 	return t.save(tx, a.TenantID, a.Conversation.ID)
 }
@@ -207,7 +203,7 @@ func (t *turn) interrupt(tx storage.Tx, a *createArgs) error {
 	})
 }
 
-// pass makes it the turn of st, which is not saved.
+// pass makes it the turn of st.
 func (c *conversation) pass(st *state) {
 	st.Previous, st.Earlier = c.LastRunID, c.Runs
 	c.LastRunID = st.runID
@@ -251,6 +247,6 @@ func (st *state) leaveConversation(tx storage.Tx) error {
 	if err := next.wake(tx); err != nil {
 		return err
 	}
-	next.save(tx, next.Status)
+	next.save(tx)
 	return nil
 }

@@ -283,7 +283,7 @@ func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
 		return created{}, err
 	}
 	done := created{
-		RunID: a.RunID, CreatedMS: st.CreatedMS, DeadlineMS: st.DeadlineMS, Options: options, StackID: st.StackID, Waits: st.waitsForTurn(),
+		RunID: a.RunID, CreatedMS: st.CreatedMS, DeadlineMS: st.DeadlineMS, Options: options, StackID: st.StackID, Waits: st.phase() == awaitingTurn,
 	}
 	return done, turn.interrupt(tx, &a)
 }
@@ -318,26 +318,22 @@ func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions) error {
 	for _, prefix := range a.Labels {
 		tx.Set(prefix+entry, nil)
 	}
-	if !st.waitsForTurn() { // its time begins with its turn
-		st.watch(tx, st.DeadlineMS)
-	}
-	start := a.start
-	if st.Held {
-		start = a.hold
-	}
-	if err := start(tx, st); err != nil {
+	if err := st.scheduleCheck(tx); err != nil {
 		return err
 	}
-	st.save(tx, "")
+	if err := a.start(tx, st); err != nil {
+		return err
+	}
+	st.save(tx)
 	return recordCreate(tx, a)
 }
 
-// start forwards a new run, or leases or queues it in this cluster. It does not save st.
+// start forwards a new run, or leases or queues it in this cluster, unless it is parked.
 func (a *createArgs) start(tx storage.Tx, st *state) error {
 	switch {
-	case st.waitsForTurn() && a.Forwarding == nil:
+	case st.phase() != active && a.Forwarding == nil:
 		return nil
-	case st.waitsForTurn():
+	case st.phase() != active:
 		return a.Forwarding.hold(tx, st)
 	case a.Forwarding != nil:
 		return a.Forwarding.begin(tx, st, a.Session, a.OfferID)

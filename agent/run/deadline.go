@@ -3,7 +3,6 @@ package run
 import (
 	"time"
 
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 )
@@ -28,7 +27,7 @@ type overrunAnswer struct {
 
 // evalOverrun handles entries of the deadline index, as many as fit into the command. Without any,
 // it deletes expired notes about other organisations' runs.
-func (c *Commands) evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error) {
+func evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error) {
 	if len(a.Keys) == 0 {
 		n, err := deleteExpired(tx, batch)
 		if err != nil {
@@ -47,8 +46,7 @@ func (c *Commands) evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnsw
 		case !ok:
 			tx.Delete(e.Key)
 		case e.MS <= tx.Now().UnixMilli():
-			_, err := c.overdue(tx, e.Key, a.EventIDs[i], &a)
-			return err
+			return overdue(tx, e, a.EventIDs[i], &a)
 		default:
 			if ms := dueBefore(tx, e); ms != 0 {
 				tx.Delete(e.Key)
@@ -69,45 +67,45 @@ func dueBefore(r storage.Reader, e leader.Entry) (ms int64) {
 	return 0
 }
 
-// checkSoon makes a run due whose state is lost. The leader then names it in the log, or finds that there is no such run.
+// checkSoon has the leader check a run at once, without changing its state: whether its parent still
+// waits for it, whether there is a slot for it, or why its state can't be read.
 func checkSoon(tx storage.Tx, k keys) {
 	tx.Set(deadlineKey(tx.Now().UnixMilli(), k.tenantID, k.runID), nil)
 }
 
-// overdue handles one run whose deadline has come. If the run gets more time, for example because a worker holds its lease, late
-// is when to check again, in Unix milliseconds.
-func (c *Commands) overdue(tx storage.Tx, key, eventID string, a *overrunArgs) (late int64, err error) {
-	_, k, err := parseDeadline(key)
-	if err != nil {
-		return 0, err
+// overdue handles one entry of the deadline index whose time has come.
+func overdue(tx storage.Tx, e leader.Entry, eventID string, a *overrunArgs) error {
+	k := keys{e.TenantID, e.ID}
+	tx.Delete(e.Key) // the run's own entry, or one by checkSoon
+	if raw, err := tx.Get(k.state()); err != nil || raw == nil {
+		return err
 	}
-	st, err := readState(tx, k)
-	if err == nil && !st.Status.Final() {
-		if canceled, err := st.cancelOrphan(tx, key, eventID); canceled || err != nil {
-			return 0, err
-		}
-	}
-	switch {
-	case fault.Is(err, fault.NotFound),
-		err == nil && st.Status.Final() && !st.Remote.awaits(),
-		err == nil && st.waitsForTurn(),                 // which has no limit
-		err == nil && st.WatchMS > tx.Now().UnixMilli(): // examined when its state could not be read, which it can now
-		tx.Delete(key)
-		return 0, nil
-	case err != nil:
-		return 0, err
-	case st.Status.Final():
-		return st.unreported(tx, a)
-	}
-	if st.Held && tx.Now().UnixMilli() < st.DeadlineMS {
-		return c.begin(tx, st)
-	}
-	return st.executor().overdue(tx, st, eventID, a)
+	return update(tx, k, func(st *state) error { return st.check(tx, eventID, a) })
 }
 
-// checkAt makes the run due again at ms, in Unix milliseconds, and returns that. It saves st.
-func (st *state) checkAt(tx storage.Tx, ms int64) int64 {
-	st.watch(tx, ms)
-	st.save(tx, st.Status)
-	return ms
+// check does what is due for a run, and leaves it in the deadline index if more will be.
+func (st *state) check(tx storage.Tx, eventID string, a *overrunArgs) error {
+	now := tx.Now().UnixMilli()
+	due := st.WatchMS <= now
+	if due {
+		st.watch(tx, 0)
+	}
+	if st.Status.Final() {
+		if due && st.Remote.awaits() {
+			return st.unreported(tx, a)
+		}
+		return nil
+	}
+	switch canceled, err := st.cancelOrphan(tx, eventID); {
+	case err != nil || st.Status.Final():
+		return err
+	case canceled && due: // eventID is used up
+		st.watch(tx, now)
+	case canceled, st.phase() == awaitingTurn:
+	case st.phase() == awaitingSlot && now < st.DeadlineMS:
+		return st.expire(tx, eventID)
+	case due:
+		return st.executor().overdue(tx, st, eventID, a)
+	}
+	return nil
 }

@@ -8,37 +8,28 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// end appends a final event and finishes the run. It saves st.
+// end appends a final event and finishes the run.
 func (st *state) end(tx storage.Tx, d *event.Draft) error {
-	before := st.Status
 	if err := st.closeCalls(tx, d.ID); err != nil {
 		return err
 	}
 	if err := st.append(tx, d); err != nil {
 		return err
 	}
-	if err := st.finish(tx); err != nil {
-		return err
-	}
-	st.save(tx, before)
-	return nil
+	return st.finish(tx)
 }
 
 // closeCalls journals that the calls which others were to give an outcome have none, because the run ends with the event that has this id. A worker
 // that ends a run does it itself.
 func (st *state) closeCalls(tx storage.Tx, finalID string) error {
-	if !st.HasCalls {
-		return nil
-	}
-	calls, err := st.readCalls(tx)
+	calls, err := st.openCalls(tx)
 	if err != nil {
 		return err
 	}
 	for i, c := range calls {
-		if !c.open() || c.StepID == "" { // a call that needs an approval has not begun
+		if c.StepID == "" { // a call that needs an approval has not begun
 			continue
 		}
 		took := tx.Now().Sub(c.RequestedAt).Milliseconds()
@@ -70,16 +61,12 @@ func (st *state) endFailed(tx storage.Tx, eventID string, why *fault.Error) erro
 }
 
 // finish does everything that goes with a run's final event, which has just been appended. It removes the run's quota slot, its place in
-// the queue, its lease, its deadline and its reservation. st is not saved.
+// the queue, its lease, its deadline and its reservation.
 func (st *state) finish(tx storage.Tx) error {
 	if err := st.forfeit(tx); err != nil {
 		return err
 	}
-	release := quota.ReleaseRun
-	if st.Slotless {
-		release = quota.EndWaiting
-	}
-	if err := release(tx, st.tenantID); err != nil {
+	if err := st.releaseSlot(tx); err != nil {
 		return err
 	}
 	if err := st.endCall(tx); err != nil {
@@ -102,10 +89,8 @@ func (st *state) finish(tx storage.Tx) error {
 		}
 	}
 	st.watch(tx, 0)
-	if st.Remote.in() {
-		if err := st.finishInbound(tx); err != nil {
-			return err
-		}
+	if st.Remote.awaits() { // until its origin has reported how it ended there
+		st.watch(tx, max(st.DeadlineMS, st.CompletedMS))
 	}
 	if err := st.executor().ended(tx, st); err != nil {
 		return err

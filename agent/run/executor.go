@@ -12,13 +12,13 @@ import (
 // executor is who works on a run: the workers of this cluster, or a peer, which is another organisation (forwarding_peer.go). All that
 // the commands do differently for a forwarded run is behind these methods.
 type executor interface {
-	// cancel ends the run, or asks whoever works on it to do so. It saves st.
+	// cancel ends the run, or asks whoever works on it to do so.
 	cancel(tx storage.Tx, st *state, eventID string) error
-	// released decides what happens to an unfinished run whose lease has ended; former is the lease's session. It saves st.
+	// released decides what happens to an unfinished run whose lease has ended; former is the lease's session.
 	released(tx storage.Tx, st *state, former, eventID string) error
-	// overdue ends a run whose deadline has passed, or returns when to check again, in Unix milliseconds. It saves st.
-	overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) (late int64, err error)
-	// ended ends the lease of a run that has just ended, or its wait for one. st is not saved.
+	// overdue ends a run whose deadline has passed, or schedules its next check.
+	overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) error
+	// ended ends the lease of a run that has just ended, or its wait for one.
 	ended(tx storage.Tx, st *state) error
 }
 
@@ -40,7 +40,6 @@ func (workers) cancel(tx storage.Tx, st *state, eventID string) error {
 		return err
 	}
 	queue.RequestCancel(tx, st.lease())
-	st.save(tx, st.Status)
 	return nil
 }
 
@@ -60,52 +59,51 @@ func (workers) released(tx storage.Tx, st *state, _, eventID string) (err error)
 	case st.Stalled >= maxStalled:
 		return st.endFailed(tx, eventID, fault.New(fault.Internal, "The run was begun %d times and its worker was lost each time before anything was done; it may be what takes the worker down.", st.Stalled))
 	}
-	if st.Place, err = queue.Requeue(tx, st.item()); err == nil {
-		st.save(tx, st.Status)
-	}
+	st.Place, err = queue.Requeue(tx, st.item())
 	return err
 }
 
 // overdue leaves a leased run to its worker for the grace period, because the worker can say what was going on.
-func (workers) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) (late int64, err error) {
+func (workers) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) error {
 	switch now := tx.Now().UnixMilli(); {
-	case st.SinceMS != 0 && now >= st.latest():
-		took := time.Duration(st.latest()-st.CreatedMS) * time.Millisecond
+	case st.phase() == awaitingCalls && now >= st.endMS():
+		took := time.Duration(st.endMS()-st.CreatedMS) * time.Millisecond
 		failure := fault.New(fault.Timeout, "The run did not end within its %v, while it waited for a call; give it more time with run_options.timeout_ms or max_wait_ms.", took).With("timeout_ms", took.Milliseconds())
 		uncertain, err := st.uncertain(tx)
 		if err != nil {
-			return 0, err
+			return err
 		}
 		if uncertain {
 			failure.Message += inCall
 			failure = failure.Unknown()
 		}
-		return 0, st.endFailed(tx, eventID, failure)
-	case st.SinceMS != 0, (st.HasCalls || st.ResumeMS != 0) && now < st.DeadlineMS:
+		return st.endFailed(tx, eventID, failure)
+	case now < st.endMS():
 		return st.expire(tx, eventID)
 	}
 	grace := a.GraceMS
 	if st.Remote.in() {
 		in, err := readInbound(tx, st.keys)
 		if err != nil {
-			return 0, err
+			return err
 		}
 		grace = graceFor(grace, in.Hops)
 	}
-	if late = st.DeadlineMS + grace; st.Session != "" && tx.Now().UnixMilli() < late {
-		return st.checkAt(tx, late), nil
+	if late := st.DeadlineMS + grace; st.Session != "" && tx.Now().UnixMilli() < late {
+		st.watch(tx, late)
+		return nil
 	}
 	took := time.Duration(st.DeadlineMS-st.CreatedMS) * time.Millisecond
 	failure := fault.New(fault.Timeout, "The run did not end within its %v; give it more time with run_options.timeout_ms.", took).With("timeout_ms", took.Milliseconds())
 	last, err := st.lastEvent(tx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if event.Type(last.Type) == event.ToolCallRequested {
 		failure.Message += inCall
 		failure = failure.Unknown()
 	}
-	return 0, st.endFailed(tx, eventID, failure)
+	return st.endFailed(tx, eventID, failure)
 }
 
 // ended gives the freed worker the next waiting run.

@@ -47,7 +47,7 @@ func HotOf(r storage.Reader, tenantID, runID string) (Hot, error) {
 	}
 	return Hot{
 		Progress: st.Progress, Lease: st.lease(), Place: st.Place, WatchMS: st.WatchMS, Deadline: st.DeadlineMS,
-		Parked: st.SinceMS != 0 || st.ResumeMS != 0, Slotless: st.Slotless,
+		Parked: st.phase() != active, Slotless: st.Slotless,
 	}, nil
 }
 

@@ -292,7 +292,7 @@ func (f *fetching) give(k keys, callID string, again bool) error {
 	if err := k.saveCall(f.tx, c); err != nil {
 		return err
 	}
-	left := min(c.StopsMS, st.latest())
+	left := min(c.StopsMS, st.hardDeadline())
 	if c.Until != nil {
 		left = min(left, c.Until.UnixMilli())
 	}

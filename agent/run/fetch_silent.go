@@ -149,6 +149,6 @@ func (l *lookAfter) end(g givenCall, late bool) error {
 		return err
 	}
 	l.a.EventIDs = l.a.EventIDs[1:]
-	st.save(l.tx, st.Status)
+	st.save(l.tx)
 	return nil
 }

@@ -24,37 +24,34 @@ const maxJournal = 100_000
 
 // evalRelay adds events from the executor to the origin's journal. Retrying with the same events returns the same answer.
 func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
-	if st, err := readState(tx, keys{a.TenantID, a.RunID}); err != nil || a.After < st.Sequence && a.inJournal(tx, st) {
-		return st.Sequence, err
-	}
-	st, f, err := readUnfinished(tx, a.Lease)
-	switch {
-	case err != nil:
+	if st, err := readState(tx, keys{a.TenantID, a.RunID}); err != nil {
 		return 0, err
-	case f.Phase == Held || f.Attempt != a.Attempt:
-		return 0, f.errPhase()
-	case a.After != st.Sequence:
-		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and ask from there.").With("last_sequence", st.Sequence)
+	} else if a.After < st.Sequence && a.inJournal(tx, st) {
+		return st.Sequence, nil
 	}
-	before := st.Status
-	for _, raw := range a.Events {
-		if err := st.copyEvent(tx, f, raw); err != nil {
-			return 0, err
+	return a.After + uint64(len(a.Events)), updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+		switch {
+		case f.Phase == Held || f.Attempt != a.Attempt:
+			return f.errPhase()
+		case a.After != st.Sequence:
+			return fault.New(fault.Conflict, "The journal has gone on; read it, and ask from there.").With("last_sequence", st.Sequence)
 		}
-	}
-	if f.Phase == Offered {
-		f.Phase = Accepted
-		if err := f.save(tx, st.keys); err != nil {
-			return 0, err
+		for _, raw := range a.Events {
+			if err := st.copyEvent(tx, f, raw); err != nil {
+				return err
+			}
 		}
-	}
-	if st.Status.Final() {
-		if err := st.finish(tx); err != nil {
-			return 0, err
+		if f.Phase == Offered {
+			f.Phase = Accepted
+			if err := f.save(tx, st.keys); err != nil {
+				return err
+			}
 		}
-	}
-	st.save(tx, before)
-	return st.Sequence, nil
+		if st.Status.Final() {
+			return st.finish(tx)
+		}
+		return nil
+	})
 }
 
 // CompletedWithin is how long after its deadline a run may still be completed by another organisation. It allows for the time
@@ -198,7 +195,7 @@ func (in *ingest) run(runID string) (*ingested, error) {
 	}
 	a, err := readForwarding(in.tx, st.keys)
 	if err == nil && a.Phase != Held && a.Target().PeeringID == in.by.PeeringID && (!in.by.Only || a.Target().TenantID == in.by.TheirTenant) {
-		r.st, r.fwd, r.before, r.waited = st, a, st.Status, st.SinceMS != 0
+		r.st, r.fwd, r.before, r.waited = st, a, st.Status, st.phase() == awaitingCalls
 	}
 	return r, err
 }
@@ -282,12 +279,12 @@ func (in *ingest) save() error {
 				return err
 			}
 		}
-		if !r.st.Status.Final() && r.waited && r.st.SinceMS == 0 && r.st.Session == "" {
+		if !r.st.Status.Final() && r.waited && r.st.phase() == active && r.st.Session == "" {
 			if err := r.st.leaseRelay(in.tx, "", ""); err != nil {
 				return err
 			}
 		}
-		r.st.save(in.tx, r.before)
+		r.st.save(in.tx)
 	}
 	return nil
 }

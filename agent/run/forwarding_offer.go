@@ -12,8 +12,7 @@ import (
 )
 
 // begin marks a new run as forwarded and leases it to a node as its relay. An offerID means that the node of the named session
-// can send the run immediately: if that node gets the lease, the run is offered in this command and need not wait for another. st
-// is not saved.
+// can send the run immediately: if that node gets the lease, the run is offered in this command and need not wait for another.
 func (f *Forwarding) begin(tx storage.Tx, st *state, session, offerID string) error {
 	st.Remote |= outward
 	f.Phase = Held
@@ -29,7 +28,7 @@ func (f *Forwarding) begin(tx storage.Tx, st *state, session, offerID string) er
 	return f.save(tx, st.keys)
 }
 
-// hold marks a new run as forwarded that waits for its turn in a conversation. It gets its relay then. st is not saved.
+// hold marks a new run as forwarded that is parked. It gets its relay when it continues.
 func (f *Forwarding) hold(tx storage.Tx, st *state) error {
 	st.Remote |= outward
 	f.Phase = Held
@@ -41,7 +40,7 @@ func (f *Forwarding) hold(tx storage.Tx, st *state) error {
 const maxOffers = maxPrefix - 8
 
 // offer records that the run is about to be sent to the current target, in the journal too unless the last such event says the same.
-// Neither f nor st is saved.
+// f is not saved.
 func (f *Forwarding) offer(tx storage.Tx, st *state, offerID string) error {
 	t := f.Target()
 	if to := t.Organization + "/" + t.StackID; f.LastOffered != to && st.Sequence < maxOffers {
@@ -78,13 +77,19 @@ func readRelayed(r storage.Reader, l Lease) (*state, *Forwarding, error) {
 	return st, f, err
 }
 
-// readUnfinished is like readRelayed, for a run that has not ended.
-func readUnfinished(r storage.Reader, l Lease) (*state, *Forwarding, error) {
-	st, f, err := readRelayed(r, l)
+// updateRelayed is like update, for an unfinished run that l is the relay of. It doesn't save f.
+func updateRelayed(tx storage.Tx, l Lease, change func(st *state, f *Forwarding) error) error {
+	st, f, err := readRelayed(tx, l)
 	if err == nil && st.Status.Final() {
 		err = errFinal(st)
 	}
-	return st, f, err
+	if err == nil {
+		err = change(st, f)
+	}
+	if err == nil {
+		st.save(tx)
+	}
+	return err
 }
 
 func (f *Forwarding) errPhase() error {
@@ -101,24 +106,24 @@ type offerArgs struct {
 // evalOffer records that a run is about to be sent to a target, or queues the run here if this cluster is the target. A retry is
 // harmless, even if the offer has been withdrawn since.
 func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err error) {
-	st, f, err := readUnfinished(tx, a.Lease)
-	if err != nil || f.OfferID == a.EventID {
-		return none, err
-	}
-	if f.Phase != Held || a.Target < 0 || a.Target >= len(f.Targets) {
-		return none, f.errPhase()
-	}
-	if f.Next = a.Target; f.Target().Local {
-		return none, c.proceed(tx, st, f, a.EventID)
-	}
-	if a.StackID != "" {
-		f.Target().StackID = a.StackID
-	}
-	if err := f.offer(tx, st, a.EventID); err != nil {
-		return none, err
-	}
-	st.save(tx, st.Status)
-	return none, f.save(tx, st.keys)
+	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+		if f.OfferID == a.EventID {
+			return nil
+		}
+		if f.Phase != Held || a.Target < 0 || a.Target >= len(f.Targets) {
+			return f.errPhase()
+		}
+		if f.Next = a.Target; f.Target().Local {
+			return c.proceed(tx, st, f, a.EventID)
+		}
+		if a.StackID != "" {
+			f.Target().StackID = a.StackID
+		}
+		if err := f.offer(tx, st, a.EventID); err != nil {
+			return err
+		}
+		return f.save(tx, st.keys)
+	})
 }
 
 type withdrawArgs struct {
@@ -131,31 +136,32 @@ type withdrawArgs struct {
 // evalWithdraw withdraws an offer that has definitely not been taken, so that the next target can be asked, or the run queued
 // here. If every target has permanently refused, the run ends.
 func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, err error) {
-	st, f, err := readUnfinished(tx, a.Lease)
-	if err != nil || f.Phase == Held && f.Attempt == a.Attempt {
-		return none, err
-	}
-	if f.Phase != Offered || f.Attempt != a.Attempt || st.Sequence != f.Mark {
-		return none, f.errPhase()
-	}
-	f.Phase = Held
-	st.Remote &^= owing
-	left := f.refuse(a.Why)
-	if canceled := st.CancelMS != 0; !canceled && left && tx.Now().UnixMilli() < st.DeadlineMS {
-		return none, c.proceed(tx, st, f, a.EventID)
-	} else if err := f.save(tx, st.keys); err != nil {
-		return none, err
-	} else if canceled { // requested while it was unknown whether the run had been taken
-		return none, st.endCanceled(tx, a.EventID)
-	}
-	if !left {
-		return none, st.endFailed(tx, a.EventID, f.errRefused())
-	}
-	return none, st.endFailed(tx, a.EventID, f.errNotTaken(st)) // the deadline task has skipped it, as the peer might have had it
+	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+		if f.Phase == Held && f.Attempt == a.Attempt {
+			return nil
+		}
+		if f.Phase != Offered || f.Attempt != a.Attempt || st.Sequence != f.Mark {
+			return f.errPhase()
+		}
+		f.Phase = Held
+		st.Remote &^= owing
+		left := f.refuse(a.Why)
+		if canceled := st.CancelMS != 0; !canceled && left && tx.Now().UnixMilli() < st.DeadlineMS {
+			return c.proceed(tx, st, f, a.EventID)
+		} else if err := f.save(tx, st.keys); err != nil {
+			return err
+		} else if canceled { // requested while it was unknown whether the run had been taken
+			return st.endCanceled(tx, a.EventID)
+		}
+		if !left {
+			return st.endFailed(tx, a.EventID, f.errRefused())
+		}
+		return st.endFailed(tx, a.EventID, f.errNotTaken(st)) // the deadline task has skipped it, as the peer might have had it
+	})
 }
 
 // proceed leaves a held run to its relay, which offers it to the next target, or queues it here if this cluster is the next target. If
-// the run can't be executed here, it goes on to the following target, and ends if there is none. proceed saves st and f.
+// the run can't be executed here, it goes on to the following target, and ends if there is none. proceed saves f.
 func (c *Commands) proceed(tx storage.Tx, st *state, f *Forwarding, eventID string) error {
 	left := true
 	if t := f.Target(); t.Local {
@@ -172,13 +178,12 @@ func (c *Commands) proceed(tx storage.Tx, st *state, f *Forwarding, eventID stri
 	if !left {
 		return st.endFailed(tx, eventID, f.errRefused())
 	}
-	st.save(tx, st.Status)
 	return nil
 }
 
 // executeHere queues a run in this cluster that was to be forwarded and that definitely nobody else has. From then on it is like any
 // other run of this cluster, with the agent's defaults for the options that its request left open. Its quota slot, journal and
-// idempotency key already exist here. executeHere saves st. If it returns an error other than fault.Internal, the run is refused here
+// idempotency key already exist here. If it returns an error other than fault.Internal, the run is refused here
 // and nothing has been written.
 func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 	rec, err := readRecord(tx, st.keys)
@@ -218,11 +223,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 	st.Remote &^= outward | owing
 	st.StackID = ""
 	st.watch(tx, st.DeadlineMS)
-	if err := leaseOrQueue(tx, st, session); err != nil {
-		return err
-	}
-	st.save(tx, st.Status)
-	return nil
+	return leaseOrQueue(tx, st, session)
 }
 
 type giveUpArgs struct {
@@ -235,23 +236,21 @@ type giveUpArgs struct {
 // evalGiveUp ends a run whose peer is lost or no longer trustworthy. Whatever that peer reports later does not count. A run that was to be canceled ends
 // as canceled.
 func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
-	st, f, err := readUnfinished(tx, a.Lease)
-	if err != nil {
-		return none, err
-	}
-	if f.Phase == Held || f.Attempt != a.Attempt {
-		return none, f.errPhase()
-	}
-	f.Attempt++
-	f.Lost = a.Failure == nil
-	if err := f.save(tx, st.keys); err != nil {
-		return none, err
-	}
-	if st.CancelMS != 0 {
-		return none, st.endCanceled(tx, a.EventID)
-	}
-	if f.Lost {
-		return none, st.endFailed(tx, a.EventID, f.errLost(st))
-	}
-	return none, st.endFailed(tx, a.EventID, &fault.Error{Code: fault.Code(a.Failure.Code), Message: a.Failure.Message, Details: a.Failure.Details})
+	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+		if f.Phase == Held || f.Attempt != a.Attempt {
+			return f.errPhase()
+		}
+		f.Attempt++
+		f.Lost = a.Failure == nil
+		if err := f.save(tx, st.keys); err != nil {
+			return err
+		}
+		if st.CancelMS != 0 {
+			return st.endCanceled(tx, a.EventID)
+		}
+		if f.Lost {
+			return st.endFailed(tx, a.EventID, f.errLost(st))
+		}
+		return st.endFailed(tx, a.EventID, &fault.Error{Code: fault.Code(a.Failure.Code), Message: a.Failure.Message, Details: a.Failure.Details})
+	})
 }

@@ -10,7 +10,7 @@ import (
 // People here answer the questions of runs that another organisation executes, and approve calls there if its grant allows it. What they say is
 // kept until it is in the journal, which the executor writes.
 
-// sendOutcome keeps the outcome of a call for the run's relay, which sends it. st is not saved.
+// sendOutcome keeps the outcome of a call for the run's relay, which sends it.
 func (st *state) sendOutcome(tx storage.Tx, c *storedCall, o Resolution, _ string) error {
 	o.At = tx.Now().UTC()
 	c.Resolved = &o
@@ -28,12 +28,9 @@ func (st *state) sendOutcome(tx storage.Tx, c *storedCall, o Resolution, _ strin
 
 // unsentOutcomes returns the calls at another organisation that have an outcome here and none in the journal.
 func (st *state) unsentOutcomes(r storage.Reader) (unsent []Call, err error) {
-	if !st.HasCalls || !st.Remote.out() {
-		return nil, nil
-	}
 	calls, err := st.readCalls(r)
 	for _, c := range calls {
-		if c != nil && c.Resolved != nil && !c.Journaled {
+		if c.Resolved != nil && !c.Journaled {
 			unsent = append(unsent, c.Call)
 		}
 	}
@@ -47,19 +44,17 @@ type reopenArgs struct {
 
 // evalReopen lets a call wait again whose outcome the executor doesn't take.
 func evalReopen(tx storage.Tx, a reopenArgs) (none struct{}, err error) {
-	st, _, err := readUnfinished(tx, a.Lease)
-	if err != nil {
-		return none, err
-	}
-	c, err := st.readCall(tx, a.CallID)
-	if fault.Is(err, fault.NotFound) || err == nil && (c.Journaled || c.Resolved == nil) {
-		return none, nil
-	}
-	if err != nil {
-		return none, err
-	}
-	c.Resolved = nil
-	return none, st.saveCall(tx, c)
+	return none, updateRelayed(tx, a.Lease, func(st *state, _ *Forwarding) error {
+		c, err := st.readCall(tx, a.CallID)
+		if fault.Is(err, fault.NotFound) || err == nil && (c.Journaled || c.Resolved == nil) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		c.Resolved = nil
+		return st.saveCall(tx, c)
+	})
 }
 
 // ReopenCall lets a call of a forwarded run wait again, because the executor has refused the outcome that it was given here.

@@ -35,57 +35,49 @@ func (peer) cancel(tx storage.Tx, st *state, eventID string) error {
 	} else if err := st.look(tx); err != nil {
 		return err
 	}
-	st.save(tx, st.Status)
 	return nil
 }
 
 func (peer) released(tx storage.Tx, st *state, former, _ string) error {
-	err := st.leaseRelay(tx, "", former)
-	if err == nil {
-		st.save(tx, st.Status)
-	}
-	return err
+	return st.leaseRelay(tx, "", former)
 }
 
 // overdue ends the run at its deadline if nobody has it, otherwise after its part of the grace period: the peer ends the run by itself,
 // and the result only has to come back. A canceled run isn't waited for that long.
-func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) (late int64, err error) {
+func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) error {
 	f, err := readForwarding(tx, st.keys)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	end := st.DeadlineMS
-	if st.SinceMS != 0 {
-		end = st.latest()
-	}
-	late = max(end, a.ListeningMS) + graceFor(a.GraceMS, f.Hops+1)
+	late := max(st.endMS(), a.ListeningMS) + graceFor(a.GraceMS, f.Hops+1)
 	if st.CancelMS != 0 {
 		late = min(late, st.CancelMS+toldWithin.Milliseconds())
 	}
 	if f.Phase != Held && tx.Now().UnixMilli() < late {
-		if st.SinceMS != 0 {
+		if st.phase() == awaitingCalls {
 			late = min(late, st.nextLook(tx))
 		}
-		if err := st.look(tx); err != nil {
-			return 0, err
-		}
-		return st.checkAt(tx, late), nil
+		st.watch(tx, late)
+		return st.look(tx)
+	}
+	if tx.Now().UnixMilli() < st.DeadlineMS && f.Phase == Held {
+		return st.scheduleCheck(tx)
 	}
 	f.Attempt++
 	f.Lost = f.Phase != Held
 	if err := f.save(tx, st.keys); err != nil {
-		return 0, err
+		return err
 	}
 	if err := st.renewRelay(tx); err != nil {
-		return 0, err
+		return err
 	}
 	if st.CancelMS != 0 {
-		return 0, st.endCanceled(tx, eventID)
+		return st.endCanceled(tx, eventID)
 	}
 	if f.Lost {
-		return 0, st.endFailed(tx, eventID, f.errLost(st))
+		return st.endFailed(tx, eventID, f.errLost(st))
 	}
-	return 0, st.endFailed(tx, eventID, f.errNotTaken(st))
+	return st.endFailed(tx, eventID, f.errNotTaken(st))
 }
 
 // ended keeps a relay if the peer has to be told how the run ended. If that depends on the run's own origin, it is told after the
@@ -98,7 +90,7 @@ func (peer) ended(tx storage.Tx, st *state) error {
 	case tells:
 		return nil
 	case st.Session == "":
-		tx.Delete(st.wait())
+		tx.Delete(st.relayWait())
 		return nil
 	}
 	_, err := st.release(tx)
@@ -113,7 +105,7 @@ func graceFor(graceMS int64, hops int) int64 {
 }
 
 // leaseRelay leases st as a relay to the named session if that is active, and otherwise to the session with the fewest relays; avoid
-// is chosen only if there is no other. If there is no session at all, the run waits for one. st is not saved.
+// is chosen only if there is no other. If there is no session at all, the run waits for one.
 func (st *state) leaseRelay(tx storage.Tx, session, avoid string) error {
 	s, err := queue.GetSession(tx, session)
 	if err == nil && (session == "" || s == nil || s.Ended || s.Workers == 0) {
@@ -123,16 +115,16 @@ func (st *state) leaseRelay(tx storage.Tx, session, avoid string) error {
 		return err
 	}
 	if s == nil {
-		tx.Set(st.wait(), nil)
+		tx.Set(st.relayWait(), nil)
 		return nil
 	}
-	tx.Delete(st.wait())
+	tx.Delete(st.relayWait())
 	st.assign(tx, s)
 	return nil
 }
 
 // renewRelay gives a new lease to the relay of a run that is ended by someone else, so that the relay notices the end and tells the
-// peer. st is not saved.
+// peer.
 func (st *state) renewRelay(tx storage.Tx) error {
 	former := st.Session
 	if former == "" || !st.Remote.owes() {
@@ -161,18 +153,18 @@ func leaseWaitingRelays(tx storage.Tx, limit int) (n int, err error) {
 		switch {
 		case unreadable(err):
 			checkSoon(tx, k)
-			tx.Delete(k.wait())
+			tx.Delete(k.relayWait())
 			continue
 		case err != nil:
 			return n, err
 		case st.Status.Final() && !st.Remote.owes():
-			tx.Delete(k.wait())
+			tx.Delete(k.relayWait())
 			continue
 		}
 		if err := st.leaseRelay(tx, "", ""); err != nil || st.Session == "" {
 			return n, err // no session can take relays
 		}
-		st.save(tx, st.Status)
+		st.save(tx)
 		n++
 	}
 	return n, nil
@@ -203,6 +195,6 @@ func evalAck(tx storage.Tx, a ackArgs) (none struct{}, err error) {
 		return none, err
 	}
 	st.Remote &^= owing
-	st.save(tx, st.Status)
+	st.save(tx)
 	return none, nil
 }

@@ -69,7 +69,7 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 		f.Input = f.Request.Input.After(before.Messages)
 		f.Deadline = timeOf(st.DeadlineMS) // which moves while a run waits for its turn
 		f.Unsent = f.Phase == Offered && f.Attempt == 1 && f.FirstEpoch == l.Epoch
-		if f.Waits = st.SinceMS != 0; !st.Status.Final() {
+		if f.Waits = st.phase() == awaitingCalls; !st.Status.Final() {
 			if f.Outcomes, err = st.unsentOutcomes(r); err != nil {
 				return err
 			}

@@ -52,12 +52,8 @@ func (f *Forwarding) maxWaitMS(o *RunOptions) int64 {
 	return o.MaxWaitMS
 }
 
-const (
-	// maxWaitingCalls is how many calls an executor may say that a run waits for: more than a model's answer may have open at a time.
-	maxWaitingCalls = 64
-	// maxRemoteCalls is up to how many calls are remembered after they have ended, so that an outcome can be given again.
-	maxRemoteCalls = 256
-)
+// maxWaitingCalls is how many calls an executor may say that a run waits for: more than a model's answer may have open at a time.
+const maxWaitingCalls = 64
 
 // remoteCalls returns the calls that a run waits for according to its executor.
 func remoteCalls(body []byte) ([]payload.WaitingCall, error) {
@@ -77,7 +73,7 @@ func remoteCalls(body []byte) ([]payload.WaitingCall, error) {
 }
 
 // followWait applies what an executor's event says about the calls that a run waits for there. The time that the run has waited is the difference
-// of two times of the executor's clock, so both sides arrive at the same deadline. f is saved, st is not.
+// of two times of the executor's clock, so both sides arrive at the same deadline. f is saved.
 func (st *state) followWait(tx storage.Tx, f *Forwarding, t event.Type, body []byte, at time.Time) error {
 	switch {
 	case !f.Target().Waiting:
@@ -92,11 +88,14 @@ func (st *state) followWait(tx storage.Tx, f *Forwarding, t event.Type, body []b
 	case t != event.RunStarted:
 		return nil
 	}
-	if st.SinceMS == 0 {
+	if st.phase() != awaitingCalls {
 		return nil
 	}
-	st.extend(at.UnixMilli() - f.WaitingSinceMS)
-	return st.resume(tx)
+	st.resume(at.UnixMilli() - f.WaitingSinceMS)
+	if _, err := st.acquireSlot(tx); err != nil { // never refused: such a run counts under no grant
+		return err
+	}
+	return st.scheduleCheck(tx)
 }
 
 func (st *state) beginWait(tx storage.Tx, f *Forwarding, body []byte, at time.Time) error {
@@ -109,8 +108,7 @@ func (st *state) beginWait(tx storage.Tx, f *Forwarding, body []byte, at time.Ti
 		return err
 	}
 	for _, c := range former {
-		listed := slices.ContainsFunc(calls, func(w payload.WaitingCall) bool { return w.CallID == c.ID })
-		if !listed && (!c.Journaled || len(former) > maxRemoteCalls) {
+		if !slices.ContainsFunc(calls, func(w payload.WaitingCall) bool { return w.CallID == c.ID }) {
 			tx.Delete(st.call(c.ID))
 			tx.Delete(c.listKey(st.tenantID))
 		}
@@ -120,7 +118,8 @@ func (st *state) beginWait(tx storage.Tx, f *Forwarding, body []byte, at time.Ti
 			return err
 		}
 	}
-	st.HasCalls, st.SinceMS, f.WaitingSinceMS = true, tx.Now().UnixMilli(), at.UnixMilli()
+	st.HasCalls, f.WaitingSinceMS = true, at.UnixMilli()
+	st.park(awaitingCalls, tx.Now())
 	return f.save(tx, st.keys)
 }
 
@@ -199,7 +198,7 @@ func (st *state) followCall(tx storage.Tx, t event.Type, body []byte, at time.Ti
 			if c.Journaled = true; c.Resolved == nil || !strings.HasPrefix(string(o.By), c.Resolved.By+"@") { // somebody else was first
 				c.Resolved = &Resolution{By: string(o.By), At: at.UTC(), Decision: o.Decision}
 			}
-			if err := st.saveCall(tx, c); err != nil {
+			if err := st.archiveCall(tx, c); err != nil {
 				return false, err
 			}
 		case !c.Journaled:
@@ -219,7 +218,7 @@ const (
 // waited, the later, but not long after the end of its time.
 func (st *state) nextLook(tx storage.Tx) int64 {
 	now := tx.Now().UnixMilli()
-	return max(min(now+(now-st.SinceMS)/4, now+lookLate, st.latest()), now+lookSoon)
+	return max(min(now+st.waitedMS(tx.Now())/4, now+lookLate, st.hardDeadline()), now+lookSoon)
 }
 
 type letGoArgs struct {
@@ -229,27 +228,23 @@ type letGoArgs struct {
 
 // evalLetGo ends the relay of a run that only waits at its executor, and reports whether it has. The relay stays if there is something to send, or
 // if the executor has told of events that the journal here doesn't have yet.
-func (c *Commands) evalLetGo(tx storage.Tx, a letGoArgs) (gone bool, err error) {
-	st, f, err := readUnfinished(tx, a.Lease)
-	if err != nil || st.SinceMS == 0 || st.Sequence != a.After || f.Announced > a.After || st.CancelMS != 0 {
-		return false, err
-	}
-	if unsent, err := st.unsentOutcomes(tx); err != nil || len(unsent) > 0 {
-		return false, err
-	}
-	tenant, err := c.tenants.Tenant(tx, st.tenantID)
-	if err != nil {
-		return false, err
-	}
-	if err := st.giveUpSlot(tx, tenant); err != nil {
-		return false, err
-	}
-	if _, err := st.release(tx); err != nil {
-		return false, err
-	}
-	st.watch(tx, st.nextLook(tx))
-	st.save(tx, st.Status)
-	return true, nil
+func evalLetGo(tx storage.Tx, a letGoArgs) (gone bool, err error) {
+	err = updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+		if st.phase() != awaitingCalls || st.Sequence != a.After || f.Announced > a.After || st.CancelMS != 0 {
+			return nil
+		}
+		if unsent, err := st.unsentOutcomes(tx); err != nil || len(unsent) > 0 {
+			return err
+		}
+		if err := st.yieldSlot(tx, false); err != nil {
+			return err
+		}
+		gone = true
+		st.watch(tx, st.nextLook(tx))
+		_, err := st.release(tx)
+		return err
+	})
+	return gone, err
 }
 
 // LetGo ends the relay of a run that waits at its executor and whose journal ends after after, unless there is something left to do for it.
@@ -258,9 +253,9 @@ func (s *Service) LetGo(ctx context.Context, l Lease, after uint64) (gone bool, 
 	return gone, err
 }
 
-// look leases the relay of a run again that waits at its executor. st is not saved.
+// look leases the relay of a run again that waits at its executor.
 func (st *state) look(tx storage.Tx) error {
-	if st.Session != "" || st.SinceMS == 0 {
+	if st.Session != "" || st.phase() != awaitingCalls {
 		return nil
 	}
 	return st.leaseRelay(tx, "", "")
@@ -296,7 +291,7 @@ func (c *Commands) Notify(tx storage.Tx, peeringID string, news []News) (found i
 		if err := st.look(tx); err != nil {
 			return found, err
 		}
-		st.save(tx, st.Status)
+		st.save(tx)
 	}
 	return found, nil
 }

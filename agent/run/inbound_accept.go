@@ -106,15 +106,18 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if err := in.prefix(st); err != nil {
 		return err
 	}
-	grant := grantKey(&in.Origin, a.TenantID)
-	under, err := admitUnder(tx, grant, in.MaxRuns)
+	g, err := readGrant(tx, a.TenantID, &in.Origin)
+	if err == nil {
+		err = g.admit(tx, in.MaxRuns)
+	}
 	if err != nil {
 		return err
 	}
 	if err := quota.AdmitRun(tx, tenant); err != nil {
 		return err
 	}
-	setGrantCount(tx, grant, under+1)
+	g.Runs++
+	g.Save(tx)
 	for i, raw := range in.Prefix {
 		tx.Set(event.Key(st.tenantID, st.runID, uint64(i)+1), raw)
 	}

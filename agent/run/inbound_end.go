@@ -9,42 +9,30 @@ import (
 // The journal at a run's origin decides how the run ended. An executor shows the end that the run has here at once. If the origin
 // then reports another one, or none in time, the result here is superseded.
 
-// finishInbound does what only another organisation's run needs when it ends. If its origin is going to report how the run ended there,
-// the run stays among the deadlines until then. st is not saved.
-func (st *state) finishInbound(tx storage.Tx) error {
-	if st.Remote.awaits() {
-		st.watch(tx, max(st.DeadlineMS, st.CompletedMS))
-	}
-	if st.Slotless {
-		return nil
-	}
-	return countUnderGrant(tx, st.keys, -1)
-}
-
 // unreported marks the end of a run as superseded whose origin has not reported its own within the grace period: as far as this
-// cluster can know, the run was given up there. If there is still time, unreported returns when to check again.
-func (st *state) unreported(tx storage.Tx, a *overrunArgs) (late int64, err error) {
-	if late = max(st.DeadlineMS, st.CompletedMS, a.ListeningMS) + a.GraceMS; tx.Now().UnixMilli() < late {
-		return st.checkAt(tx, late), nil
+// cluster can know, the run was given up there. If there is still time, unreported schedules the next check.
+func (st *state) unreported(tx storage.Tx, a *overrunArgs) error {
+	if late := max(st.DeadlineMS, st.CompletedMS, a.ListeningMS) + a.GraceMS; tx.Now().UnixMilli() < late {
+		st.watch(tx, late)
+		return nil
 	}
 	in, err := readInbound(tx, st.keys)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if err := st.reported(tx); err != nil {
-		return 0, err
+		return err
 	}
 	in.Superseded = true
-	return 0, in.save(tx, st.keys)
+	return in.save(tx, st.keys)
 }
 
-// reported ends the wait for the origin's report, whether or not the run has ended here. It saves st.
+// reported ends the wait for the origin's report, whether or not the run has ended here.
 func (st *state) reported(tx storage.Tx) error {
 	st.Remote &^= awaiting
 	if st.Status.Final() {
 		st.watch(tx, 0)
 	}
-	st.save(tx, st.Status)
 	return st.unhide(tx)
 }
 
@@ -130,17 +118,14 @@ func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 		if err := st.leaseRelay(tx, "", ""); err != nil {
 			return done, err
 		}
-		st.save(tx, st.Status)
 	}
 	if a.Stop && !st.Status.Final() {
 		cancel := cancelArgs{TenantID: a.TenantID, RunID: a.RunID, EventID: a.EventID, By: a.By, CorrelationID: a.CorrelationID, Peer: a.Origin.TrustDomain}
-		if err := cancelRun(tx, cancel); err != nil {
-			return done, err
-		}
-		if st, err = readState(tx, at); err != nil {
+		if err := st.cancel(tx, &cancel); err != nil {
 			return done, err
 		}
 	}
+	st.save(tx)
 	done.Status, done.CompletedAt = &st.Status, timeOrNil(st.CompletedMS)
 	return done, nil
 }

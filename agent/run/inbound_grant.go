@@ -1,48 +1,172 @@
 package run
 
 import (
-	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// The unfinished runs under each grant are counted, except those that wait without a slot, even if the grant has no limit, so that a limit that is set later includes the runs
-// that already exist. A grant is identified by the peering and the tenant at the origin, because several of those may be mapped to one
-// tenant here.
-
-func grantKey(o *Origin, tenantID string) string {
-	return tenancy.TenantKey(tenantID, "quota", "grant/"+o.PeeringID+"/"+o.TenantID)
+// grant counts the slots of a peer's runs and of the runs below them, also if the grant has no
+// limit, so that a limit that is set later includes the existing runs. A nil grant, which is that
+// of this organisation's own runs, counts nothing.
+//
+// The peer's runs are a number. Children that have a slot, and runs that wait for one, are listed
+// under grant-run/{peering}/{peer's tenant}/{child|held}/{made}. A leader of an earlier release
+// doesn't maintain these lists, so an entry is verified before it keeps another run waiting.
+type grant struct {
+	quota.GrantUsage
+	tenantID       string
+	children, held string // key prefixes
 }
 
-// setGrantCount also stores the time, for which nodes of the first release look.
-func setGrantCount(tx storage.Tx, key string, n int64) {
-	tx.Set(key, fmt.Appendf(nil, "%d %d", max(n, 0), tx.Now().UnixMilli()))
+func readGrant(r storage.Reader, tenantID string, o *Origin) (*grant, error) {
+	usage, err := quota.ReadGrantUsage(r, tenantID, o.PeeringID, o.TenantID)
+	prefix := tenancy.TenantKey(tenantID, "grant-run", o.PeeringID, o.TenantID)
+	return &grant{GrantUsage: usage, tenantID: tenantID, children: prefix + "/child/", held: prefix + "/held/"}, err
 }
 
-// admitUnder returns the number of runs that count under the grant with this key. It refuses another run if there are most already; nil
-// means no limit.
-func admitUnder(r storage.Reader, key string, most *int64) (n int64, err error) {
-	n, err = readCount(r, key)
-	if err == nil && most != nil && n >= *most {
-		err = fault.New(fault.RateLimited, "The grant allows %d runs at once, and so many have not ended.", *most).
-			With("limit", "grant.max_concurrent_runs").With("max", *most).After(time.Second)
+// inboundRoot returns the peer's run that st is, or is below, and its origin. It returns nil for
+// this organisation's own runs, and if a run above st is gone.
+func (st *state) inboundRoot(r storage.Reader) (root *state, in *inboundRecord, err error) {
+	for root = st; root.ParentID != ""; {
+		if root, err = readState(r, keys{st.tenantID, root.ParentID}); unreadable(err) {
+			return nil, nil, nil
+		} else if err != nil {
+			return nil, nil, err
+		}
 	}
-	return n, err
+	if !root.Remote.in() {
+		return nil, nil, nil
+	}
+	in, err = readInbound(r, root.keys)
+	return root, in, err
 }
 
-// countUnderGrant adds n to the number of runs that count under the grant of a run from another organisation.
-func countUnderGrant(tx storage.Tx, k keys, n int64) error {
-	in, err := readInbound(tx, k)
+// grant returns the grant that the run counts under, or nil.
+func (st *state) grant(r storage.Reader) (*grant, error) {
+	_, in, err := st.inboundRoot(r)
+	if err != nil || in == nil {
+		return nil, err
+	}
+	return readGrant(r, st.tenantID, &in.Origin)
+}
+
+// closed reports whether no run may continue under the grant.
+func (g *grant) closed() bool { return g != nil && g.Limit == 0 }
+
+// hasRoom reports whether another run may get a slot.
+func (g *grant) hasRoom(tx storage.Tx) (bool, error) {
+	if g == nil || g.Limit < 0 {
+		return true, nil
+	}
+	free := g.Limit - g.Runs
+	children, err := g.list(tx, g.children, free, func(st *state) bool { return !st.Slotless })
+	return int64(len(children)) < free, err
+}
+
+// firstHeld returns the oldest run that waits for a slot, if there is one.
+func (g *grant) firstHeld(tx storage.Tx) ([]keys, error) {
+	return g.list(tx, g.held, 1, func(st *state) bool { return st.phase() == awaitingSlot })
+}
+
+// list returns the first n runs under prefix if there are that many, and fewer otherwise. In the
+// first case it has verified them, and deleted the entries of those that are not valid.
+func (g *grant) list(tx storage.Tx, prefix string, n int64, valid func(*state) bool) ([]keys, error) {
+	for n > 0 {
+		var entries []string
+		err := tx.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+			entries = append(entries, strings.Clone(key))
+			return int64(len(entries)) < n
+		})
+		if err != nil || int64(len(entries)) < n {
+			return nil, err
+		}
+		var runs []keys
+		for _, key := range entries {
+			k := keys{g.tenantID, key[strings.LastIndexByte(key, '/')+1:]}
+			switch st, err := readState(tx, k); {
+			case err == nil && !st.Status.Final() && valid(st):
+				runs = append(runs, k)
+			case err == nil || unreadable(err):
+				tx.Delete(key)
+			default:
+				return nil, err
+			}
+		}
+		if len(runs) == len(entries) {
+			return runs, nil
+		}
+	}
+	return nil, nil
+}
+
+// admit refuses a new run of the peer if there is no slot for it, or if older runs wait for one.
+func (g *grant) admit(tx storage.Tx, limit *int64) error {
+	if g.SetLimit(limit); limit == nil {
+		return nil
+	}
+	room, err := g.hasRoom(tx)
 	if err != nil {
 		return err
 	}
-	key := grantKey(&in.Origin, k.tenantID)
-	had, err := readCount(tx, key)
-	if err == nil {
-		setGrantCount(tx, key, had+n)
+	if held, err := g.firstHeld(tx); err != nil || room && len(held) == 0 {
+		return err
+	}
+	return fault.New(fault.RateLimited, "The grant allows %d runs at once, and so many have not ended.", *limit).
+		With("limit", "grant.max_concurrent_runs").With("max", *limit).After(time.Second)
+}
+
+// hold lists a run that waits for a slot.
+func (g *grant) hold(tx storage.Tx, st *state) {
+	if g != nil {
+		tx.Set(g.held+st.listEntry(), nil)
+	}
+}
+
+// acquire counts the slot that a run has got.
+func (g *grant) acquire(tx storage.Tx, st *state) error {
+	if g == nil {
+		return nil
+	}
+	if st.ParentID == "" {
+		g.Runs++
+		g.Save(tx)
+	} else {
+		tx.Set(g.children+st.listEntry(), nil)
+	}
+	return g.advance(tx, st)
+}
+
+// leaveGrant stops counting the run's slot, or its wait for one.
+func (st *state) leaveGrant(tx storage.Tx) error {
+	g, err := st.grant(tx)
+	if err != nil || g == nil {
+		return err
+	}
+	if st.ParentID != "" {
+		tx.Delete(g.children + st.listEntry())
+	} else if !st.Slotless {
+		g.Runs--
+		g.Save(tx)
+	}
+	return g.advance(tx, st)
+}
+
+// advance takes st off the list of runs that wait for a slot, and lets the next of them try.
+func (g *grant) advance(tx storage.Tx, st *state) error {
+	if st.HasWaited {
+		tx.Delete(g.held + st.listEntry())
+	}
+	if g.Limit <= 0 {
+		return nil
+	}
+	next, err := g.firstHeld(tx)
+	for _, k := range next {
+		checkSoon(tx, k)
 	}
 	return err
 }

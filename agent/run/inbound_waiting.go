@@ -36,7 +36,7 @@ func (n *News) key(peeringID string) string {
 
 // notifyOrigin records that the origin of a run that waits has to be told of an event which was just appended.
 func (st *state) notifyOrigin(tx storage.Tx) error {
-	if st.SinceMS == 0 || !st.Remote.waits() {
+	if st.phase() != awaitingCalls || !st.Remote.waits() {
 		return nil
 	}
 	in, err := readInbound(tx, st.keys)

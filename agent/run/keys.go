@@ -30,6 +30,7 @@ import (
 //	run-conversation/{run}/{made}  the runs of the conversation that began with this run
 //	run-parent/{run}/{made}     the runs that calls of a run created
 //	run-key/{hash}              idempotency keys
+//	grant-run/…                 runs that have or await a slot under a grant (see grant)
 //	conversation/{id}           a conversation
 //
 // where {made} is "{Unix ms}/{run}". Outside the tenants there are deadline/{Unix ms}/{tenant}/{run}, which says when to check a
@@ -51,13 +52,13 @@ func Keys(tenantID string) storage.Range {
 // keys identifies one run.
 type keys struct{ tenantID, runID string }
 
-func (k keys) record() string  { return k.join("/runs/", "") }
-func (k keys) state() string   { return k.join("/runs/", "/state") }
-func (k keys) waiting() string { return k.join("/runs/", "/waiting") }
-func (k keys) forward() string { return k.join("/runs/", "/forward") }
-func (k keys) origin() string  { return k.join("/runs/", "/origin") }
-func (k keys) hidden() string  { return k.join("/runs/", "/veil") }
-func (k keys) wait() string    { return waitKeys + k.tenantID + "/" + k.runID }
+func (k keys) record() string    { return k.join("/runs/", "") }
+func (k keys) state() string     { return k.join("/runs/", "/state") }
+func (k keys) waiting() string   { return k.join("/runs/", "/waiting") }
+func (k keys) forward() string   { return k.join("/runs/", "/forward") }
+func (k keys) origin() string    { return k.join("/runs/", "/origin") }
+func (k keys) hidden() string    { return k.join("/runs/", "/veil") }
+func (k keys) relayWait() string { return waitKeys + k.tenantID + "/" + k.runID }
 
 func (k keys) turn(eventID string) string { return k.join("/runs/", "/turns/"+eventID) }
 

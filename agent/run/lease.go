@@ -11,7 +11,7 @@ import (
 const batch = 64
 
 // leaseOrQueue queues st, or leases it immediately if nothing of equal or higher priority is waiting and a session has a free worker.
-// The named session is preferred if it is suitable, otherwise the one with the most free workers. st is not saved.
+// The named session is preferred if it is suitable, otherwise the one with the most free workers.
 func leaseOrQueue(tx storage.Tx, st *state, session string) error {
 	s, err := queue.GetSession(tx, session)
 	if err != nil {
@@ -68,30 +68,30 @@ func fill(tx storage.Tx, s *queue.Session, limit int) (int, error) {
 			return n, err
 		}
 		st.assign(tx, s)
-		st.save(tx, st.Status)
+		st.save(tx)
 		n++
 	}
 	return n, nil
 }
 
-// release ends the lease of st, and returns its session. st is not saved.
+// release ends the lease of st, and returns its session.
 func (st *state) release(tx storage.Tx) (*queue.Session, error) {
 	s, err := queue.Release(tx, st.lease())
 	st.Session = ""
 	return s, err
 }
 
-// vacate ends the lease of st. It saves st.
+// vacate ends the lease of a run that its worker has left, and saves st.
 func (st *state) vacate(tx storage.Tx, eventID string) error {
 	former := st.Session
-	if _, err := st.release(tx); err != nil {
-		return err
+	_, err := st.release(tx)
+	if err == nil && (!st.Status.Final() || st.Remote.owes()) {
+		err = st.executor().released(tx, st, former, eventID)
 	}
-	if st.Status.Final() && !st.Remote.owes() {
-		st.save(tx, st.Status)
-		return nil
+	if err == nil {
+		st.save(tx)
 	}
-	return st.executor().released(tx, st, former, eventID)
+	return err
 }
 
 type releaseArgs struct {

@@ -33,18 +33,16 @@ func wakeForModel(tx storage.Tx) error {
 			return err
 		}
 		err = storage.Attempt(tx, func() error {
-			st, err := readState(tx, k)
-			if unreadable(err) || err == nil && (st.Status.Final() || st.ResumeMS == 0) {
-				return nil
-			}
-			if err == nil {
-				err = st.wake(tx)
-			}
-			if err == nil {
-				st.save(tx, st.Status)
-			}
-			return err
+			return update(tx, k, func(st *state) error {
+				if st.Status.Final() || st.phase() != awaitingModel {
+					return nil
+				}
+				return st.wake(tx)
+			})
 		})
+		if unreadable(err) {
+			err = nil
+		}
 	}
 	return err
 }

@@ -160,6 +160,9 @@ func evalResolve(tx storage.Tx, a Resolving) (Call, error) {
 	}
 	r := &a.Resolve
 	if _, known := c.asks(r); known != nil {
+		if r.Output != nil && c.OutputHash == hashOf(string(r.Output)) {
+			known.Output = r.Output
+		}
 		if !known.same(r) {
 			return Call{}, errResolved(known.how(), known.By)
 		}
@@ -173,7 +176,7 @@ func evalResolve(tx storage.Tx, a Resolving) (Call, error) {
 	if err := resolve(tx, c, o, a.EventID); err != nil {
 		return Call{}, err
 	}
-	st.save(tx, st.Status)
+	st.save(tx)
 	details := map[string]any{"tool_call_id": c.ID, "tool_id": c.ToolID, "needs": string(c.Needs)}
 	if r.Decision != "" {
 		details["decision"] = r.Decision

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -43,7 +44,11 @@ type state struct {
 	MemoryOfRun string
 	// HasFiles says that the run's input names files, which stay until its end.
 	HasFiles bool
-	parked
+	// HasCalls is set if the run has records of calls.
+	HasCalls bool
+	// Slotless is set if the run has a place among the waiting runs instead of a slot.
+	Slotless bool
+	wait
 	position
 	family
 
@@ -57,7 +62,9 @@ type state struct {
 	MaxSteps    int
 	Weight      int
 
-	entry string // see made
+	entry  string // see made
+	stored []byte // the encoding in the store; nil for a new run
+	listed Status // under which the run is in the index by status
 }
 
 // remote says how a run crosses organisations: not at all, to another one, from another one, or through this one.
@@ -110,20 +117,31 @@ func (st *state) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote))
-	if st.parked == (parked{}) && st.AgentRevision == 0 && st.position == (position{}) && st.MemoryOfRun == "" && st.family == (family{}) && !st.HasFiles { // as nodes of the first release write it
-		return b
+	if st.wait == (wait{}) && st.position == (position{}) && st.family == (family{}) &&
+		!st.Slotless && !st.HasCalls && !st.HasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
+		return b // as nodes of the first release write it
 	}
-	for _, n := range [...]int64{st.SinceMS, st.MaxWaitMS, st.WaitedMS} {
+	for _, n := range [...]int64{st.sinceMS, st.MaxWaitMS, st.WaitedMS} {
 		b = field.Int(b, n)
 	}
 	b = field.Int(field.Bool(field.Bool(b, st.Slotless), st.HasCalls), st.AgentRevision)
 	b = field.Int(field.String(field.String(b, st.ConversationID), st.Previous), st.Earlier)
-	return field.Bool(st.family.append(field.String(field.Int(b, st.ResumeMS), st.MemoryOfRun)), st.HasFiles)
+	b = field.String(field.Int(b, st.resumeMS), st.MemoryOfRun)
+	b = field.String(field.String(b, st.ParentID), st.CallID)
+	b = field.Bool(field.Bool(b, st.HasChildren), st.held)
+	below := &st.Below
+	for _, n := range [...]int64{st.Generation, below.InputTokens, below.OutputTokens, below.TotalTokens, below.CostNUSD} {
+		b = field.Int(b, n)
+	}
+	if b = field.Bool(b, st.HasFiles); st.HasWaited {
+		b = field.Bool(b, true)
+	}
+	return b
 }
 
 func decodeState(k keys, raw []byte) (*state, error) {
 	in := field.Read(raw)
-	st := &state{keys: k}
+	st := &state{keys: k, stored: raw}
 	if n := in.Uint(); n < uint64(len(statuses)) {
 		st.Status = statuses[n]
 	}
@@ -138,12 +156,13 @@ func decodeState(k keys, raw []byte) (*state, error) {
 	st.Stalled, st.WatchMS, st.Priority = int(in.Int()), in.Int(), queue.Priority(in.Int())
 	st.CreatedMS, st.DeadlineMS, st.MaxSteps, st.Weight = in.Int(), in.Int(), int(in.Int()), int(in.Int())
 	st.Remote = remote(in.Uint())
-	st.SinceMS, st.MaxWaitMS, st.WaitedMS = in.Int(), in.Int(), in.Int()
+	st.sinceMS, st.MaxWaitMS, st.WaitedMS = in.Int(), in.Int(), in.Int()
 	st.Slotless, st.HasCalls, st.AgentRevision = in.Bool(), in.Bool(), in.Int()
-	st.position, st.ResumeMS = position{in.String(), in.String(), in.Int()}, in.Int()
+	st.position, st.resumeMS = position{in.String(), in.String(), in.Int()}, in.Int()
 	st.MemoryOfRun = in.String()
-	st.family.read(&in)
-	st.HasFiles = in.Bool()
+	st.ParentID, st.CallID, st.HasChildren, st.held = in.String(), in.String(), in.Bool(), in.Bool()
+	st.Generation, st.Below = in.Int(), spent{in.Int(), in.Int(), in.Int(), in.Int()}
+	st.HasFiles, st.HasWaited, st.listed = in.Bool(), in.Bool(), st.Status
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, broken("state", k, err)
 	}
@@ -222,8 +241,7 @@ func (st *state) item() queue.Item {
 	return queue.Item{TenantID: st.tenantID, RunID: st.runID, Priority: st.Priority, Region: st.Region, CreatedMS: st.CreatedMS}
 }
 
-// append adds one event to the journal and updates the progress. The caller must then call save, which also updates the index by
-// status.
+// append adds one event to the journal and updates the progress.
 func (st *state) append(tx storage.Tx, d *event.Draft) error {
 	at, before := tx.Now(), st.spent()
 	if err := st.Next(d.Type, d.Payload, at); err != nil {
@@ -289,16 +307,32 @@ func revisionOf(started []byte) (revision int64) {
 	return revision
 }
 
-// save writes the state, and moves the run in the index by status from before to its status now.
-func (st *state) save(tx storage.Tx, before Status) {
-	if now := st.Status; before != now {
-		entry := st.listEntry()
-		if before != "" {
-			tx.Delete(statusPrefix(st.tenantID, before) + entry)
-		}
-		tx.Set(statusPrefix(st.tenantID, now)+entry, nil)
+// update reads a run's state, lets change modify it, and saves it once. Methods of state don't save,
+// so a command has to change a run through update, or call save itself.
+func update(tx storage.Tx, k keys, change func(*state) error) error {
+	st, err := readState(tx, k)
+	if err == nil {
+		err = change(st)
 	}
-	tx.Set(st.state(), st.encode())
+	if err == nil {
+		st.save(tx)
+	}
+	return err
+}
+
+// save writes the state if it has changed, and keeps the index by status in step.
+func (st *state) save(tx storage.Tx) {
+	if st.listed != st.Status {
+		if st.listed != "" {
+			tx.Delete(statusPrefix(st.tenantID, st.listed) + st.listEntry())
+		}
+		tx.Set(statusPrefix(st.tenantID, st.Status)+st.listEntry(), nil)
+		st.listed = st.Status
+	}
+	if raw := st.encode(); !bytes.Equal(raw, st.stored) {
+		tx.Set(st.state(), raw)
+		st.stored = raw
+	}
 }
 
 // watch moves the run's entry in the deadline index to ms; 0 removes it. The entry says if the run waits for its model until then.
@@ -311,7 +345,7 @@ func (st *state) watch(tx storage.Tx, ms int64) {
 	}
 	if ms != 0 {
 		var why []byte
-		if ms == st.ResumeMS {
+		if ms == st.modelRetryMS() {
 			why = []byte(ForModel)
 		}
 		tx.Set(deadlineKey(ms, st.tenantID, st.runID), why)

@@ -99,27 +99,27 @@ func evalWait(tx storage.Tx, a waitArgs) (none struct{}, err error) {
 }
 
 // waitsFor returns what an unfinished run waits for, or nil.
-func (st *state) waitsFor(r storage.Reader, p *Placement) (*Waiting, error) {
-	switch {
-	case st.waitsForTurn():
+func (st *state) waitsFor(r storage.Reader, place *Placement) (*Waiting, error) {
+	switch p := st.phase(); {
+	case p == awaitingTurn:
 		w := &Waiting{For: ForConversation}
 		c, err := readConversation(r, st.tenantID, st.ConversationID)
 		if c != nil {
 			w.RunID = c.LastRunID
 		}
 		return w, err
-	case st.Held:
+	case p == awaitingSlot:
 		return &Waiting{For: ForQuota, Limit: "max_concurrent_runs"}, nil
-	case st.ResumeMS != 0:
-		return &Waiting{For: ForModel, Until: timeOrNil(st.ResumeMS)}, nil
-	case st.SinceMS != 0:
-		calls, _, err := st.openAndApproved(r)
+	case p == awaitingModel:
+		return &Waiting{For: ForModel, Until: timeOrNil(st.modelRetryMS())}, nil
+	case p == awaitingCalls:
+		calls, err := st.waitingCalls(r)
 		if len(calls) == 0 && st.Remote.out() { // their outcomes are on the way
-			return &Waiting{For: ForPeer, Peer: p.Organization}, err
+			return &Waiting{For: ForPeer, Peer: place.Organization}, err
 		}
 		return &Waiting{For: ForCall, Calls: calls}, err
 	case st.Remote.out() && st.StartedMS == 0:
-		return &Waiting{For: ForPeer, Peer: p.Organization}, nil
+		return &Waiting{For: ForPeer, Peer: place.Organization}, nil
 	case st.Place != "" && !st.Remote.out():
 		return &Waiting{For: ForWorker, Region: st.Region}, nil
 	}
@@ -136,7 +136,7 @@ func (st *state) waitsFor(r storage.Reader, p *Placement) (*Waiting, error) {
 	}
 	w := &Waiting{For: n.For, Limit: n.Limit}
 	if n.For == ForPeer {
-		w.Peer = p.Organization
+		w.Peer = place.Organization
 	}
 	if until := timeOf(n.UntilMS); time.Now().Before(until) {
 		w.Until = &until

@@ -176,9 +176,20 @@ func (s *Service) LoadNews(ctx context.Context, l Lease, after uint64) (*Work, e
 }
 
 // readOutside reads what a worker has to know of the calls that get their outcomes from outside.
-func (st *state) readOutside(r storage.Reader, w *Work) (err error) {
-	if w.Open, w.Approved, err = st.openAndApproved(r); err == nil {
-		w.Questions, err = st.questions(r)
+func (st *state) readOutside(r storage.Reader, w *Work) error {
+	calls, err := st.readCalls(r)
+	if len(calls) > 0 {
+		w.Approved, w.Questions = make(map[string]string), make(map[string]json.RawMessage)
+	}
+	for _, c := range calls {
+		switch {
+		case c.open():
+			w.Open = append(w.Open, c.waiting())
+		case c.answered():
+			w.Questions[c.ID] = c.Question
+		case c.Resolved.Decision == Approve:
+			w.Approved[c.ID] = c.Digest
+		}
 	}
 	return err
 }
@@ -299,7 +310,6 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	case st.Sequence != a.After:
 		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and decide again.").With("last_sequence", st.Sequence)
 	}
-	before := st.Status
 	for i := range a.Events {
 		d := &a.Events[i]
 		if d.Type == event.StepStarted && st.Summary.Steps >= st.MaxSteps {
@@ -310,6 +320,11 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 		}
 		if err := st.append(tx, d); err != nil {
 			return 0, err
+		}
+		if d.Type == event.ModelRequested {
+			if err := st.archiveContinued(tx); err != nil {
+				return 0, err
+			}
 		}
 	}
 	if err := st.register(tx, a.Open); err != nil {
@@ -326,12 +341,12 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	case st.Status.Final():
 		err = st.finish(tx)
 	case a.Park:
-		err = c.park(tx, st, time.Duration(a.PauseMS)*time.Millisecond)
+		err = st.suspend(tx, time.Duration(a.PauseMS)*time.Millisecond)
 	}
 	if err != nil {
 		return 0, err
 	}
-	st.save(tx, before)
+	st.save(tx)
 	if a.ModelBack {
 		if err := wakeForModel(tx); err != nil {
 			return 0, err
@@ -396,7 +411,7 @@ func (c *Commands) applyQuotas(tx storage.Tx, st *state, a *Append) error {
 	return quota.Reserve(tx, tenant, *a.Reserve)
 }
 
-// forfeit settles the reservation of a model call that will no longer be answered, as lost. st is not saved.
+// forfeit settles the reservation of a model call that will no longer be answered, as lost.
 func (st *state) forfeit(tx storage.Tx) error {
 	if st.Reserved == "" {
 		return nil
@@ -434,6 +449,6 @@ func evalSettle(tx storage.Tx, a settleArgs) (none struct{}, err error) {
 		return none, nil
 	}
 	st.Stalled--
-	st.save(tx, st.Status)
+	st.save(tx)
 	return none, nil
 }

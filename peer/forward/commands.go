@@ -119,10 +119,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 	if err := allowed(ok, &grant, in.Create.AgentID, in.Create.PolicyContext.DataClassification); err != nil {
 		return c.runs.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
 	}
-	in.MaxRuns = nil
-	if grant.Quotas != nil {
-		in.MaxRuns = grant.Quotas.MaxConcurrentRuns
-	}
+	in.MaxRuns = grant.MaxRuns()
 	return c.runs.Accept(tx, *in)
 }
 

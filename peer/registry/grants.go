@@ -28,6 +28,14 @@ type GrantQuotas struct {
 	MaxConcurrentRuns *int64 `json:"max_concurrent_runs,omitempty"`
 }
 
+// MaxRuns returns the grant's limit on concurrent runs, or nil if it has none.
+func (g *Grant) MaxRuns() *int64 {
+	if g.Quotas == nil {
+		return nil
+	}
+	return g.Quotas.MaxConcurrentRuns
+}
+
 // Export returns the grant for what the other side may do here for its tenant.
 func (p *Peering) Export(theirTenant string) (Grant, bool) {
 	return findGrant(p.Exports, func(g *Grant) bool { return g.TenantID == theirTenant })

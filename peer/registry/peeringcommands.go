@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // Keys of the peerings, which belong to no tenant.
@@ -56,6 +58,9 @@ type PeeringResult struct {
 // putPeering stores a changed peering and appends the change to the platform's audit chain.
 func putPeering(tx storage.Tx, p *Peering, by tenancy.By, action string, details map[string]any) error {
 	p.UpdatedAt = tx.Now()
+	if err := limitGrants(tx, p); err != nil {
+		return err
+	}
 	if err := put(tx, peeringKeys+p.ID, p); err != nil {
 		return err
 	}
@@ -63,6 +68,25 @@ func putPeering(tx storage.Tx, p *Peering, by tenancy.By, action string, details
 	r.Peer = p.TrustDomain
 	_, err := tenancy.AppendAudit(tx, r)
 	return err
+}
+
+// limitGrants applies p, which is about to be stored, to the runs that exist under its grants. None
+// of them continues after a wait while its grant is withdrawn or the peering isn't active.
+func limitGrants(tx storage.Tx, p *Peering) error {
+	former, err := GetPeering(tx, p.ID)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	for _, g := range slices.Concat(former.Exports, p.Exports) {
+		limit := new(int64)
+		if now, ok := p.Export(g.TenantID); ok && now.LocalTenantID == g.LocalTenantID && p.State == PeeringActive {
+			limit = now.MaxRuns()
+		}
+		if err := quota.LimitGrant(tx, g.LocalTenantID, p.ID, g.TenantID, limit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // changeOnce applies a change of a peering at most once per idempotency key, and returns what the peering is now.

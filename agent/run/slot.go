@@ -1,0 +1,148 @@
+package run
+
+import (
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// An unfinished run has either a slot or a place among its tenant's waiting runs (Slotless). A slot
+// counts against the tenant and, for a peer's run and all runs below it, against the grant.
+//
+// Parents and children share these slots and must not block each other: a run never keeps a slot
+// while it only waits for its children, and each run can always have one child, whatever the limits
+// say. So at most a few more runs wait than the tenant may have, since agents call each other only
+// maxGeneration deep.
+
+// acquireSlot gives a run that continues its slot, and reports whether there was one. The tenant's
+// limit refuses only children that have not begun; a grant's limit refuses any run.
+func (st *state) acquireSlot(tx storage.Tx) (admitted bool, err error) {
+	g, err := st.grant(tx)
+	if err != nil {
+		return false, err
+	}
+	if !st.Slotless && g.closed() { // it kept its slot, because there was no place to wait
+		if err := st.yieldSlot(tx, true); err != nil {
+			return false, err
+		}
+	}
+	if !st.Slotless {
+		return true, nil
+	}
+	if admitted, err = g.hasRoom(tx); err == nil && admitted {
+		admitted, err = st.acquireTenantSlot(tx)
+	}
+	if err != nil {
+		return false, err
+	}
+	if !admitted {
+		g.hold(tx, st)
+		return false, nil
+	}
+	st.Slotless = false
+	return true, g.acquire(tx, st)
+}
+
+func (st *state) acquireTenantSlot(tx storage.Tx) (admitted bool, err error) {
+	if st.ParentID == "" || st.StartedMS != 0 {
+		return true, quota.WakeRun(tx, st.tenantID)
+	}
+	tenant, err := tenancy.GetTenant(tx, st.tenantID)
+	if err != nil {
+		return false, err
+	}
+	switch err := quota.AdmitRun(tx, tenant); {
+	case fault.Is(err, fault.RateLimited):
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	return true, quota.EndWaiting(tx, st.tenantID)
+}
+
+// admitChild gives a new child of st a slot or, if there is none, a place among the waiting runs.
+func (st *state) admitChild(tx storage.Tx, tenant *tenancy.Tenant, child *state) error {
+	g, err := st.grant(tx)
+	if err != nil {
+		return err
+	}
+	room, err := g.hasRoom(tx)
+	if err != nil {
+		return err
+	}
+	if room {
+		if err := quota.AdmitRun(tx, tenant); err == nil {
+			return g.acquire(tx, child)
+		} else if !fault.Is(err, fault.RateLimited) {
+			return err
+		}
+	}
+	siblings, err := st.openChildren(tx)
+	if err != nil {
+		return err
+	}
+	only := true
+	for _, k := range siblings {
+		_, err := readState(tx, k)
+		if err != nil && !unreadable(err) {
+			return err
+		}
+		only = only && err != nil // one that isn't there is about to be created, or was refused
+	}
+	child.Slotless = true
+	child.park(awaitingSlot, tx.Now())
+	g.hold(tx, child)
+	return quota.HoldRun(tx, tenant, only)
+}
+
+// yieldSlot exchanges the slot of a parked run for a place among the waiting runs. Without always,
+// the run keeps its slot if the tenant has no such place left, unless its children need the slot.
+func (st *state) yieldSlot(tx storage.Tx, always bool) error {
+	if st.Slotless {
+		return nil
+	}
+	tenant, err := tenancy.GetTenant(tx, st.tenantID)
+	if err != nil {
+		return err
+	}
+	children, err := st.openChildren(tx)
+	if err != nil {
+		return err
+	}
+	if yielded, err := quota.ParkRun(tx, tenant, always || len(children) > 0); err != nil || !yielded {
+		return err
+	}
+	if err := st.leaveGrant(tx); err != nil {
+		return err
+	}
+	st.Slotless = true
+	return offerSlot(tx, children)
+}
+
+// releaseSlot frees the slot, or the place among the waiting runs, of a run that has ended.
+func (st *state) releaseSlot(tx storage.Tx) error {
+	release := quota.ReleaseRun
+	if st.Slotless {
+		release = quota.EndWaiting
+	}
+	if err := release(tx, st.tenantID); err != nil {
+		return err
+	}
+	return st.leaveGrant(tx)
+}
+
+// offerSlot lets the first of runs that waits for a slot try again at once.
+func offerSlot(tx storage.Tx, runs []keys) error {
+	for _, k := range runs {
+		st, err := readState(tx, k)
+		if err != nil && !unreadable(err) {
+			return err
+		}
+		if err == nil && !st.Status.Final() && st.phase() == awaitingSlot {
+			checkSoon(tx, k)
+			break
+		}
+	}
+	return nil
+}
