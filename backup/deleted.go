@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"go.uber.org/zap"
-
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -48,25 +46,17 @@ func (t *Targets) deleted() ([]byte, error) {
 	return json.Marshal(list)
 }
 
-// listDeleted writes the file to a target, unless written says that this has been done. It has what was written last, by target. The result is false if
-// that has to be tried again.
-func (t *Targets) listDeleted(ctx context.Context, v *Target, written map[string]string) bool {
+// listDeleted writes the file to a target, unless this leader has done so.
+func (t *Targets) listDeleted(ctx context.Context, v *Target) error {
 	list, err := t.deleted()
 	now := v.place() + "\n" + string(list)
-	if err == nil && (len(list) == 0 || written[v.Name] == now) {
-		return true
+	if err != nil || len(list) == 0 || t.lists[v.Name] == now {
+		return err
 	}
-	if err == nil {
-		err = t.putDeleted(ctx, v, list)
+	if err = t.putDeleted(ctx, v, list); err == nil {
+		t.lists[v.Name] = now
 	}
-	if err != nil {
-		if ctx.Err() == nil {
-			t.o.Logger.Warn("the list of deleted tenants can't be written beside the backups, and is tried again", zap.String("target", v.Name), zap.Error(err))
-		}
-		return false
-	}
-	written[v.Name] = now
-	return true
+	return err
 }
 
 func (t *Targets) putDeleted(ctx context.Context, v *Target, list []byte) error {

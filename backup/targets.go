@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -43,10 +44,11 @@ type Options struct {
 
 // Targets are the backup targets of a cluster. While its node leads, it writes the backups. It is safe for concurrent use.
 type Targets struct {
-	o       Options
-	cache   *cache.Cache[cache.Records]
-	gone    *cache.Cache[cache.Records] // the deleted tenants
-	changed chan struct{}
+	o     Options
+	cache *cache.Cache[cache.Records]
+	gone  *cache.Cache[cache.Records] // the deleted tenants
+	task  *leader.Task
+	lists map[string]string // the list of deleted tenants that this leader has written, by target
 
 	mu       sync.Mutex
 	failures map[string]int64
@@ -57,16 +59,14 @@ func New(o Options) *Targets {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	t := &Targets{o: o, changed: make(chan struct{}, 1), failures: make(map[string]int64)}
-	wake := func(cache.Records) {
-		select {
-		case t.changed <- struct{}{}:
-		default:
-		}
-	}
+	t := &Targets{o: o, failures: make(map[string]int64)}
+	t.task = leader.Start(leader.Options{
+		Store: o.Store, Name: "backups", Pass: t.pass, MaxBackoff: time.Minute, Logger: o.Logger,
+		Begin: func() { t.lists = map[string]string{} },
+	})
+	wake := func(cache.Records) { t.task.Wake() }
 	t.cache = cache.New(cache.RecordOptions(o.Store, keys, "backup targets", wake))
 	t.gone = cache.New(cache.RecordOptions(o.Store, tenancy.DeletionKeys, "deleted tenants", wake))
-	o.Store.Lead(t.lead)
 	return t
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 )
 
@@ -25,37 +26,40 @@ const (
 	maxReason = 500
 )
 
-// lead writes the backups that are due, one after another, and the lists of deleted tenants beside them, until ctx ends.
-func (t *Targets) lead(ctx context.Context) {
-	lists := make(map[string]string)
-	for ctx.Err() == nil {
-		err := t.cache.Refresh(ctx, storage.Read{Consistency: storage.Linearizable})
-		if err == nil {
-			err = t.gone.Refresh(ctx, storage.Read{})
-		}
-		if err != nil {
-			retry.Wait(ctx, nil, time.Second)
+// pass writes the lists of deleted tenants, and begins the backup that has been due longest. Backups
+// are written one after another, because each needs a copy of the store.
+func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
+	idle := t.task.Running() == 0 // before the refresh, which then has the result of the last backup
+	if err = t.cache.Refresh(ctx, storage.Read{Consistency: storage.Linearizable}); err == nil {
+		err = t.gone.Refresh(ctx, storage.Read{})
+	}
+	if err != nil {
+		return 0, err
+	}
+	var first *Target
+	for _, v := range t.known() {
+		if v.pausedIn(t.o.ClusterID) || !t.task.Ready(v.Name) {
 			continue
 		}
-		pause := time.Hour
-		for _, v := range t.known() {
-			if v.pausedIn(t.o.ClusterID) {
-				continue
-			}
-			wait := time.Until(v.due())
-			if wait <= 0 {
-				delete(lists, v.Name) // somebody may have moved the file
-			}
-			if !t.listDeleted(ctx, v, lists) {
-				pause = min(pause, time.Minute)
-			}
-			if wait <= 0 {
-				t.write(ctx, v) // its record, which wakes the loop, says when the next one is due
-			}
-			pause = min(pause, max(wait, time.Second))
+		if idle && !v.due().After(time.Now()) {
+			delete(t.lists, v.Name) // somebody may have moved the file
 		}
-		retry.Wait(ctx, t.changed, pause)
+		t.task.Try(v.Name+"/deleted tenants", func() error { return t.listDeleted(ctx, v) })
+		if first == nil || v.due().Before(first.due()) {
+			first = v
+		}
 	}
+	if first == nil || !idle {
+		return leader.Idle, nil
+	}
+	if wait = time.Until(first.due()); wait > 0 {
+		return min(wait, leader.Idle), nil
+	}
+	t.task.Go(first.Name, func() error {
+		t.write(ctx, first) // its record says whether it failed, and when the next one is due
+		return nil
+	})
+	return leader.Idle, nil
 }
 
 // write writes one backup, and records what became of it.

@@ -91,6 +91,17 @@ tests:
       - {eval_time: 190m, expr: 'count(ALERTS{alertname="AgentOSBackupOld", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="run_deadlines"}', values: '0x10 1x30'}
+      - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="feed_traces"}', values: '1x40'}
+      - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="postgres_records"}', values: '0x10 1x30'}
+      - {series: 'agentos_leader_task_failing_items{job="agentos", instance="a", task="run_leases"}', values: '0x10 2x30'}
+    promql_expr_test:
+      - {eval_time: 12m, expr: 'count(ALERTS{alertname="AgentOSLeaderTaskStalled", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSLeaderTaskStalled", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 20m, expr: 'count(ALERTS{alertname="AgentOSLeaderTaskFailing", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 30m, expr: 'count(ALERTS{alertname="AgentOSLeaderTaskFailing", alertstate="firing"})', exp_samples: [{labels: '{}', value: 2}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_queue_depth{job="agentos", instance="a"}', values: '3x60'}
       - {series: 'agentos_run_wait_duration_seconds_bucket{job="agentos", instance="a", le="10"}', values: '0+10x20 200x40'}
       - {series: 'agentos_run_wait_duration_seconds_bucket{job="agentos", instance="a", le="60"}', values: '0+10x60'}

@@ -124,7 +124,6 @@ func (n *Node) openCluster(context.Context) error {
 	reconciler := cluster.NewReconciler(c.membership, cluster.ReconcilerOptions{
 		Stable: n.timing(300*time.Millisecond, 2*time.Second), Dead: n.timing(5*time.Second, 30*time.Second), Now: n.w.running.Now,
 	})
-	store.Lead(reconciler.Run)
 	wakes := rate.NewLimiter(rate.Every(250*time.Millisecond), 8) // bounds how often gossip makes the leader check the members
 	var err error
 	c.gossip, err = gossip.Join(gossip.Options{
@@ -206,5 +205,6 @@ func (n *Node) status() cluster.Status {
 		DiskFreeBytes: n.w.store.DiskFree(), CertificateExpiresAt: n.cluster.credentials.tls.Leaf().NotAfter,
 		CAFingerprint: n.cluster.credentials.tls.Authority(),
 		Clock:         time.Now().UTC(),
+		Warnings:      taskWarnings(n.w.store.Tasks()),
 	}
 }

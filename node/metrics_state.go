@@ -104,6 +104,7 @@ func (n *Node) clusterMetrics() {
 	m.registry.MustRegister(metric.Read(func(set metric.Set) {
 		if leads() { // the others don't ask all members
 			n.memberMetrics(set)
+			taskMetrics(w.store.Tasks(), set)
 		}
 	}))
 }

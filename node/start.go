@@ -33,7 +33,6 @@ import (
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/oidc"
@@ -48,7 +47,7 @@ type wiring struct {
 	metrics        *metrics
 	running        *running.Clock
 	commands       commands
-	store          *replica.Store
+	store          *monitoredStore
 	issuers        *oidc.Issuers
 	directory      *tenancy.Directory
 	denials        *audit.Denials

@@ -30,7 +30,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	n.w.store = store
+	n.w.store = &monitoredStore{Store: store}
 	n.down.push("store", func(context.Context) error { return store.Close() })
 	if err := n.checkVersion(ctx); err != nil { // before this node writes, votes or answers
 		return err

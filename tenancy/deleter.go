@@ -3,16 +3,14 @@ package tenancy
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // Index is an index outside the tenants' own keys that has entries of all tenants.
@@ -53,12 +51,9 @@ type DeleterOptions struct {
 
 // Deleter deletes tenants while its node is the leader. It goes on where a former leader has stopped.
 type Deleter struct {
-	o       DeleterOptions
-	changed chan struct{} // capacity 1
-	stop    func()
+	o    DeleterOptions
+	task *leader.Task
 }
-
-var _ storage.Watcher = (*Deleter)(nil)
 
 // NewDeleter returns a Deleter, and registers it to run while this node leads. The store must not have been started.
 func NewDeleter(o DeleterOptions) *Deleter {
@@ -66,25 +61,13 @@ func NewDeleter(o DeleterOptions) *Deleter {
 		o.Logger = zap.NewNop()
 	}
 	o.Indexes = slices.Concat(ownIndexes, o.Indexes)
-	d := &Deleter{o: o, changed: make(chan struct{}, 1)}
-	d.stop = o.Store.Watch(DeletionKeys, d)
-	o.Store.Lead(d.lead)
+	d := &Deleter{o: o}
+	d.task = leader.Start(leader.Options{Store: o.Store, Name: "tenant_deletion", Pass: d.pass, Watch: []string{DeletionKeys}, Logger: o.Logger})
 	return d
 }
 
 // Close stops watching the store. Deleting ends with the node's leadership, or with the store.
-func (d *Deleter) Close() { d.stop() }
-
-// Applied implements storage.Watcher.
-func (d *Deleter) Applied(uint64, []storage.Change) {
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
-}
-
-// Jumped implements storage.Watcher.
-func (d *Deleter) Jumped(uint64) { d.Applied(0, nil) }
+func (d *Deleter) Close() { d.task.Close() }
 
 const (
 	// settled is how long after a tenant's data was deleted nobody writes any more what belonged to a request that had begun before.
@@ -95,23 +78,8 @@ const (
 	onePass = 100_000
 )
 
-func (d *Deleter) lead(ctx context.Context) {
-	for wait := time.Duration(0); retry.Wait(ctx, d.changed, wait); {
-		open, err := d.once(ctx)
-		switch {
-		case err != nil && ctx.Err() == nil:
-			d.o.Logger.Error("a tenant can't be deleted yet; it is tried again", zap.Error(err))
-			wait = time.Minute
-		case open:
-			wait = time.Second
-		default:
-			wait = time.Hour
-		}
-	}
-}
-
-// once takes each deletion one step further, and reports whether any is left. One that fails doesn't hold up others.
-func (d *Deleter) once(ctx context.Context) (open bool, err error) {
+// pass takes each deletion one step further.
+func (d *Deleter) pass(ctx context.Context) (wait time.Duration, err error) {
 	var all []Deletion
 	err = d.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
 		return s.Scan(storage.Prefix(DeletionKeys), func(_ string, value []byte) bool {
@@ -122,13 +90,13 @@ func (d *Deleter) once(ctx context.Context) (open bool, err error) {
 			return true
 		})
 	})
+	wait = leader.Idle
 	for i := range all {
-		open = true
-		if failed := d.step(ctx, &all[i]); failed != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", all[i].TenantID, failed))
+		if d.task.Try(all[i].TenantID, func() error { return d.step(ctx, &all[i]) }) {
+			wait = time.Second
 		}
 	}
-	return open, err
+	return wait, err
 }
 
 func (d *Deleter) step(ctx context.Context, one *Deletion) error {

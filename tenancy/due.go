@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // DueItem is an entry of the due index whose time has come.
@@ -21,9 +22,8 @@ const dueAgain = time.Hour
 // not affected; the error then names what failed, and the command must not be abandoned for it.
 func ExpireDue(tx storage.Tx, kind string, limit int, end func(DueItem) error) (int, error) {
 	var due []string
-	prefix := dueKeys + kind + "/"
-	until := string(appendPadded([]byte(prefix), uint64(max(tx.Now().Unix(), 0))+1, 12))
-	err := tx.Scan(storage.Range{From: prefix, To: until}, func(key string, _ []byte) bool {
+	x := dueIndex(kind)
+	err := tx.Scan(storage.Range{From: x.Prefix, To: x.Key(tx.Now().Add(time.Second).UnixMilli())}, func(key string, _ []byte) bool {
 		due = append(due, key)
 		return len(due) < limit
 	})
@@ -33,8 +33,9 @@ func ExpireDue(tx storage.Tx, kind string, limit int, end func(DueItem) error) (
 	var failed []error
 	for _, key := range due {
 		tx.Delete(key)
-		_, _, tenantID, what, ok := ParseDue(key)
-		if !ok {
+		e, _ := x.Parse(key)
+		tenantID, what := e.TenantID, e.ID
+		if what == "" {
 			failed = append(failed, fmt.Errorf("tenancy: %q is not an entry that can be due; it is removed", key))
 			continue
 		}
@@ -46,8 +47,13 @@ func ExpireDue(tx storage.Tx, kind string, limit int, end func(DueItem) error) (
 	return len(due), errors.Join(failed...)
 }
 
-// DuePrefix is the prefix of every key that DueKey returns.
-const DuePrefix = dueKeys
+// DueIndexes returns the indexes of the keys that DueKey returns, one for each kind.
+func DueIndexes() (all []leader.Index) {
+	for _, kind := range dueKinds {
+		all = append(all, dueIndex(kind))
+	}
+	return all
+}
 
 // dueKinds lists the kinds of due entries, of this package and of others.
 var dueKinds = [...]string{dueIdempotency, dueSecret, DueReservation, DueFile}
@@ -60,10 +66,10 @@ const DueFile = "file"
 
 // NextDue returns the time of the first due entry of any kind; ok is false if there is none.
 func NextDue(r storage.Reader) (first time.Time, ok bool, err error) {
-	for _, kind := range dueKinds {
-		err := r.Scan(storage.Prefix(dueKeys+kind+"/"), func(key string, _ []byte) bool {
-			_, t, _, _, is := ParseDue(key)
-			if is && (!ok || t.Before(first)) {
+	for _, x := range DueIndexes() {
+		err := r.Scan(storage.Prefix(x.Prefix), func(key string, _ []byte) bool {
+			e, is := x.Parse(key)
+			if t := time.UnixMilli(e.MS).UTC(); is && (!ok || t.Before(first)) {
 				first, ok = t, true
 			}
 			return !is

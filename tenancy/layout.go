@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"github.com/nexixai/agentos/storage/leader"
 	"strconv"
 	"strings"
 	"time"
@@ -34,34 +35,12 @@ func TenantKey(tenantID string, parts ...string) string {
 
 // DueKey returns the due index key of something in a tenant that ends at t. Keys of one kind sort by time.
 func DueKey(kind string, t time.Time, tenantID, what string) string {
-	var digits [20]byte
-	return dueKeys + kind + "/" + string(appendPadded(digits[:0], dueSecond(t), 12)) + "/" + tenantID + "/" + what
+	ms := t.Add(time.Second - 1).UnixMilli() // the first whole second at or after t, so that nothing ends early
+	return dueIndex(kind).Key(ms, tenantID, what)
 }
 
-// dueSecond returns the first whole second at or after t, so that nothing ends early.
-func dueSecond(t time.Time) uint64 {
-	s := t.Unix()
-	if t.Nanosecond() > 0 {
-		s++
-	}
-	return uint64(max(s, 0))
-}
-
-// ParseDue splits a key that DueKey returned.
-func ParseDue(key string) (kind string, t time.Time, tenantID, what string, ok bool) {
-	rest, ok := strings.CutPrefix(key, dueKeys)
-	if !ok {
-		return "", time.Time{}, "", "", false
-	}
-	part := strings.SplitN(rest, "/", 4)
-	if len(part) != 4 {
-		return "", time.Time{}, "", "", false
-	}
-	s, err := strconv.ParseInt(part[1], 10, 64)
-	if err != nil {
-		return "", time.Time{}, "", "", false
-	}
-	return part[0], time.Unix(s, 0).UTC(), part[2], part[3], true
+func dueIndex(kind string) leader.Index {
+	return leader.Index{Prefix: dueKeys + kind + "/", Seconds: true}
 }
 
 // appendPadded appends n in decimal, padded with zeros to at least width digits.

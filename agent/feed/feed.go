@@ -17,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // Store keys of the feed. An entry's key says everything about it.
@@ -55,24 +56,16 @@ type Entry struct {
 
 func entryPrefix(receiver string) string { return entryKeys + receiver + "/" }
 
-func entryKey(receiver string, due time.Time, tenantID, runID string, sequence uint64) string {
-	return fmt.Sprintf("%s%013d/%s/%s/%d", entryPrefix(receiver), due.UnixMilli(), tenantID, runID, sequence)
-}
+func index(receiver string) leader.Index { return leader.Index{Prefix: entryPrefix(receiver)} }
 
-func parseEntry(key string) (e Entry, err error) {
-	part := strings.Split(key, "/") // feed, the receiver, the time, the tenant, the run, the sequence
-	if len(part) != 6 {
-		return e, fmt.Errorf("feed: broken entry %q", key)
-	}
-	ms, err := strconv.ParseInt(part[2], 10, 64)
-	if err == nil {
-		e.Sequence, err = strconv.ParseUint(part[5], 10, 64)
-	}
+func parseEntry(receiver, key string) (Entry, error) {
+	e, _ := index(receiver).Parse(key)
+	runID, number, _ := strings.Cut(e.ID, "/")
+	sequence, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
-		return e, fmt.Errorf("feed: broken entry %q: %w", key, err)
+		return Entry{}, fmt.Errorf("feed: broken entry %q: %w", key, err)
 	}
-	e.Due, e.TenantID, e.RunID, e.key = time.UnixMilli(ms), part[3], part[4], key
-	return e, nil
+	return Entry{TenantID: e.TenantID, RunID: runID, Sequence: sequence, Due: time.UnixMilli(e.MS), key: key}, nil
 }
 
 func readReceivers(r storage.Reader) (list []registered, err error) {
@@ -110,7 +103,7 @@ func Note(tx storage.Tx, tenantID, runID string, sequence uint64, ended bool) er
 		due = due.Add(ShortWait + margin)
 	}
 	for i := range list {
-		tx.Set(entryKey(list[i].Name, due, tenantID, runID, sequence), nil)
+		tx.Set(index(list[i].Name).Key(due.UnixMilli(), tenantID, runID, strconv.FormatUint(sequence, 10)), nil)
 		if err := count(tx, list[i].Name, 1); err != nil {
 			return err
 		}
@@ -139,7 +132,7 @@ func count(tx storage.Tx, receiver string, by int64) error {
 func Oldest(r storage.Reader, receiver string) (due time.Time, err error) {
 	err = r.Scan(storage.Prefix(entryPrefix(receiver)), func(key string, _ []byte) bool {
 		var e Entry
-		if e, err = parseEntry(key); err == nil {
+		if e, err = parseEntry(receiver, key); err == nil {
 			due = e.Due
 		}
 		return false

@@ -9,10 +9,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/metric"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 const (
@@ -20,8 +19,8 @@ const (
 	maxBatch = 500
 	// gather is how long the leader waits for more, so that many runs are delivered by one request and deleted by one command.
 	gather = 500 * time.Millisecond
-	// firstPause and maxPause limit the pause after a failure, which doubles each time.
-	firstPause, maxPause = time.Second, 30 * time.Second
+	// settling is how long a new cluster may take to agree on its store version.
+	settling = 2 * time.Second
 	// maxWait limits how long a timer is trusted: times refer to the wall clock, which may be changed.
 	maxWait = time.Minute
 	// closeAfter is how long a receiver is remembered that the leader doesn't have. So one that other nodes still have outlives a rolling restart.
@@ -57,7 +56,7 @@ type Options struct {
 type Service struct {
 	o          Options
 	deliveries map[string]*delivery
-	stops      []func()
+	cleanup    *leader.Task
 }
 
 // New returns a Service, which must be closed. It must be called before the store starts.
@@ -67,19 +66,21 @@ func New(o Options) *Service {
 	}
 	s := &Service{o: o, deliveries: make(map[string]*delivery)}
 	for name, t := range o.Targets {
-		d := &delivery{o: &s.o, name: name, target: t, log: o.Logger.With(zap.String("receiver", name)), wake: make(chan struct{}, 1)}
+		d := &delivery{o: &s.o, name: name, target: t, log: o.Logger.With(zap.String("receiver", name))}
 		s.deliveries[name] = d
-		s.stops = append(s.stops, o.Store.Watch(entryPrefix(name), d))
-		o.Store.Lead(d.run)
+		d.task = leader.Start(leader.Options{
+			Store: o.Store, Name: "feed_" + name, Pass: d.pass, Indexes: []leader.Index{index(name)}, Gather: gather,
+			Begin: func() { d.opened = false }, Logger: d.log,
+		})
 	}
-	o.Store.Lead(s.forget)
+	s.cleanup = leader.Start(leader.Options{Store: o.Store, Name: "feed_cleanup", Pass: s.forget, Logger: o.Logger})
 	return s
 }
 
 // Close stops watching the store. The leader's tasks end with the store.
 func (s *Service) Close() {
-	for _, stop := range s.stops {
-		stop()
+	for _, d := range s.deliveries {
+		d.task.Close()
 	}
 }
 
@@ -106,23 +107,22 @@ func (s *Service) Stats(receiver string) metric.Delivery {
 }
 
 // forget removes receivers that this node doesn't have, once it has led for a while.
-func (s *Service) forget(ctx context.Context) {
-	for wait := closeAfter; retry.Wait(ctx, nil, wait); wait = maxWait {
-		var list []registered
-		err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-			list, err = readReceivers(r)
-			return err
-		})
-		for i := 0; i < len(list) && err == nil; i++ {
-			if _, has := s.o.Targets[list[i].Name]; !has {
-				_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
-				s.o.Logger.Info("receiver is no longer told of runs: the leader's settings don't have it", zap.String("receiver", list[i].Name), zap.Error(err))
-			}
-		}
-		if err == nil {
-			return
+func (s *Service) forget(ctx context.Context) (time.Duration, error) {
+	if wait := closeAfter - time.Since(s.cleanup.Began()); wait > 0 {
+		return wait, nil
+	}
+	var list []registered
+	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		list, err = readReceivers(r)
+		return err
+	})
+	for i := 0; i < len(list) && err == nil; i++ {
+		if _, has := s.o.Targets[list[i].Name]; !has {
+			_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
+			s.o.Logger.Info("receiver is no longer told of runs: the leader's settings don't have it", zap.String("receiver", list[i].Name), zap.Error(err))
 		}
 	}
+	return leader.Idle, err
 }
 
 // delivery delivers the entries of one receiver.
@@ -131,71 +131,28 @@ type delivery struct {
 	name   string
 	target Target
 	log    *zap.Logger
-	wake   chan struct{}
+	task   *leader.Task
+	opened bool // whether the receiver was registered in this leadership
 
 	delivered, failures, dropped atomic.Int64
-
-	pause time.Duration   // after the latest failure; 0 after a success
-	said  map[string]bool // what the log has said since the latest success
 }
 
-var _ storage.Watcher = (*delivery)(nil)
-
-// Applied implements storage.Watcher.
-func (d *delivery) Applied(_ uint64, changes []storage.Change) {
-	if changes[len(changes)-1].Value != nil {
-		d.notify()
-	}
-}
-
-// Jumped implements storage.Watcher.
-func (d *delivery) Jumped(uint64) { d.notify() }
-
-func (d *delivery) notify() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
-
-// run delivers entries until ctx is done.
-func (d *delivery) run(ctx context.Context) {
-	if !d.open(ctx) {
-		return
-	}
-	d.pause, d.said = 0, nil
-	for {
-		wait, err := d.deliver(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			wait = d.failed(ctx, err)
-			if !retry.Wait(ctx, nil, wait) { // new entries don't make the receiver work again
-				return
-			}
-		case wait > 0 && !(retry.Wait(ctx, d.wake, wait) && retry.Wait(ctx, nil, gather)):
-			return
-		}
-	}
-}
-
-// open has the cluster remember what the receiver is to be told. It returns false if ctx ends before.
-func (d *delivery) open(ctx context.Context) bool {
-	said := false
-	for pause := firstPause / 10; ; pause = min(2*pause, maxPause) { // a new cluster agrees on its version within a second
+// pass registers the receiver with the cluster, and delivers one batch.
+func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
+	if !d.opened {
 		_, _, err := d.o.Commands.open.Do(ctx, d.o.Store, "", registered{d.name, d.target.Holds})
-		if err == nil {
-			return true
+		if err != nil && time.Since(d.task.Began()) < settling {
+			return settling / 20, nil
 		}
-		if ctx.Err() == nil && !said && !retry.Transient(err) && pause > firstPause {
-			d.log.Warn("receiver can't be told of runs yet", zap.String("because", fault.Of(err).Message), zap.Error(err))
-			said = true
-		}
-		if !retry.Wait(ctx, nil, pause) {
-			return false
-		}
+		d.opened = err == nil
+		return 0, err
 	}
+	wait, err := d.deliver(ctx)
+	if err != nil && ctx.Err() == nil {
+		d.failures.Add(1)
+		err = errors.Join(err, d.trim(ctx))
+	}
+	return wait, err
 }
 
 // deliver delivers the oldest entries. It returns how long there will be nothing to do; 0 means that there may be more.
@@ -215,10 +172,6 @@ func (d *delivery) deliver(ctx context.Context) (wait time.Duration, err error) 
 	if err == nil && done == 0 {
 		err = errors.New("the receiver takes nothing")
 	}
-	if err == nil && d.pause != 0 {
-		d.log.Info("receiver can be told of runs again")
-		d.pause, d.said = 0, nil
-	}
 	return 0, err
 }
 
@@ -229,13 +182,13 @@ func (d *delivery) due(ctx context.Context, limit int) (entries []Entry, wait ti
 	err = d.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		var broken error
 		err := r.Scan(storage.Prefix(entryPrefix(d.name)), func(key string, _ []byte) bool {
-			e, err := parseEntry(strings.Clone(key))
+			e, err := parseEntry(d.name, strings.Clone(key))
 			if err != nil {
 				broken = err
 				return false
 			}
 			if e.Due.After(now) {
-				wait = min(wait, e.Due.Sub(now))
+				wait = min(wait, e.Due.Sub(now)+gather)
 				return false
 			}
 			entries = append(entries, e)
@@ -253,23 +206,6 @@ func (d *delivery) remove(ctx context.Context, entries []Entry) error {
 	}
 	_, _, err := d.o.Commands.done.Do(ctx, d.o.Store, "", doneArgs{d.name, keys})
 	return err
-}
-
-// failed notes a failure, drops what is too much, and returns how long to wait. The log says what is wrong once, until it is over.
-func (d *delivery) failed(ctx context.Context, err error) time.Duration {
-	d.failures.Add(1)
-	if text := err.Error(); !d.said[text] && len(d.said) < 10 {
-		if d.said == nil {
-			d.said = map[string]bool{}
-		}
-		d.said[text] = true
-		d.log.Warn("receiver can't be told of runs; it is tried again", zap.Error(err))
-	}
-	if err := d.trim(ctx); err != nil && ctx.Err() == nil {
-		d.log.Warn("entries can't be dropped", zap.Error(err))
-	}
-	d.pause = min(max(2*d.pause, firstPause), maxPause)
-	return retry.Jitter(d.pause)
 }
 
 // trim drops the oldest entries while there are too many.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -41,6 +41,8 @@ const (
 	// passEvery is how often the leader looks for tenants that got another model, and recheckEvery how often it looks at all their values.
 	passEvery    = time.Minute
 	recheckEvery = time.Hour
+	// turn is how long the leader embeds the values of one tenant before those of the next.
+	turn = 5 * time.Second
 )
 
 // place is where a value is stored.
@@ -53,13 +55,23 @@ type indexing struct {
 	pending chan place
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+	scans   map[string]scan // the leader's, by tenant
+}
+
+// scan is the leader's progress through the values of a tenant.
+type scan struct {
+	model, after string
+	again        time.Time // when it goes on
 }
 
 func (s *Store) startIndexing() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.indexing = &indexing{s: s, pending: make(chan place, maxPending), cancel: cancel}
 	s.indexing.wg.Go(func() { s.indexing.follow(ctx) })
-	s.store.Lead(s.indexing.lead)
+	leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
+		Store: s.store, Name: "memory_embedding", Pass: s.indexing.pass, Logger: s.log,
+		Begin: func() { s.indexing.scans = map[string]scan{} },
+	})
 }
 
 // Close stops the background work and waits for it.
@@ -119,50 +131,50 @@ func (x *indexing) report(ctx context.Context, tenantID string, err error) {
 	}
 }
 
-// lead embeds what lacks a vector of its tenant's model, until ctx ends. It runs while this node leads.
-func (x *indexing) lead(ctx context.Context) {
-	type checked struct {
-		model string
-		at    time.Time
+// pass gives each tenant a turn at embedding what lacks a vector of its model. A model that fails is
+// the tenant's matter, and doesn't count against the task's health.
+func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
+	if wait = passEvery; !x.s.connected.Any() {
+		return wait, nil
 	}
-	done := make(map[string]checked)
-	for pause := time.Duration(0); retry.Wait(ctx, nil, pause); pause = passEvery {
-		if x.s.connected.Any() {
-			err := x.s.tenants(ctx, func(tenantID string) error {
-				model, err := x.s.connected.Model(ctx, tenantID)
-				if last := done[tenantID]; err != nil || model == "" || last.model == model && time.Since(last.at) < recheckEvery {
-					return nil
-				}
-				if err := x.embedAll(ctx, tenantID, model); err != nil {
-					x.report(ctx, tenantID, err)
-					return nil
-				}
-				done[tenantID] = checked{model, time.Now()}
-				return nil
-			})
-			if err != nil && ctx.Err() == nil {
-				x.s.log.Warn("tenants can't be listed to embed their memory", zap.Error(err))
-			}
-		}
-	}
-}
-
-// embedAll embeds all values of a tenant that have no vector of model.
-func (x *indexing) embedAll(ctx context.Context, tenantID, model string) error {
-	for after := ""; ; {
-		places, next, err := x.lacking(ctx, tenantID, model, after)
-		if err != nil {
-			return err
-		}
-		if len(places) > 0 {
-			if err := x.embed(ctx, tenantID, model, places); err != nil {
-				return err
-			}
-		}
-		if next == "" {
+	err = x.s.tenants(ctx, func(tenantID string) error {
+		model, err := x.s.connected.Model(ctx, tenantID)
+		s := x.scans[tenantID]
+		if err != nil || model == "" || s.model == model && time.Now().Before(s.again) {
 			return nil
 		}
-		after = next
+		if s.model != model {
+			s = scan{model: model}
+		}
+		s.after, err = x.embedSome(ctx, tenantID, model, s.after)
+		switch x.report(ctx, tenantID, err); {
+		case err != nil:
+			s.again = time.Now().Add(passEvery)
+		case s.after == "":
+			s.again = time.Now().Add(recheckEvery)
+		default:
+			wait = 0
+		}
+		x.scans[tenantID] = s
+		return nil
+	})
+	return wait, err
+}
+
+// embedSome embeds a tenant's values that have no vector of model, for one turn. It begins after a
+// key, and returns where to go on, or "" at the end.
+func (x *indexing) embedSome(ctx context.Context, tenantID, model, after string) (string, error) {
+	for end := time.Now().Add(turn); ; {
+		places, next, err := x.lacking(ctx, tenantID, model, after)
+		if err == nil && len(places) > 0 {
+			err = x.embed(ctx, tenantID, model, places)
+		}
+		if err != nil {
+			return after, err
+		}
+		if after = next; next == "" || time.Now().After(end) {
+			return next, nil
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -48,9 +49,11 @@ type Options struct {
 
 // Sink copies to one database. It is a feed.Receiver.
 type Sink struct {
-	o     Options
-	runs  *database
-	other *database // a connection of its own, so that many runs don't hold up the audit log
+	o          Options
+	runs       *database
+	other      *database // a connection of its own, so that many runs don't hold up the audit log
+	task       *leader.Task
+	usageSince map[string]time.Time // from which day on usage has to be copied, by tenant
 
 	mu     sync.Mutex
 	copied map[string]uint64 // the last audit record that the database has, by tenant
@@ -64,7 +67,14 @@ func New(o Options) *Sink {
 		o.Logger = zap.NewNop()
 	}
 	s := &Sink{o: o, copied: make(map[string]uint64), runs: &database{urlFile: o.URLFile, clusterID: o.ClusterID}, other: &database{urlFile: o.URLFile, clusterID: o.ClusterID}}
-	o.Store.Lead(s.copyRecords)
+	s.task = leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
+		Store: o.Store, Name: "postgres_records", Pass: s.copyRecords, Logger: o.Logger,
+		Begin: func() { s.usageSince = map[string]time.Time{} },
+		End: func() {
+			s.runs.close()
+			s.other.close()
+		},
+	})
 	return s
 }
 
@@ -131,39 +141,33 @@ func (s *Sink) eventRow(r *run.Run, raw []byte) row {
 	}}
 }
 
-// copyRecords copies the audit log and usage until ctx is done.
-func (s *Sink) copyRecords(ctx context.Context) {
-	defer s.other.close()
-	defer s.runs.close()
-	said, since := "", time.Now().AddDate(0, 0, -oldestUsage)
-	for wait := time.Duration(0); retry.Wait(ctx, nil, wait); wait = copyEvery {
-		began := time.Now()
-		err := s.copyOnce(ctx, since)
-		switch {
-		case err == nil:
-			said, since = "", began.AddDate(0, 0, -1)
-		case ctx.Err() == nil && err.Error() != said:
-			said = err.Error()
-			s.o.Logger.Warn("the audit log and usage aren't copied; it is tried again", zap.Error(err))
-		}
-	}
-}
-
-// copyOnce copies what is new, and the usage since a day.
-func (s *Sink) copyOnce(ctx context.Context, since time.Time) error {
+// copyRecords gives the platform and each tenant a turn at copying the audit log and usage.
+func (s *Sink) copyRecords(ctx context.Context) (wait time.Duration, err error) {
 	positions, err := s.other.positions(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err := s.copyAudit(ctx, "", positions["audit/"]); err != nil {
-		return err
-	}
-	return s.o.Tenants(ctx, func(tenantID string) error {
-		if err := s.copyAudit(ctx, tenantID, positions["audit/"+tenantID]); err != nil {
+	wait = copyEvery
+	turn := func(tenantID string) (away error) {
+		s.task.Try("audit/"+tenantID, func() error {
+			more, err := s.copyAudit(ctx, tenantID, positions["audit/"+tenantID])
+			if more {
+				wait = 0
+			}
+			if tenantID != "" {
+				err = cmp.Or(err, s.copyUsage(ctx, tenantID))
+			}
+			if err != nil { // if the database is at fault, the other tenants need not try
+				_, away = s.other.positions(ctx)
+			}
 			return err
-		}
-		return s.copyUsage(ctx, tenantID, since)
-	})
+		})
+		return away
+	}
+	if err = turn(""); err == nil {
+		err = s.o.Tenants(ctx, turn)
+	}
+	return wait, err
 }
 
 // Copied returns up to which record a tenant's audit log is in the database, as far as this node knows since its start; "" stands for the platform's.
@@ -173,9 +177,11 @@ func (s *Sink) Copied(tenantID string) uint64 {
 	return s.copied[tenantID]
 }
 
-// copyAudit copies a tenant's audit log after a position. The new position is the last row, so it is never ahead of the records.
-func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) error {
-	for {
+// copyAudit copies a part of a tenant's audit log after a position, and reports whether there may be
+// more. The new position is the last row, so it is never ahead of the records.
+func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) (more bool, err error) {
+	const pagesInTurn = 20
+	for range pagesInTurn {
 		s.mu.Lock()
 		s.copied[tenantID] = position
 		s.mu.Unlock()
@@ -188,14 +194,14 @@ func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) 
 			return err
 		})
 		if err != nil || len(records) == 0 {
-			return err
+			return false, err
 		}
 		rows := make([]row, 0, len(records)+1)
 		for i := range records {
 			a := &records[i]
 			raw, err := json.Marshal(a)
 			if err != nil {
-				return fmt.Errorf("postgres: encode audit record: %w", err)
+				return false, fmt.Errorf("postgres: encode audit record: %w", err)
 			}
 			rows = append(rows, row{table: auditTable, values: []*string{
 				&s.o.ClusterID, &tenantID, number(int64(a.Sequence)), at(&a.Time), &a.Principal, &a.Action, &a.Resource, &a.Outcome, text(string(raw)),
@@ -204,13 +210,16 @@ func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) 
 		position = records[len(records)-1].Sequence
 		rows = append(rows, row{table: positionsTable, values: []*string{&s.o.ClusterID, text("audit/" + tenantID), number(int64(position))}})
 		if _, err := s.other.write(ctx, rows); err != nil {
-			return err
+			return false, err
 		}
 	}
+	return true, nil
 }
 
-// copyUsage copies a tenant's usage since a day. Its rows are sums, which replace earlier ones.
-func (s *Sink) copyUsage(ctx context.Context, tenantID string, since time.Time) error {
+// copyUsage copies a tenant's recent usage. Its rows are sums, which replace earlier ones.
+func (s *Sink) copyUsage(ctx context.Context, tenantID string) error {
+	began := time.Now()
+	since := cmp.Or(s.usageSince[tenantID], began.AddDate(0, 0, -oldestUsage))
 	var list []quota.UsageRow
 	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
 		list, err = quota.UsageRows(r, tenantID, since, time.Now(), "day", quota.GroupNames[:])
@@ -228,6 +237,8 @@ func (s *Sink) copyUsage(ctx context.Context, tenantID string, since time.Time) 
 			number(u.Requests), number(u.InputTokens), number(u.OutputTokens), text(usd(quota.USD(u.CostNUSD))), text(strconv.FormatBool(u.Estimated)),
 		}}
 	}
-	_, err = s.other.write(ctx, rows)
+	if _, err = s.other.write(ctx, rows); err == nil {
+		s.usageSince[tenantID] = began.AddDate(0, 0, -1)
+	}
 	return err
 }

@@ -2,14 +2,15 @@ package queue
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // minGrace is the minimum time that a new leader gives every session to renew.
@@ -24,7 +25,7 @@ type SessionExpirer struct {
 	changed  func()
 	log      *zap.Logger
 	stop     func()
-	wake     chan struct{}
+	task     *leader.Task
 
 	mu       sync.Mutex
 	sessions map[string]lastSeen
@@ -59,10 +60,10 @@ func NewSessionExpirer(o ExpirerOptions) *SessionExpirer {
 	}
 	w := &SessionExpirer{
 		store: o.Store, commands: o.Commands, changed: o.Changed, log: o.Logger,
-		wake: make(chan struct{}, 1), sessions: make(map[string]lastSeen),
+		sessions: make(map[string]lastSeen),
 	}
+	w.task = leader.Start(leader.Options{Store: o.Store, Name: "session_expiry", Pass: w.pass, MaxBackoff: minTTL / 4, Logger: o.Logger})
 	w.stop = o.Store.Watch(sessionKeys, w)
-	o.Store.Lead(w.watch)
 	return w
 }
 
@@ -90,7 +91,7 @@ func (w *SessionExpirer) Applied(_ uint64, changes []storage.Change) {
 			w.changed()
 		}
 		if w.observe(s) {
-			signal(w.wake)
+			w.task.Wake()
 		}
 	}
 }
@@ -112,26 +113,22 @@ func (w *SessionExpirer) observe(s *Session) (unknown bool) {
 
 // Jumped implements storage.Watcher.
 func (w *SessionExpirer) Jumped(uint64) {
-	signal(w.wake)
+	w.task.Wake()
 	w.changed()
 }
 
-// watch ends silent sessions until ctx ends. It runs while this node leads.
-func (w *SessionExpirer) watch(ctx context.Context) {
-	began := time.Now()
-	for next := time.Duration(0); retry.Wait(ctx, w.wake, next); {
-		if err := w.load(ctx); err != nil && ctx.Err() == nil {
-			w.log.Warn("sessions can't be read", zap.Error(err))
+// pass ends the silent sessions.
+func (w *SessionExpirer) pass(ctx context.Context) (next time.Duration, err error) {
+	next, err = leader.Idle, w.load(ctx)
+	for id, h := range w.snapshot() {
+		left := time.Until(h.expiry(w.task.Began()))
+		if left <= 0 {
+			err = errors.Join(err, w.end(ctx, id, h))
+			left = h.ttl / 10 // if it has just renewed, the watch is about to report that
 		}
-		next = time.Hour
-		for id, h := range w.snapshot() {
-			left := time.Until(h.expiry(began))
-			if left <= 0 {
-				left = w.end(ctx, id, h)
-			}
-			next = min(next, left)
-		}
+		next = min(next, left)
 	}
+	return next, err
 }
 
 // expiry returns when the session ends unless it renews.
@@ -167,18 +164,14 @@ func (w *SessionExpirer) snapshot() map[string]lastSeen {
 	return maps.Clone(w.sessions)
 }
 
-// end ends a silent session and returns how long to wait before the next check.
-func (w *SessionExpirer) end(ctx context.Context, id string, h lastSeen) time.Duration {
+// end ends a silent session, unless it has renewed meanwhile.
+func (w *SessionExpirer) end(ctx context.Context, id string, h lastSeen) error {
 	ended, _, err := w.commands.end.Do(ctx, w.store, "", endArgs{ID: id, Renewals: h.renewals, Silent: true})
-	switch {
-	case err != nil:
-		return h.ttl / 10
-	case ended:
+	if ended {
 		w.log.Warn("session expired: its node has stopped renewing it", zap.String("session_id", id))
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		delete(w.sessions, id)
-		return time.Hour
 	}
-	return h.ttl / 10 // it has just renewed; the watch is about to report that
+	return err
 }

@@ -41,7 +41,7 @@ func TestReconciler_Damaged(t *testing.T) {
 			t.Errorf("after its deadline a run is %s", got.Status)
 		}
 		sessions := w.mustOpen(t, "stk_lives", 10)
-		time.Sleep(time.Minute)
+		time.Sleep(89 * time.Second)
 		leased := map[string]bool{}
 		for range 2 {
 			select {

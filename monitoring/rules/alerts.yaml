@@ -106,6 +106,22 @@ groups:
         annotations:
           summary: "The last good backup to {{ $labels.target }} is {{ $value | humanizeDuration }} old."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSBackupOld'
+      - alert: AgentOSLeaderTaskStalled
+        expr: max by (job, task) (agentos_leader_task_stalled{task!~"feed_traces|feed_postgres|postgres_records"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The leader's task {{ $labels.task }} is stalled."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSLeaderTaskStalled'
+      - alert: AgentOSLeaderTaskFailing
+        expr: |-
+          max by (job, task) (agentos_leader_task_failing_items) > 0
+          or max by (job, task) (agentos_leader_task_stalled{task="postgres_records"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader's task {{ $labels.task }} keeps failing for some of its work."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSLeaderTaskFailing'
 
   # Runs, requests and tenants
   - name: agentos-runs

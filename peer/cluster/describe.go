@@ -89,6 +89,7 @@ func (m *Membership) Describe(ctx context.Context) *Description {
 		if st := states[row.StackID]; st != nil {
 			one.Status, one.Version, one.AppliedIndex, one.Hash, one.LastContactMS = "alive", st.Version, st.Applied, st.Hash, new(int64)
 			one.DiskFreeBytes, one.CertificateExpiresAt = st.DiskFreeBytes, st.CertificateExpiresAt
+			d.Warnings = append(d.Warnings, st.Warnings...)
 			if own.Applied > st.Applied {
 				one.Lag = own.Applied - st.Applied
 			}

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 )
 
@@ -40,28 +41,27 @@ type Reconciler struct {
 	o    ReconcilerOptions
 	m    *Membership
 	log  *zap.Logger
-	wake chan struct{} // capacity 1: check now
+	task *leader.Task
 
-	// Times by server id, used by Run only.
+	// Times by server id, used by the task only.
 	healthy map[string]time.Time // since when it has responded and been caught up
 	silent  map[string]time.Time // since when it hasn't responded
 }
 
-// NewReconciler returns a Reconciler for the members of m. Its Run must be registered with the store as a leader task before the store
-// starts.
+// NewReconciler returns a Reconciler for the members of m, and registers it to run while this node
+// leads. The store must not have been started.
 func NewReconciler(m *Membership, o ReconcilerOptions) *Reconciler {
-	r := &Reconciler{o: o, m: m, log: m.log, wake: make(chan struct{}, 1)}
+	r := &Reconciler{o: o, m: m, log: m.log}
+	r.task = leader.Start(leader.Options{
+		Store: m.o.Store, Name: "members", Pass: r.pass, MaxBackoff: checkInterval, Logger: m.log,
+		Begin: func() { r.healthy, r.silent = make(map[string]time.Time), make(map[string]time.Time) },
+	})
 	m.o.Members.Subscribe(r.Wake)
 	return r
 }
 
 // Wake makes the reconciler check the members now, because something has changed.
-func (r *Reconciler) Wake() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *Reconciler) Wake() { r.task.Wake() }
 
 // checkInterval is the interval at which the leader checks its members while a change is pending, and idleInterval the interval when
 // nothing is. Regular checks are needed because nobody else reports a silent voter.
@@ -70,28 +70,12 @@ const (
 	idleInterval  = 5 * time.Second
 )
 
-// Run manages the members while this node leads, until ctx is done.
-func (r *Reconciler) Run(ctx context.Context) {
-	r.healthy, r.silent = make(map[string]time.Time), make(map[string]time.Time)
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.wake:
-		case <-timer.C:
-		}
-		next := idleInterval
-		more, err := r.step(ctx)
-		if err != nil && ctx.Err() == nil {
-			r.log.Warn("the members can't be changed yet", zap.Error(err))
-		}
-		if more || err != nil {
-			next = checkInterval
-		}
-		timer.Reset(next)
+func (r *Reconciler) pass(ctx context.Context) (time.Duration, error) {
+	more, err := r.step(ctx)
+	if more {
+		return checkInterval, err
 	}
+	return idleInterval, err
 }
 
 // step makes at most one change. more says that another check is due soon.

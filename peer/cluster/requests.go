@@ -86,6 +86,8 @@ type Status struct {
 	CAFingerprint string `json:"ca_fingerprint,omitempty"`
 	// Clock is the member's time when it answered.
 	Clock time.Time `json:"clock,omitzero"`
+	// Warnings concern the whole cluster, but only this member knows of them: the leader's stalled tasks.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Call sends one request to the member want at address. If want is "", any member may answer. The response is nil if there is none;

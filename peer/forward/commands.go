@@ -4,13 +4,13 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -74,10 +74,10 @@ func (t *token) use(tx storage.Tx) error {
 		return errReplayed()
 	}
 	tx.Set(tokenKeys+name, nil)
-	tx.Set(fmt.Sprintf("%s%012d/%s", tokenOrder, t.ExpiresUnix, name), nil)
+	expiries := leader.Index{Prefix: tokenOrder, Seconds: true}
+	tx.Set(expiries.Key(t.ExpiresUnix*1000, name), nil)
 	var old []string
-	end := fmt.Sprintf("%s%012d/", tokenOrder, tx.Now().Unix())
-	err := tx.Scan(storage.Range{From: tokenOrder, To: end}, func(key string, _ []byte) bool {
+	err := tx.Scan(storage.Range{From: tokenOrder, To: expiries.Key(tx.Now().UnixMilli())}, func(key string, _ []byte) bool {
 		old = append(old, key)
 		return len(old) < 4
 	})

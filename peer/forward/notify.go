@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -18,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // notifyArgs says which runs of this organisation have gone on at the other side of a peering.
@@ -72,24 +72,16 @@ type NotifierOptions struct {
 // Notifier tells other organisations when runs of theirs go on here that have waited. The leader does so for the whole cluster. It isn't
 // essential: who isn't told looks by itself, later.
 type Notifier struct {
-	o       NotifierOptions
-	changed chan struct{} // capacity 1
-	stop    func()
+	o    NotifierOptions
+	task *leader.Task
+	stop func()
 }
 
 // NewNotifier returns a Notifier and registers its task with the store. It must be called before the store starts.
 func NewNotifier(o NotifierOptions) *Notifier {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
-	n := &Notifier{o: o, changed: make(chan struct{}, 1)}
-	n.stop = o.News.WatchNews(func() {
-		select {
-		case n.changed <- struct{}{}:
-		default:
-		}
-	})
-	o.Store.Lead(n.work)
+	n := &Notifier{o: o}
+	n.task = leader.Start(leader.Options{Store: o.Store, Name: "peer_notifications", Pass: n.pass, MaxBackoff: concludePause, Logger: o.Logger})
+	n.stop = o.News.WatchNews(n.task.Wake)
 	return n
 }
 
@@ -97,90 +89,47 @@ func NewNotifier(o NotifierOptions) *Notifier {
 func (n *Notifier) Close() { n.stop() }
 
 // notifyTries is how often an origin is told before it is left to look by itself: for about ten minutes.
-const notifyTries = 20
+const notifyTries = 17
 
-// failure says how often in a row an origin could not be told, and when it is told again.
-type failure struct {
-	tries int
-	next  time.Time
-}
-
-// work tells origins what there is to tell, until ctx is done.
-func (n *Notifier) work(ctx context.Context) {
-	failed := make(map[string]failure) // by peering
-	for pause := time.Duration(0); retry.Wait(ctx, n.changed, pause); {
-		pause = n.round(ctx, failed)
-	}
-}
-
-// round makes one call to each origin that has to be told something. It returns when to go on.
-func (n *Notifier) round(ctx context.Context, failed map[string]failure) (pause time.Duration) {
+// pass begins one call to each origin that has pending notifications and no call under way.
+func (n *Notifier) pass(ctx context.Context) (time.Duration, error) {
 	news, err := n.o.News.ListNews(ctx)
-	if err != nil {
-		n.o.Logger.Debug("what origins have to be told can't be read yet", zap.Error(err))
-		return longPause
-	}
-	var calls sync.WaitGroup
-	var mu sync.Mutex // of failed and pause
-	later := func(d time.Duration) {
-		if d = max(d, firstPause); pause == 0 || d < pause {
-			pause = d
-		}
-	}
 	for peeringID, runs := range news {
-		mu.Lock()
-		before := failed[peeringID]
-		wait := time.Until(before.next)
-		if wait > 0 {
-			later(wait)
-		}
-		mu.Unlock()
-		if wait > 0 {
-			continue
-		}
-		calls.Go(func() {
-			told := n.tell(ctx, peeringID, runs)
-			if told || before.tries >= notifyTries {
-				if err := n.o.News.DropNews(ctx, peeringID, runs); err != nil {
-					n.o.Logger.Debug("what an origin has been told can't be recorded yet", zap.Error(err))
-				}
+		n.task.Go(peeringID, func() error {
+			err := n.tell(ctx, peeringID, runs)
+			if err == nil || n.task.Failures(peeringID) >= notifyTries {
+				err = cmp.Or(n.o.News.DropNews(ctx, peeringID, runs), err)
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			if told {
-				delete(failed, peeringID)
-				later(0) // there may be more
-				return
-			}
-			again := min(firstPause<<min(before.tries, 12), concludePause)
-			failed[peeringID] = failure{tries: before.tries + 1, next: time.Now().Add(again)}
-			later(again)
+			retry.Wait(ctx, nil, firstPause) // so that one call carries many notifications
+			return err
 		})
 	}
-	calls.Wait()
-	return cmp.Or(pause, time.Hour) // without news, only their arrival counts
+	return leader.Idle, err
 }
 
-// tell makes one call, and reports whether it was answered.
-func (n *Notifier) tell(ctx context.Context, peeringID string, runs []run.News) bool {
+// tell makes one call, and returns an error unless it was answered.
+func (n *Notifier) tell(ctx context.Context, peeringID string, runs []run.News) error {
+	unreachable := fault.New(fault.Unavailable, "The origin can't be notified.")
 	peer, ok := reachable(n.o.Peers.ByPeering(peeringID))
 	if !ok {
-		return false
+		return unreachable
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	body, err := json.Marshal(map[string]any{"runs": runs})
 	if err != nil {
-		return true
+		return err
 	}
 	response, err := n.o.Wire.Do(ctx, Call{PeeringID: peeringID, StackID: peer.StackID, Address: peer.Address, Method: http.MethodPost, Path: notifyPath, Body: body})
 	if err != nil {
-		n.o.Logger.Info("an origin could not be told yet that its runs go on", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
-		return false
+		return unreachable.Because(err)
 	}
 	defer response.Body.Close()
 	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxAnswer))
-	return response.StatusCode < http.StatusInternalServerError
+	if response.StatusCode >= http.StatusInternalServerError {
+		return unreachable.With("status", response.StatusCode)
+	}
+	return nil
 }
 
 func reachable(peers []registry.Peer) (registry.Peer, bool) {

@@ -5,12 +5,9 @@ import (
 	"time"
 )
 
-const (
-	// A task is stalled if its passes have failed for stalledAfter, or one has run for hungAfter.
-	stalledAfter, hungAfter = 30 * time.Second, 10 * time.Minute
-	// failingAfter is how many failures in a row make an item count as failing.
-	failingAfter = 3
-)
+// A pass or an item keeps failing if it has not succeeded for lasting since its first failure. A
+// pass hangs if it has run for hung.
+const lasting, hung = 30 * time.Second, 10 * time.Minute
 
 // Health describes a task. All but Name is zero while the node doesn't lead.
 type Health struct {
@@ -19,7 +16,7 @@ type Health struct {
 	LastSuccess time.Time
 	// Stalled says that the passes have failed for 30 seconds, or that one has run for 10 minutes.
 	Stalled bool
-	// FailingItems is the number of items whose last three attempts have failed.
+	// FailingItems is the number of items that have failed for 30 seconds.
 	FailingItems int
 }
 
@@ -28,10 +25,9 @@ func (t *Task) Health() Health {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h := Health{Name: t.o.Name, LastSuccess: t.succeeded}
-	h.Stalled = t.failed.count > 0 && time.Since(t.failed.since) >= stalledAfter ||
-		!t.passBegan.IsZero() && time.Since(t.passBegan) >= hungAfter
+	h.Stalled = t.failed.lasts() || !t.passBegan.IsZero() && time.Since(t.passBegan) >= hung
 	for _, f := range t.items {
-		if f.count >= failingAfter {
+		if f.lasts() {
 			h.FailingItems++
 		}
 	}

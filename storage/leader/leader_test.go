@@ -183,11 +183,12 @@ func TestTask_FailingItems(t *testing.T) {
 			t.Errorf("attempts at %d", tried)
 		}
 		mu.Unlock()
+		pass(28 * time.Second)
 		if h := s.Tasks()[0]; h.FailingItems != 10 || h.Stalled {
 			t.Errorf("%+v", h)
 		}
 		s.write(t, func(tx storage.Tx) { tx.DeleteRange(storage.Prefix(due.Prefix)) })
-		if pass(2 * time.Second); s.Tasks()[0].FailingItems != 0 {
+		if pass(30 * time.Second); s.Tasks()[0].FailingItems != 0 {
 			t.Errorf("without entries: %+v", s.Tasks())
 		}
 	})

@@ -224,8 +224,10 @@ type failure struct {
 	wanted       bool // the current pass has asked for the item, so it still exists
 }
 
+func (f *failure) lasts() bool { return f.count > 0 && time.Since(f.since) >= lasting }
+
 // fail counts a failure and returns the backoff. The first failure is logged as a warning, and
-// one that lasts as an error, once an hour.
+// one that lasts as an error, once an hour, unless it only says that something is unavailable.
 func (t *Task) fail(f *failure, err error, message string, fields ...zap.Field) time.Duration {
 	backoff := min(firstBackoff<<min(f.count, 20), t.o.MaxBackoff)
 	if f.count++; f.count == 1 {
@@ -235,7 +237,7 @@ func (t *Task) fail(f *failure, err error, message string, fields ...zap.Field) 
 	fields = append(fields, zap.Int("failures", f.count), zap.Error(err))
 	if f.count == 1 {
 		t.o.Logger.Warn(message, fields...)
-	} else if f.count >= failingAfter && time.Since(f.logged) >= time.Hour {
+	} else if f.lasts() && !retry.Transient(err) && time.Since(f.logged) >= time.Hour {
 		t.o.Logger.Error(message, fields...)
 		f.logged = time.Now()
 	}
@@ -278,6 +280,13 @@ func (t *Task) Go(key string, do func() error) {
 		t.record(key, do())
 		t.Wake()
 	})
+}
+
+// Failures returns how many attempts in a row have failed for an item.
+func (t *Task) Failures(key string) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return cmp.Or(t.items[key], &failure{}).count
 }
 
 // Running returns how many items that were started by Go have not ended.

@@ -3,7 +3,6 @@ package audit
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -13,8 +12,8 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -95,37 +94,24 @@ const maxHeld = 7 * 24 * time.Hour
 
 // Retention deletes old audit records while its node is the leader.
 type Retention struct {
-	o       RetentionOptions
-	changed chan struct{} // capacity 1
-	stop    func()
+	o    RetentionOptions
+	task *leader.Task
 }
-
-var _ storage.Watcher = (*Retention)(nil)
 
 // NewRetention returns a Retention, and registers it to run while this node leads. The store must not have been started.
 func NewRetention(o RetentionOptions) *Retention {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	r := &Retention{o: o, changed: make(chan struct{}, 1)}
-	r.stop = o.Store.Watch(PeriodKeys, r)
-	o.Store.Lead(r.lead)
+	r := &Retention{o: o}
+	r.task = leader.Start(leader.Options{
+		Store: o.Store, Name: "audit_retention", Pass: r.pass, Watch: []string{PeriodKeys}, MaxBackoff: time.Hour, Logger: o.Logger,
+	})
 	return r
 }
 
 // Close stops watching the store. Deleting ends with the node's leadership, or with the store.
-func (r *Retention) Close() { r.stop() }
-
-// Applied implements storage.Watcher.
-func (r *Retention) Applied(uint64, []storage.Change) {
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
-}
-
-// Jumped implements storage.Watcher.
-func (r *Retention) Jumped(uint64) { r.Applied(0, nil) }
+func (r *Retention) Close() { r.task.Close() }
 
 // Authorities returns the fingerprints of the CAs whose nodes sign for what is deleted, or have, the present one first.
 func (r *Retention) Authorities() []string { return r.o.Signer.Authorities() }
@@ -174,22 +160,11 @@ func (r *Retention) unambiguous(ctx context.Context) error {
 	})
 }
 
-// lead deletes old records until ctx is done.
-func (r *Retention) lead(ctx context.Context) {
-	for wait := time.Duration(0); retry.Wait(ctx, r.changed, wait); {
-		again, err := r.once(ctx)
-		if err != nil && ctx.Err() == nil {
-			r.o.Logger.Error("old audit records can't be deleted; it is tried again", zap.Error(err))
-		}
-		wait = again
-	}
-}
-
 // mostlyEvery is the longest time between two cuts of a chain. Each leaves a record, so there are few of them.
 const mostlyEvery = 24 * time.Hour
 
-// once shortens all chains that are too long, and returns when to look again. A chain that is damaged doesn't hold up others.
-func (r *Retention) once(ctx context.Context) (again time.Duration, err error) {
+// pass shortens all chains that are too long, and returns when to look again. A chain that is damaged doesn't hold up others.
+func (r *Retention) pass(ctx context.Context) (again time.Duration, err error) {
 	periods := map[string]int64{}
 	err = r.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
 		return s.Scan(storage.Prefix(PeriodKeys), func(key string, value []byte) bool {
@@ -202,25 +177,21 @@ func (r *Retention) once(ctx context.Context) (again time.Duration, err error) {
 	})
 	again = mostlyEvery
 	for name, ms := range periods {
-		tenantID := name
-		if name == tenancy.PlatformName {
-			tenantID = ""
-			if failed := r.unambiguous(ctx); failed != nil {
-				err = errors.Join(err, failed)
-				continue
-			}
-		}
 		kept := time.Duration(ms) * time.Millisecond
-		if failed := r.shorten(ctx, tenantID, time.Now().Add(-kept)); failed != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", name, failed))
-		}
+		r.task.Try(name, func() error {
+			tenantID := name
+			if name == tenancy.PlatformName {
+				if err := r.unambiguous(ctx); err != nil {
+					return err
+				}
+				tenantID = ""
+			}
+			return r.shorten(ctx, tenantID, time.Now().Add(-kept))
+		})
 		again = min(again, max(kept/10, time.Second))
 		if r.o.Copied != nil { // a new leader doesn't know at first how far the copy is
 			again = min(again, time.Hour)
 		}
-	}
-	if err != nil {
-		again = min(again, time.Hour)
 	}
 	return again, err
 }

@@ -220,7 +220,7 @@ func TestSettle_LostAndFound(t *testing.T) {
 	must(t, quota.Settle(tx, "tnt_a", late))
 	stands(t, tx, tenant, 57, 0)
 	left := 0
-	must(t, tx.Scan(storage.Prefix(tenancy.DuePrefix), func(string, []byte) bool { left++; return true }))
+	must(t, tx.Scan(storage.Prefix("due/"), func(string, []byte) bool { left++; return true }))
 	if left > 0 {
 		t.Errorf("%d entries are left behind", left)
 	}

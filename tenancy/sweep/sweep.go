@@ -7,15 +7,12 @@ package sweep
 
 import (
 	"context"
-	"math"
-	"strconv"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -25,8 +22,6 @@ const (
 	piece = 200
 	// rest is the minimum time between two sweeps, so that items are removed in batches.
 	rest = time.Second
-	// longest is the longest time for which the timer is set.
-	longest = time.Hour
 )
 
 // Commands are the commands with which this package changes the store.
@@ -85,128 +80,36 @@ type Sweeper struct {
 	store storage.Store
 	cmds  *Commands
 	log   *zap.Logger
-
-	armed    atomic.Int64 // Unix second at which the timer fires; 0 if no wake-up is needed
-	earliest atomic.Int64 // earliest due time, as a Unix second, among the writes since the last sweep began
-	sooner   chan struct{}
-	stops    []func()
+	task  *leader.Task
 }
-
-var _ storage.Watcher = (*Sweeper)(nil)
 
 // New returns a Sweeper and registers it to run while this node leads. The store must not have been started.
 func New(o Options) *Sweeper {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	s := &Sweeper{store: o.Store, cmds: o.Commands, log: o.Logger, sooner: make(chan struct{}, 1)}
-	for _, prefix := range []string{storage.AnswerKeys, tenancy.DuePrefix} {
-		s.stops = append(s.stops, o.Store.Watch(prefix, s))
-	}
-	o.Store.Lead(s.lead)
+	s := &Sweeper{store: o.Store, cmds: o.Commands, log: o.Logger}
+	s.task = leader.Start(leader.Options{
+		Store: o.Store, Name: "sweep", Pass: s.pass, Gather: rest, MaxBackoff: rest, Logger: o.Logger,
+		Indexes: append(tenancy.DueIndexes(), leader.Index{Prefix: storage.AnswerKeys, Seconds: true}),
+	})
 	return s
 }
 
 // Close stops watching the store. The sweeping itself ends with the node's leadership, or with the store.
-func (s *Sweeper) Close() {
-	for _, stop := range s.stops {
-		stop()
-	}
-}
+func (s *Sweeper) Close() { s.task.Close() }
 
-// Applied implements storage.Watcher: it wakes the sweeper if something is due before its timer fires.
-func (s *Sweeper) Applied(_ uint64, changes []storage.Change) {
-	first := never
-	for _, c := range changes {
-		if c.Value != nil {
-			first = min(first, second(c.Key))
-		}
+// pass removes a piece of what is due.
+func (s *Sweeper) pass(ctx context.Context) (time.Duration, error) {
+	out, _, err := s.cmds.sweep.Do(ctx, s.store, "", struct{}{})
+	for _, what := range out.Failed {
+		s.log.Error("expired records can't be removed; they are tried again in an hour", zap.String("error", what))
 	}
-	for {
-		old := s.earliest.Load()
-		if first >= old || s.earliest.CompareAndSwap(old, first) {
-			break
-		}
+	switch {
+	case err != nil || out.More:
+		return 0, err
+	case out.Next.IsZero():
+		return leader.Idle, nil
 	}
-	if first < s.armed.Load() {
-		s.wake()
-	}
-}
-
-// Jumped implements storage.Watcher.
-func (s *Sweeper) Jumped(uint64) { s.wake() }
-
-func (s *Sweeper) wake() {
-	s.armed.Store(0)
-	select {
-	case s.sooner <- struct{}{}:
-	default:
-	}
-}
-
-const never = int64(math.MaxInt64)
-
-// second extracts the Unix second from a key of either index: it is the 12-digit part before the second or third slash.
-func second(key string) int64 {
-	rest := key
-	for range 3 {
-		part, after, ok := strings.Cut(rest, "/")
-		if n, err := strconv.ParseInt(part, 10, 64); len(part) == 12 && err == nil {
-			return n
-		}
-		if !ok {
-			break
-		}
-		rest = after
-	}
-	return 0 // unknown format: sweep now
-}
-
-// lead sweeps until ctx ends.
-func (s *Sweeper) lead(ctx context.Context) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	defer s.armed.Store(0)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		case <-s.sooner:
-		}
-		wait := s.once(ctx)
-		timer.Reset(wait)
-	}
-}
-
-// once removes what is due and returns how long to sleep. Writes that happen meanwhile are noted in earliest or, once the timer
-// is armed, wake the sweeper: nothing is missed, and writes don't keep it awake.
-func (s *Sweeper) once(ctx context.Context) time.Duration {
-	s.earliest.Store(never)
-	for {
-		out, _, err := s.cmds.sweep.Do(ctx, s.store, "", struct{}{})
-		if err != nil {
-			if ctx.Err() == nil {
-				s.log.Warn("sweep failed; it will be tried again", zap.Error(err))
-			}
-			return rest
-		}
-		for _, what := range out.Failed {
-			s.log.Error("expired records can't be removed; they are tried again in an hour", zap.String("error", what))
-		}
-		if out.More {
-			continue
-		}
-		now := time.Now()
-		wait := longest
-		if !out.Next.IsZero() {
-			wait = out.Next.Sub(now)
-		}
-		at := now.Add(min(max(wait, rest), longest))
-		s.armed.Store(at.Unix())
-		if first := s.earliest.Load(); first < at.Unix() {
-			at = time.Unix(first, 0)
-		}
-		return max(at.Sub(now), rest)
-	}
+	return min(max(time.Until(out.Next), rest), leader.Idle), nil
 }

@@ -185,9 +185,11 @@ func TestSweeper_WrittenMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		y := newYard(t)
 		meanwhile := func() { y.reserve("rsv_2", 20*time.Second) }
+		synctest.Wait()
 		y.store.after.Store(&meanwhile)
-		y.reserve("rsv_1", 10*time.Second) // wakes the sweep
-		y.want("tenant/tnt_a/reservation/", 2)
+		y.reserve("rsv_1", 10*time.Second)
+		time.Sleep(12 * time.Second) // its sweep has removed it, and has written the other one
+		y.want("tenant/tnt_a/reservation/rsv_2", 1)
 		time.Sleep(22 * time.Second)
 		y.want("tenant/tnt_a/reservation/", 0)
 

@@ -7068,7 +7068,7 @@ components:
         version: {type: string, description: Of this node's binary.}
         can_sign: {type: boolean, description: This node can sign the certificates of those who join.}
         members: {type: array, items: {$ref: "#/components/schemas/ClusterMember"}}
-        warnings: {type: array, items: {type: string}}
+        warnings: {type: array, items: {type: string}, description: "About the cluster, the leader's background tasks, and the node that is asked."}
         upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
         run_storage: {$ref: "#/components/schemas/RunStorage"}
         ca: {$ref: "#/components/schemas/ClusterCA"}
