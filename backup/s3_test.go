@@ -119,7 +119,7 @@ func TestTargets_ReadBack(t *testing.T) {
 func firstFailure(t *testing.T, endpoint string) *backup.Failure {
 	t.Helper()
 	stream, reg := copied(t), storage.NewRegistry()
-	commands := backup.Define(reg, func(storage.Reader) error { return nil })
+	commands := backup.Define(reg)
 	remove := storage.Define(reg, "test.remove", func(tx storage.Tx, tenantID string) (struct{}, error) {
 		tx.Set(tenancy.DeletionKeys+tenantID, []byte(`{"tenant_id":"`+tenantID+`"}`))
 		return struct{}{}, nil
