@@ -47,6 +47,11 @@ func Define(reg *storage.Registry) *Commands {
 		return none, c.tools.Delete(tx, r.By, r.ID)
 	})
 	c.refreshTool = storage.Define(reg, "tool.refresh", c.evalRefreshTool)
+	c.agents.Declare(reg, "agent", tenancy.ExportJSON(tenancy.Whole[Agent]))
+	tenancy.DeclareExported(reg, "agent_revision", "tenant/{tenant}/agent-revisions/{agent}/{order}",
+		tenancy.ExportJSON(tenancy.Whole[Agent]))
+	c.tools.Declare(reg, "tool", tenancy.ExportJSON(func(t *Tool) *Tool { t.Config = RedactConfig(t.Config); return t }))
+	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}")
 	return c
 }
 

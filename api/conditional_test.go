@@ -34,6 +34,7 @@ func TestServer_Preconditions(t *testing.T) {
 		"/v1/federation/routes/rte_x":    `{"route":{"match":{},"targets":[{"local":true}]}}`,
 		"/v1/webhooks/whk_x":             `{"webhook":{"url":"https://example.com/"}}`,
 		"/v1/schedules/sch_x":            `{"schedule":{"cron":"0 7 * * *","timezone":"UTC","run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}}}}`,
+		"/v1/memory/notes/x":             `{"value":1}`,
 		"/v1/admin/issuers/work":         issuerBody,
 		"/v1/admin/backup-targets/x":     `{"backup_target":{"directory":"` + t.TempDir() + `"}}`,
 		"/v1/admin/backends/x":           `{"backend":{"kind":"openai","url":"` + models.URL + `/v1"}}`,

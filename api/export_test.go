@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"io"
 	"strings"
 	"testing"
 
@@ -16,15 +17,24 @@ type deletedMeanwhile struct {
 	t *testing.T
 }
 
-func (d deletedMeanwhile) ReadTenant(ctx context.Context, r storage.Read, tenantID string) (*tenancy.Tenant, uint64, error) {
-	tenant, index, err := d.Tenants.ReadTenant(ctx, r, tenantID)
+func (d deletedMeanwhile) Export(ctx context.Context, r storage.Read, tenantID string, w io.Writer) error {
+	return d.Tenants.Export(ctx, r, tenantID, writerFunc(func(p []byte) (int, error) {
+		d.delete(ctx, tenantID)
+		return w.Write(p)
+	}))
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+func (d deletedMeanwhile) delete(ctx context.Context, tenantID string) {
 	if _, _, _, err := d.SetTenantStatus(ctx, actor("tnt_a"), tenantID, tenancy.Disabled); err != nil {
 		d.t.Error(err)
 	}
 	if _, _, err := d.DeleteTenant(ctx, actor("tnt_a"), tenantID); err != nil {
 		d.t.Error(err)
 	}
-	return tenant, index, err
 }
 
 // An export never looks complete when the tenant was deleted while it was read, and it says why.

@@ -14,6 +14,9 @@ func (c *call) getMemory() error {
 		return err
 	}
 	item, index, err := c.s.o.Memory.Get(c.ctx(), read, c.auth.TenantID, c.param("ns"), c.param("key"))
+	if err == nil {
+		c.edition(item.UpdatedAt)
+	}
 	return c.result(index, err, http.StatusOK, member{"memory", item})
 }
 
@@ -31,6 +34,9 @@ func (c *call) putMemory() error {
 	item, isNew, index, err := c.s.o.Memory.Put(c.ctx(), c.actor(), memory.Write{
 		Namespace: c.param("ns"), Key: c.param("key"), Value: body.Value, Metadata: body.Metadata,
 	})
+	if err == nil {
+		c.edition(item.UpdatedAt)
+	}
 	return c.result(index, err, created(isNew), member{"memory", item})
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/nexixai/agentos/model"
@@ -20,6 +21,7 @@ type Tenants interface {
 	Deleted(ctx context.Context, tenantID string) (bool, error)
 	DeleteTenant(ctx context.Context, by tenancy.Actor, tenantID string) (*tenancy.Deletion, uint64, error)
 	RecordExport(ctx context.Context, by tenancy.Actor, tenantID string) (uint64, error)
+	Export(ctx context.Context, r storage.Read, tenantID string, w io.Writer) error
 	ListDeletions(ctx context.Context, r storage.Read, cursor string, limit int) (list []tenancy.Deletion, next string, index uint64, err error)
 	CreateTenant(ctx context.Context, by tenancy.Actor, c tenancy.TenantCreate) (*tenancy.Tenant, bool, uint64, error)
 	UpdateTenant(ctx context.Context, by tenancy.Actor, tenantID string, u tenancy.TenantUpdate) (*tenancy.Tenant, uint64, error)

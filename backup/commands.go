@@ -1,8 +1,6 @@
 package backup
 
 import (
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
@@ -18,6 +16,7 @@ const (
 
 // Commands are the commands with which this package changes the store.
 type Commands struct {
+	table  tenancy.Table[Target]
 	put    storage.Call[putArgs, putResult]
 	remove storage.Call[nameArgs, struct{}]
 	ask    storage.Call[nameArgs, *Target]
@@ -26,17 +25,20 @@ type Commands struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
-	return &Commands{
-		put: storage.Define(reg, "backup.target.put", func(tx storage.Tx, a putArgs) (putResult, error) {
-			if err := feature.BackupTargets.Require(tx); err != nil {
-				return putResult{}, err
-			}
-			return a.run(tx)
-		}),
-		remove: storage.Define(reg, "backup.target.delete", remove),
-		ask:    storage.Define(reg, "backup.target.run", ask),
-		report: storage.Define(reg, "backup.report", report),
-	}
+	c := &Commands{table: tenancy.Table[Target]{
+		Prefix: keys, Noun: "backup_target", Plural: "backup targets", Max: maxTargets,
+		ListedBy: "'agentos backup targets list'",
+		ID:       func(t *Target) string { return t.Name },
+		Dates:    func(t *Target) (created, updated *time.Time) { return &t.CreatedAt, &t.UpdatedAt },
+	}}
+	c.put = storage.Define(reg, "backup.target.put", c.evalPut)
+	c.remove = storage.Define(reg, "backup.target.delete", func(tx storage.Tx, a nameArgs) (none struct{}, err error) {
+		return none, c.table.Delete(tx, a.By, a.Name)
+	})
+	c.ask = storage.Define(reg, "backup.target.run", c.evalAsk)
+	c.report = storage.Define(reg, "backup.report", c.evalReport)
+	tenancy.Platform.Declare(reg, keys+"{name}")
+	return c
 }
 
 type putArgs struct {
@@ -49,32 +51,24 @@ type putResult struct {
 	New    bool   `json:"new"`
 }
 
-func (a putArgs) run(tx storage.Tx) (done putResult, err error) {
-	t := a.Target
-	t.CreatedAt, t.UpdatedAt = tx.Now(), tx.Now()
-	old, err := get(tx, t.Name)
-	if err == nil || fault.Is(err, fault.NotFound) {
-		if err := unchanged(a.By, old); err != nil {
-			return done, err
-		}
-	}
-	switch {
-	case fault.Is(err, fault.NotFound):
-		done.New = true
-		n := 0
-		if err := tx.Scan(storage.Prefix(keys), func(string, []byte) bool { n++; return true }); err != nil {
-			return done, err
-		}
-		if n >= maxTargets {
-			return done, fault.New(fault.Conflict, "There are %d backup targets, the most there may be; delete one first.", n)
-		}
-	case err != nil:
+func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error) {
+	if err := feature.BackupTargets.Require(tx); err != nil {
 		return done, err
-	default:
-		t.CreatedAt, t.LastBackup, t.RequestedAt = old.CreatedAt, old.LastBackup, old.RequestedAt
-		if !old.samePlace(&t) { // what was written elsewhere says nothing about the new place
-			t.LastBackup = nil
+	}
+	t := a.Target
+	old, err := c.table.Get(tx, "", t.Name)
+	switch {
+	case err == nil:
+		t.RequestedAt, t.LastBackup = old.RequestedAt, nil
+		if old.samePlace(&t) { // what was written elsewhere says nothing about a new place
+			t.LastBackup = old.LastBackup
 		}
+	case !fault.Is(err, fault.NotFound):
+		return done, err
+	}
+	done.New, err = c.table.Put(tx, a.By, &t, map[string]any{"place": t.place(), "every_seconds": t.EverySeconds})
+	if err != nil {
+		return done, err
 	}
 	if s := t.S3; s != nil && s.Sealed == nil {
 		if old == nil || old.S3 == nil || old.S3.Endpoint != s.Endpoint || old.S3.AccessKeyID != s.AccessKeyID {
@@ -86,15 +80,7 @@ func (a putArgs) run(tx storage.Tx) (done putResult, err error) {
 		t.RequestedAt = new(tx.Now()) // to see whether the new key is right
 	}
 	done.Target = t
-	return done, write(tx, &t, a.By, "put", map[string]any{"place": t.place(), "every_seconds": t.EverySeconds})
-}
-
-// unchanged checks the editions that by demands of a target, which is nil if it doesn't exist.
-func unchanged(by tenancy.By, t *Target) error {
-	if t == nil {
-		return by.Unchanged("backup target", false, time.Time{})
-	}
-	return by.Unchanged("backup target", true, t.UpdatedAt)
+	return done, c.table.Set(tx, "", &t)
 }
 
 func (t *Target) samePlace(other *Target) bool { return t.place() == other.place() }
@@ -114,26 +100,14 @@ type nameArgs struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 }
 
-func remove(tx storage.Tx, a nameArgs) (none struct{}, err error) {
-	t, err := get(tx, a.Name)
-	if err == nil {
-		err = unchanged(a.By, t)
-	}
-	if err != nil {
-		return none, err
-	}
-	tx.Delete(keys + a.Name)
-	return none, a.By.Audit(tx, "backup_target.delete", "backup_target/"+a.Name, nil)
-}
-
-// ask makes a target due.
-func ask(tx storage.Tx, a nameArgs) (*Target, error) {
-	t, err := get(tx, a.Name)
+// evalAsk makes a target due.
+func (c *Commands) evalAsk(tx storage.Tx, a nameArgs) (*Target, error) {
+	t, err := c.get(tx, a.Name)
 	if err != nil {
 		return nil, err
 	}
 	t.RequestedAt, t.LastFailure, t.ClusterID = new(tx.Now()), nil, a.ClusterID
-	return t, write(tx, t, a.By, "run", nil)
+	return t, c.write(tx, t, a.By, "run", nil)
 }
 
 // reportArgs is what became of an attempt: one of Written and Reason is set.
@@ -146,8 +120,8 @@ type reportArgs struct {
 	StackID string    `json:"stack_id"`
 }
 
-func report(tx storage.Tx, a reportArgs) (none struct{}, err error) {
-	t, err := get(tx, a.Name)
+func (c *Commands) evalReport(tx storage.Tx, a reportArgs) (none struct{}, err error) {
+	t, err := c.get(tx, a.Name)
 	if fault.Is(err, fault.NotFound) || err == nil && t.place() != a.Place { // changed meanwhile
 		return none, nil
 	}
@@ -160,37 +134,25 @@ func report(tx storage.Tx, a reportArgs) (none struct{}, err error) {
 			f.Attempts += t.LastFailure.Attempts
 		}
 		t.LastFailure = &f
-		return none, write(tx, t, tenancy.By{}, "", nil)
+		return none, c.write(tx, t, tenancy.By{}, "", nil)
 	}
 	t.LastBackup, t.LastFailure = a.Written, nil
-	return none, write(tx, t, tenancy.By{Principal: "node/" + a.StackID}, "written", map[string]any{"name": a.Written.Name, "bytes": a.Written.Bytes})
+	return none, c.write(tx, t, tenancy.By{Principal: "node/" + a.StackID}, "written", map[string]any{"name": a.Written.Name, "bytes": a.Written.Bytes})
 }
 
-// get reads a target, or returns fault.NotFound.
-func get(r storage.Reader, name string) (*Target, error) {
-	raw, err := r.Get(keys + name)
+// get returns a copy of a target, or fault.NotFound.
+func (c *Commands) get(r storage.Reader, name string) (*Target, error) {
+	shared, err := c.table.Get(r, "", name)
 	if err != nil {
-		return nil, fmt.Errorf("backup: read a target: %w", err)
+		return nil, err
 	}
-	if raw == nil {
-		return nil, fault.New(fault.NotFound, "There is no such backup target; 'agentos backup targets list' shows those there are.")
-	}
-	t := new(Target)
-	if err := json.Unmarshal(raw, t); err != nil {
-		return nil, fmt.Errorf("backup: decode a target: %w", err)
-	}
-	return t, nil
+	return new(*shared), nil
 }
 
 // write stores t, and audits act unless it is "".
-func write(tx storage.Tx, t *Target, by tenancy.By, act string, details map[string]any) error {
-	raw, err := json.Marshal(t)
-	if err != nil {
-		return fmt.Errorf("backup: encode a target: %w", err)
-	}
-	tx.Set(keys+t.Name, raw)
-	if act == "" {
-		return nil
+func (c *Commands) write(tx storage.Tx, t *Target, by tenancy.By, act string, details map[string]any) error {
+	if err := c.table.Set(tx, "", t); err != nil || act == "" {
+		return err
 	}
 	return by.Audit(tx, "backup_target."+act, "backup_target/"+t.Name, details)
 }

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -44,11 +43,12 @@ type Options struct {
 
 // Targets are the backup targets of a cluster. While its node leads, it writes the backups. It is safe for concurrent use.
 type Targets struct {
-	o     Options
-	cache *cache.Cache[cache.Records]
-	gone  *cache.Cache[cache.Records] // the deleted tenants
-	task  *leader.Task
-	lists map[string]string // the list of deleted tenants that this leader has written, by target
+	o       Options
+	records tenancy.Records[Target]
+	cache   *cache.Cache[cache.Records]
+	gone    *cache.Cache[cache.Records] // the deleted tenants
+	task    *leader.Task
+	lists   map[string]string // the list of deleted tenants that this leader has written, by target
 
 	mu       sync.Mutex
 	failures map[string]int64
@@ -60,6 +60,7 @@ func New(o Options) *Targets {
 		o.Logger = zap.NewNop()
 	}
 	t := &Targets{o: o, failures: make(map[string]int64)}
+	t.records = tenancy.Records[Target]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	t.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "backups", Pass: t.pass, MaxBackoff: time.Minute, Logger: o.Logger,
 		Begin: func() { t.lists = map[string]string{} },
@@ -78,11 +79,7 @@ func (t *Targets) Close() {
 
 // Get returns a target, without its secret.
 func (t *Targets) Get(ctx context.Context, r storage.Read, name string) (v *Target, index uint64, err error) {
-	err = storage.Find(ctx, t.o.Store, r, func(s storage.Snapshot) error {
-		index = s.Index()
-		v, err = get(s, name)
-		return err
-	})
+	v, index, err = t.records.Get(ctx, r, "", name)
 	if err != nil {
 		return nil, index, err
 	}
@@ -91,27 +88,11 @@ func (t *Targets) Get(ctx context.Context, r storage.Read, name string) (v *Targ
 
 // List returns all targets by name, without their secrets.
 func (t *Targets) List(ctx context.Context, r storage.Read) (all []Target, index uint64, err error) {
-	all = []Target{}
-	err = t.o.Store.View(ctx, r, func(s storage.Snapshot) error {
-		index = s.Index()
-		return s.Scan(storage.Prefix(keys), func(key string, raw []byte) bool {
-			if v := t.decode(key, raw); v != nil {
-				all = append(all, *v.shown(t.o.ClusterID))
-			}
-			return true
-		})
-	})
-	return all, index, err
-}
-
-// decode returns a stored target, or nil if it can't be read.
-func (t *Targets) decode(key string, raw []byte) *Target {
-	v := new(Target)
-	if err := json.Unmarshal(raw, v); err != nil {
-		t.o.Logger.Error("a backup target can't be read", zap.String("key", key), zap.Error(err))
-		return nil
+	all, index, err = t.records.All(ctx, r)
+	for i := range all {
+		all[i] = *all[i].shown(t.o.ClusterID)
 	}
-	return v
+	return all, index, err
 }
 
 // Put creates a target, or replaces its settings. A new place gets its first backup at once.
@@ -198,8 +179,8 @@ func (t *Targets) States() []State {
 func (t *Targets) known() (all []*Target) {
 	stored, _ := t.cache.Get()
 	for key, raw := range stored {
-		if v := t.decode(key, raw); v != nil {
-			all = append(all, v)
+		if v, ok := t.records.Readable(key, raw); ok {
+			all = append(all, &v)
 		}
 	}
 	slices.SortFunc(all, func(a, b *Target) int { return strings.Compare(a.Name, b.Name) })

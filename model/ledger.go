@@ -40,6 +40,8 @@ type settleArgs struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
+	quota.DeclareKinds(reg)
+	tenancy.Derived.Declare(reg, "tenant/{tenant}/billed/id/{id...}", "tenant/{tenant}/billed/until/{second}/{id...}")
 	return &Commands{
 		reserve: storage.Define(reg, "model.reserve", reserve),
 		settle:  storage.Define(reg, "model.settle", settle),

@@ -276,10 +276,8 @@ func (n *Node) openAgents(context.Context) error {
 	if err := n.openReceivers(); err != nil {
 		return err
 	}
-	// The feed's entries of deleted runs are removed by its receivers, who also count them.
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
-		Store: w.store, Commands: w.commands.tenancy, EndRuns: w.runs.EndAll,
-		Indexes: append(run.Indexes(), webhook.Index(), schedule.Index(), tenancy.Index{Prefix: audit.PeriodKeys}), Logger: n.log.Named("tenancy"),
+		Store: w.store, Commands: w.commands.tenancy, EndRuns: w.runs.EndAll, Logger: n.log.Named("tenancy"),
 	})
 	n.down.close("deletion of tenants", deleter.Close)
 	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: w.commands.schedule, Runs: w.runs, Principals: w.directory, Logger: n.log.Named("schedule")})

@@ -27,7 +27,8 @@ type Command struct {
 
 // Registry maps command kinds to their evaluation functions. It is filled during start-up and read-only afterwards.
 type Registry struct {
-	kinds map[string]definition
+	kinds    map[string]definition
+	declared []any
 }
 
 type definition struct {
@@ -38,6 +39,19 @@ type definition struct {
 
 // NewRegistry returns an empty registry.
 func NewRegistry() *Registry { return &Registry{kinds: make(map[string]definition)} }
+
+// Declare adds a description of what the commands store. The store itself doesn't interpret it.
+func (reg *Registry) Declare(description any) { reg.declared = append(reg.declared, description) }
+
+// Declared returns the descriptions of type T, in the order in which they were declared.
+func Declared[T any](reg *Registry) (all []T) {
+	for _, d := range reg.declared {
+		if v, ok := d.(T); ok {
+			all = append(all, v)
+		}
+	}
+	return all
+}
 
 // Call is a typed handle for sending one kind of command.
 type Call[A, R any] struct{ kind string }

@@ -25,6 +25,7 @@ type Commands struct {
 	deleteAgain   storage.Call[[]Deletion, int]
 	exported      storage.Call[exported, struct{}]
 
+	registry  *storage.Registry
 	tenants   Table[Tenant]
 	keys      Table[keyRecord]
 	deletions Table[Deletion]
@@ -32,10 +33,12 @@ type Commands struct {
 
 // Define registers this package's commands with reg.
 func Define(reg *storage.Registry) *Commands {
+	declareKinds(reg)
 	return &Commands{
-		tenants:   Table[Tenant]{all: tenantKeys, Noun: "tenant", Plural: "tenants", ID: func(t *Tenant) string { return t.ID }},
+		registry:  reg,
+		tenants:   Table[Tenant]{Prefix: tenantKeys, Noun: "tenant", Plural: "tenants", ID: func(t *Tenant) string { return t.ID }},
 		keys:      Table[keyRecord]{Part: "keys", Noun: "key", Plural: "keys", ID: func(k *keyRecord) string { return k.ID }},
-		deletions: Table[Deletion]{all: DeletionKeys, Noun: "deletion", Plural: "deletions", ID: func(d *Deletion) string { return d.TenantID }},
+		deletions: Table[Deletion]{Prefix: DeletionKeys, Noun: "deletion", Plural: "deletions", ID: func(d *Deletion) string { return d.TenantID }},
 
 		createTenant: storage.Define(reg, "tenancy.tenant.create", evalCreateTenant),
 		updateTenant: storage.Define(reg, "tenancy.tenant.update", evalUpdateTenant),

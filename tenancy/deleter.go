@@ -13,39 +13,12 @@ import (
 	"github.com/nexixai/agentos/storage/leader"
 )
 
-// Index is an index outside the tenants' own keys that has entries of all tenants.
-type Index struct {
-	Prefix string
-	// Part is which part of a key, counted from 0 after the prefix, is the tenant. InValue means that the value has it, as tenant_id in JSON.
-	Part int
-}
-
-// InValue is the Index.Part of an index whose keys don't name the tenant.
-const InValue = -1
-
-// entryOf reports whether an entry belongs to the tenant.
-func (x Index) entryOf(tenantID, key string, value []byte) bool {
-	if x.Part == InValue {
-		var v struct {
-			TenantID string `json:"tenant_id"`
-		}
-		return strings.Contains(string(value), tenantID) && json.Unmarshal(value, &v) == nil && v.TenantID == tenantID
-	}
-	part := strings.SplitN(key[len(x.Prefix):], "/", x.Part+2)
-	return len(part) > x.Part && part[x.Part] == tenantID
-}
-
-// ownIndexes are those of this package.
-var ownIndexes = []Index{{hashKeys, InValue}, {dueKeys, 2}, {RetentionKeys, 0}}
-
 // DeleterOptions configures a Deleter. Store, Commands and EndRuns are required.
 type DeleterOptions struct {
 	Store    storage.Store
 	Commands *Commands
 	// EndRuns asks the runs of a tenant to end whose deletion began at since, and returns how many it still has to wait for.
 	EndRuns func(ctx context.Context, tenantID string, since time.Time) (left int, err error)
-	// Indexes are those of other packages.
-	Indexes []Index
 	Logger  *zap.Logger
 }
 
@@ -60,7 +33,6 @@ func NewDeleter(o DeleterOptions) *Deleter {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	o.Indexes = slices.Concat(ownIndexes, o.Indexes)
 	d := &Deleter{o: o}
 	d.task = leader.Start(leader.Options{Store: o.Store, Name: "tenant_deletion", Pass: d.pass, Watch: []string{DeletionKeys}, Logger: o.Logger})
 	return d
@@ -135,12 +107,12 @@ func (d *Deleter) entries(ctx context.Context, tenantID string) (keys []string, 
 			return len(keys) < onePass
 		}
 		err := s.Scan(storage.Prefix(TenantKey(tenantID)+"/"), func(key string, _ []byte) bool { return add(key) })
-		for _, x := range d.o.Indexes {
-			if err != nil {
-				break
+		for _, k := range storage.Declared[kind](d.o.Commands.registry) {
+			if err != nil || !k.deletedByKey() {
+				continue
 			}
-			err = s.Scan(storage.Prefix(x.Prefix), func(key string, value []byte) bool {
-				return !x.entryOf(tenantID, key, value) || add(key)
+			err = s.Scan(storage.Prefix(k.prefix(tenantID)), func(key string, value []byte) bool {
+				return !k.belongsTo(tenantID, key, value) || add(key)
 			})
 		}
 		return err

@@ -25,10 +25,11 @@ func newDeleting(t *testing.T) *deleting {
 	reg := storage.NewRegistry()
 	c := &deleting{world: &world{TB: t, ctx: t.Context(), cmds: tenancy.Define(reg)}}
 	c.do = storage.Define(reg, "test.do", func(tx storage.Tx, f func(storage.Tx) error) (struct{}, error) { return struct{}{}, f(tx) })
+	tenancy.Derived.Declare(reg, "found/{n}/{tenant}/{what}")
 	c.store = mem.New(mem.Options{Registry: reg})
 	c.dir = tenancy.New(tenancy.Options{Store: c.store, Commands: c.cmds})
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
-		Store: c.store, Commands: c.cmds, Indexes: []tenancy.Index{{Prefix: "found/", Part: 1}},
+		Store: c.store, Commands: c.cmds,
 		EndRuns: func(context.Context, string, time.Time) (int, error) { return int(c.busy.Load()), nil },
 	})
 	c.store.Start()

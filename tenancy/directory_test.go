@@ -297,6 +297,7 @@ func TestDirectory_ReadAmidChanges(t *testing.T) {
 		dir := tenancy.New(tenancy.Options{Store: store, Commands: cmds})
 		defer dir.Close()
 		synctest.Wait()
+		store.hold.Store(nil) // only the load is held
 		_, _, err := dir.EnsureTenant(t.Context(), tenancy.TenantCreate{ID: "tnt_a"})
 		if err != nil {
 			t.Fatal(err)
@@ -305,7 +306,6 @@ func TestDirectory_ReadAmidChanges(t *testing.T) {
 		if _, _, err := dir.EnsureKey(t.Context(), "tnt_a", tenancy.KeyCreate{PrincipalID: "usr_a"}, hash); err != nil {
 			t.Fatal(err)
 		}
-		store.hold.Store(nil)
 		close(hold)
 		synctest.Wait()
 		for range 3 {

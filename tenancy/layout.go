@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/nexixai/agentos/storage"
 )
 
 // The layout of the store. All data of a tenant is under "tenant/{tenant_id}/". Beside it are the list of tenants, the index of
@@ -51,6 +53,25 @@ func appendPadded(b []byte, n uint64, width int) []byte {
 		b = append(b, '0')
 	}
 	return append(b, d...)
+}
+
+// declareKinds declares the keys of this package, and those of the store's saved responses.
+func declareKinds(reg *storage.Registry) {
+	DeclareExported(reg, "tenant", tenantKeys+"{tenant}", ExportJSON(Whole[Tenant]))
+	DeclareExported(reg, "key", "tenant/{tenant}/keys/{key}", ExportJSON(func(k *Key) *Key { k.complete(); return k }))
+	DeclareExported(reg, "audit_head", "tenant/{tenant}/audit/head", func(e Entry) (any, error) {
+		return ReadAuditHead(e.Reader, e.TenantID)
+	})
+	DeclareExported(reg, "audit_record", "tenant/{tenant}/audit/{sequence}", ExportJSON(Whole[AuditRecord]))
+	Secret.Declare(reg, hashKeys+"{hash}")
+	Derived.Declare(reg,
+		"tenant/{tenant}/idempotency/{hash}",
+		"tenant/{tenant}/budget_resumed/{window}",
+		dueKeys+"{kind}/{second}/{tenant}/{what}",
+		RetentionKeys+"{tenant}",
+	)
+	Transient.Declare(reg, "cmd/id/{command...}", "cmd/exp/{second}/{command...}")
+	Platform.Declare(reg, DeletionKeys+"{tenant}", platformChain+"audit/{sequence}", bootstrapKey)
 }
 
 func keyPlace(tenantID, keyID string) string { return TenantKey(tenantID, "keys", keyID) }

@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -31,26 +32,37 @@ type Table[T any] struct {
 	// ID returns a record's id, and Dates when it was created and changed, which Put sets. Dates is optional.
 	ID    func(*T) string
 	Dates func(*T) (created, updated *time.Time)
+	// Prefix, in place of Part, makes it a table of the cluster: its records are stored at
+	// {Prefix}{id}, and its methods ignore the tenant.
+	Prefix string
+	// DeleteAction replaces "delete" in the audit log's action. Optional.
+	DeleteAction string
 
-	// all is the prefix of records that belong to no tenant: those of the tenants themselves.
-	all     string
 	decoded Decoded[*T]
 }
 
 // Key returns the key of a record. With an empty id, it is the prefix of all of a tenant's records.
 func (t *Table[T]) Key(tenantID, recordID string) string {
-	if t.all != "" {
-		return t.all + recordID
+	if t.Prefix != "" {
+		return t.Prefix + recordID
 	}
 	return TenantKey(tenantID, t.Part, recordID)
 }
 
+// Declare declares a tenant's table as an exported kind; see DeclareExported.
+func (t *Table[T]) Declare(reg *storage.Registry, member string, export func(Entry) (any, error)) {
+	DeclareExported(reg, member, t.Key("{tenant}", "{id}"), export)
+}
+
+// name returns the noun as messages spell it.
+func (t *Table[T]) name() string { return strings.ReplaceAll(t.Noun, "_", " ") }
+
 // NotFound returns the error for a record that doesn't exist.
 func (t *Table[T]) NotFound() error {
 	if t.ListedBy == "" {
-		return fault.New(fault.NotFound, "There is no such %s.", t.Noun)
+		return fault.New(fault.NotFound, "There is no such %s.", t.name())
 	}
-	return fault.New(fault.NotFound, "There is no such %s; see %s for those there are.", t.Noun, t.ListedBy)
+	return fault.New(fault.NotFound, "There is no such %s; see %s for those there are.", t.name(), t.ListedBy)
 }
 
 // Get returns one of the tenant's records, or of everyones, which every tenant has; or fault.NotFound. The result is shared and must
@@ -88,8 +100,10 @@ func (t *Table[T]) Decode(key string, raw []byte) (*T, error) {
 
 // Put stores v in the caller's tenant, with its dates, and reports whether it is new. details belong to the audit record.
 func (t *Table[T]) Put(tx storage.Tx, by By, v *T, details map[string]any) (created bool, err error) {
-	if _, err := GetTenant(tx, by.TenantID); err != nil {
-		return false, err
+	if t.Prefix == "" {
+		if _, err := GetTenant(tx, by.TenantID); err != nil {
+			return false, err
+		}
 	}
 	former, err := t.Get(tx, by.TenantID, t.ID(v))
 	if created = fault.Is(err, fault.NotFound); created || err == nil {
@@ -109,12 +123,20 @@ func (t *Table[T]) Put(tx storage.Tx, by By, v *T, details map[string]any) (crea
 			*since = *before
 		}
 	}
+	if err := t.Set(tx, by.TenantID, v); err != nil {
+		return false, err
+	}
+	return created, t.record(tx, by, "put", t.ID(v), details)
+}
+
+// Set stores v as it is, without checks, new dates or an audit record.
+func (t *Table[T]) Set(tx storage.Tx, tenantID string, v *T) error {
 	raw, err := json.Marshal(v)
 	if err != nil {
-		return false, fmt.Errorf("tenancy: encode %s: %w", t.Noun, err)
+		return fmt.Errorf("tenancy: encode %s: %w", t.Noun, err)
 	}
-	tx.Set(t.Key(by.TenantID, t.ID(v)), raw)
-	return created, t.record(tx, by, "put", t.ID(v), details)
+	tx.Set(t.Key(tenantID, t.ID(v)), raw)
+	return nil
 }
 
 // unchanged is By.Unchanged for a record, which is nil if there is none.
@@ -124,7 +146,7 @@ func (t *Table[T]) unchanged(by By, v *T) error {
 		_, updated := t.Dates(v)
 		last = *updated
 	}
-	return by.Unchanged(t.Noun, v != nil, last)
+	return by.Unchanged(t.name(), v != nil, last)
 }
 
 // checkSpace returns an error if the tenant has as many records as it may.
@@ -135,13 +157,26 @@ func (t *Table[T]) checkSpace(tx storage.Tx, tenantID string) error {
 	n := 0
 	err := tx.Scan(storage.Prefix(t.Key(tenantID, "")), func(string, []byte) bool { n++; return n < t.Max })
 	if err == nil && n >= t.Max {
-		err = fault.New(fault.Conflict, "The tenant has %d %s, as many as it may; delete one first.", n, t.Plural)
+		owner := "tenant"
+		if t.Prefix != "" {
+			owner = "cluster"
+		}
+		err = fault.New(fault.Conflict, "The %s has %d %s, as many as it may; delete one first.", owner, n, t.Plural)
 	}
 	return err
 }
 
 // Delete removes one of the caller's records, or returns fault.NotFound.
 func (t *Table[T]) Delete(tx storage.Tx, by By, recordID string) error {
+	if err := t.CheckDelete(tx, by, recordID); err != nil {
+		return err
+	}
+	tx.Delete(t.Key(by.TenantID, recordID))
+	return t.record(tx, by, cmp.Or(t.DeleteAction, "delete"), recordID, nil)
+}
+
+// CheckDelete returns the error that Delete would return.
+func (t *Table[T]) CheckDelete(tx storage.Tx, by By, recordID string) error {
 	if !id.Valid(recordID) {
 		return t.NotFound()
 	}
@@ -152,17 +187,14 @@ func (t *Table[T]) Delete(tx storage.Tx, by By, recordID string) error {
 	} else if raw == nil {
 		return t.NotFound()
 	}
-	if by.Editions != "" { // otherwise a record that can't be read any more can still be deleted
-		v, err := t.Decode(key, raw)
-		if err == nil {
-			err = t.unchanged(by, v)
-		}
-		if err != nil {
-			return err
-		}
+	if by.Editions == "" { // a record that can't be read any more can still be deleted
+		return nil
 	}
-	tx.Delete(key)
-	return t.record(tx, by, "delete", recordID, nil)
+	v, err := t.Decode(key, raw)
+	if err != nil {
+		return err
+	}
+	return t.unchanged(by, v)
 }
 
 func (t *Table[T]) record(tx storage.Tx, by By, act, recordID string, details map[string]any) error {
@@ -203,13 +235,8 @@ func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, curs
 	}
 	err = r.Store.View(ctx, read, func(s storage.Snapshot) (err error) {
 		index = s.Index()
-		list, next, err = Page(s, t.Key(tenantID, ""), after, limit, func(recordID string, raw []byte) (v T, ok bool) {
-			one, err := t.Decode(t.Key(tenantID, recordID), raw)
-			if err != nil {
-				r.Log.Error("record can't be read, and is left out of a list", zap.String("key", t.Key(tenantID, recordID)), zap.Error(err))
-				return v, false
-			}
-			return *one, true
+		list, next, err = Page(s, t.Key(tenantID, ""), after, limit, func(recordID string, raw []byte) (T, bool) {
+			return r.Readable(t.Key(tenantID, recordID), raw)
 		})
 		return err
 	})
@@ -228,6 +255,31 @@ func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, curs
 		next = t.ID(&list[limit-1])
 	}
 	return list, Cursor(tenantID, t.Plural, "", next), index, nil
+}
+
+// All returns the records of a table of the cluster, sorted by id. Like List, it skips unreadable ones.
+func (r *Records[T]) All(ctx context.Context, read storage.Read) (all []T, index uint64, err error) {
+	all = []T{}
+	err = r.Store.View(ctx, read, func(s storage.Snapshot) error {
+		index = s.Index()
+		return s.Scan(storage.Prefix(r.Table.Prefix), func(key string, raw []byte) bool {
+			if v, ok := r.Readable(key, raw); ok {
+				all = append(all, v)
+			}
+			return true
+		})
+	})
+	return all, index, err
+}
+
+// Readable decodes a record, or logs why it can't be read.
+func (r *Records[T]) Readable(key string, raw []byte) (v T, ok bool) {
+	shared, err := r.Table.Decode(key, raw)
+	if err != nil {
+		r.Log.Error("record can't be read, and is left out of a list", zap.String("key", key), zap.Error(err))
+		return v, false
+	}
+	return *shared, true
 }
 
 // GetPart is Records.Get for records that have more than others see of them: part returns what they do.

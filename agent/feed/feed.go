@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Store keys of the feed. An entry's key says everything about it.
@@ -171,6 +172,8 @@ func Define(reg *storage.Registry) *Commands {
 	c.open = storage.Define(reg, "feed.open", evalOpen)
 	c.close = storage.Define(reg, "feed.close", evalClose)
 	c.done = storage.Define(reg, "feed.done", evalDone)
+	tenancy.Platform.Declare(reg, receiversKey, countKeys+"{receiver}")
+	tenancy.Transient.Declare(reg, entryKeys+"{receiver}/{ms}/{tenant}/{run}/{sequence}")
 	return c
 }
 

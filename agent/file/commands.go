@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,7 +37,28 @@ func Define(reg *storage.Registry) *Commands {
 	c.drop = storage.Define(reg, "file.drop", c.evalDrop)
 	c.remove = storage.Define(reg, "file.delete", c.evalRemove)
 	c.touch = storage.Define(reg, "file.touch", c.evalTouch)
+	c.table.Declare(reg, "file", tenancy.ExportJSON(tenancy.Whole[File]))
+	tenancy.DeclareExported(reg, "file_content", "tenant/{tenant}/file-pieces/{file}/{piece}", c.exportPiece)
+	tenancy.Derived.Declare(reg,
+		"tenant/{tenant}/file-upload/{file}",
+		"tenant/{tenant}/file-key/{hash}",
+		"tenant/{tenant}/file-runs/{file}/{run}",
+		"tenant/{tenant}/run-files/{run}/{file}",
+	)
 	return c
+}
+
+// exportPiece returns a piece of a file's content, or nil for one of an unfinished upload.
+func (c *Commands) exportPiece(e tenancy.Entry) (any, error) {
+	if record, err := e.Reader.Get(c.table.Key(e.TenantID, e.Parts[0])); err != nil || record == nil {
+		return nil, err
+	}
+	n, err := strconv.Atoi(e.Parts[1])
+	return struct {
+		FileID string `json:"file_id"`
+		Piece  int    `json:"piece"`
+		Data   []byte `json:"data"`
+	}{e.Parts[0], n, e.Value}, err
 }
 
 func newTable() tenancy.Table[stored] {

@@ -21,6 +21,12 @@ type Commands struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
+	const t = "tenant/{tenant}/"
+	tenancy.DeclareExported(reg, "memory", t+"memory/{namespace}/{key}", func(e tenancy.Entry) (any, error) {
+		return decodeItem(e.TenantID, e.Parts[0], e.Parts[1], e.Value)
+	})
+	tenancy.Derived.Declare(reg, t+"memory_vectors/{namespace}/{key}", t+"memory_connected/{namespace}/{key}",
+		t+"quota/memory_bytes", t+"quota/memory_vector_bytes", t+"quota/memory_connected_bytes")
 	return &Commands{
 		put:    storage.Define(reg, "memory.put", put),
 		remove: storage.Define(reg, "memory.delete", remove),
@@ -158,13 +164,19 @@ func put(tx storage.Tx, a putArgs) (putDone, error) {
 	if err != nil {
 		return putDone{}, err
 	}
+	var old record
 	if raw != nil {
-		old, err := decode(raw)
-		if err != nil {
+		if old, err = decode(raw); err != nil {
 			return putDone{}, err
 		}
 		delta -= size(a.Namespace, a.Key, &old)
 		r.created = old.created
+		if !now.After(old.updated) { // the time is the ETag, which has to change with every write
+			r.updated = old.updated.Add(time.Millisecond)
+		}
+	}
+	if err := a.Unchanged("memory", raw != nil, old.updated); err != nil {
+		return putDone{}, err
 	}
 	if err := account(tx, a.TenantID, delta); err != nil {
 		return putDone{}, err
@@ -174,7 +186,7 @@ func put(tx storage.Tx, a putArgs) (putDone, error) {
 	if err := setVector(tx, a.TenantID, a.Namespace, a.Key, a.Vector); err != nil {
 		return putDone{}, err
 	}
-	return putDone{Created: created, CreatedAt: r.created, UpdatedAt: now}, a.Audit(tx, "memory.put", "memory/"+a.Namespace+"/"+a.Key, nil)
+	return putDone{Created: created, CreatedAt: r.created, UpdatedAt: r.updated}, a.Audit(tx, "memory.put", "memory/"+a.Namespace+"/"+a.Key, nil)
 }
 
 func remove(tx storage.Tx, a removeArgs) (struct{}, error) {
@@ -188,6 +200,9 @@ func remove(tx storage.Tx, a removeArgs) (struct{}, error) {
 		return none, notFound()
 	}
 	old, err := decode(raw)
+	if err == nil {
+		err = a.Unchanged("memory", true, old.updated)
+	}
 	if err != nil {
 		return none, err
 	}

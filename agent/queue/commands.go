@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Commands are the commands that change sessions.
@@ -19,6 +20,13 @@ type Commands struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
+	tenancy.Derived.Declare(reg, tagKeys+"{region}/{rank}/{tenant}")
+	tenancy.Transient.Declare(reg,
+		lineKeys+"{region}/{rank}/{tag}/{created}/{tenant}/{run}",
+		leaseKeys+"{session}/{tenant}/{run}",
+	)
+	tenancy.Platform.Declare(reg, sizeKeys+"{region}", timeKeys+"{region}/{rank}")
+	tenancy.Platform.Declare(reg, sessionKeys+"{session}", currentKeys+"{stack}", formerKeys+"{stack}")
 	return &Commands{
 		open:  storage.Define(reg, "session.open", open),
 		renew: storage.Define(reg, "session.renew", renew),

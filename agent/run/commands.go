@@ -64,5 +64,6 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 	c.forget = storage.Define(reg, "run.forget_conversation", evalForget)
 	c.expire = storage.Define(reg, "run.expire", evalExpire)
 	c.clear = storage.Define(reg, "run.clear", evalClear)
+	declareKinds(reg)
 	return c
 }

@@ -15,19 +15,6 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Indexes are the indexes of this package that have entries of all tenants.
-func Indexes() []tenancy.Index {
-	return []tenancy.Index{
-		{Prefix: deadlineKeys, Part: 1},
-		{Prefix: waitKeys},
-		{Prefix: inboundKeys, Part: tenancy.InValue},
-		{Prefix: originNews, Part: 2},
-		{Prefix: toolCallKeys},
-		{Prefix: toolWorkerKeys},
-		{Prefix: toolWorkerDue, Part: 1},
-	}
-}
-
 // EndAll asks a tenant's runs to end, because the tenant is being deleted, and since when. It returns how many of them have not ended yet, or still have a
 // worker or another organisation that has to be told of the end. One that can't be told by then (toldWithin) isn't waited for. Repeating EndAll is
 // harmless.

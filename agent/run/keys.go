@@ -12,30 +12,7 @@ import (
 	"github.com/nexixai/agentos/storage/leader"
 )
 
-// Store keys of runs. Everything that belongs to a tenant is under tenant/{tenant}/:
-//
-//	runs/{run}                  the record
-//	runs/{run}/state            the state
-//	runs/{run}/waiting          what the run waits for, if its worker has to wait long
-//	runs/{run}/turns/{event}    what a model's vendor wants back after an answer, until the run ends
-//	runs/{run}/forward          where the run goes, if another organisation executes it
-//	runs/{run}/origin           where the run came from, if it is another organisation's
-//	runs/{run}/veil             written by nodes of the first release, which hid the end of another organisation's run (inbound_end.go)
-//	runs/{run}/events/{seq}     the journal (package event)
-//	run-list/{made}             all runs, by creation time
-//	run-agent/{agent}/{made}    the runs of an agent
-//	run-status/{status}/{made}  the runs with a status
-//	run-label/{hash}/{made}     the runs with a label
-//	run-user/{hash}/{made}      the runs of a user
-//	run-conversation/{run}/{made}  the runs of the conversation that began with this run
-//	run-parent/{run}/{made}     the runs that calls of a run created
-//	run-key/{hash}              idempotency keys
-//	grant-run/…                 runs that have or await a slot under a grant (see grant)
-//	conversation/{id}           a conversation
-//
-// where {made} is "{Unix ms}/{run}". Outside the tenants there are deadline/{Unix ms}/{tenant}/{run}, which says when to check a
-// run; relay-wait/{tenant}/{run}, for a run that another organisation executes and that no node here relays at the moment; and
-// inbound/{trust domain}/{cluster}/{run}, which holds what is known about another organisation's run (see known).
+// The prefixes of keys outside the tenants' own. declareKinds lists all keys of runs.
 const (
 	deadlineKeys = "deadline/"
 	waitKeys     = "relay-wait/"

@@ -32,6 +32,8 @@ func Define(reg *storage.Registry) *Commands {
 	c.remove = storage.Define(reg, "schedule.delete", c.evalRemove)
 	c.status = storage.Define(reg, "schedule.status", c.evalStatus)
 	c.record = storage.Define(reg, "schedule.record", c.evalRecord)
+	c.table.Declare(reg, "schedule", tenancy.ExportJSON(shown))
+	tenancy.Derived.Declare(reg, dueKeys+"{ms}/{tenant}/{schedule}")
 	return c
 }
 
@@ -164,6 +166,3 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 	_, err = c.table.Put(tx, tenancy.By{TenantID: a.TenantID, Principal: tenancy.NodePrincipal}, &s, map[string]any{"status": Paused, "because": a.Pause})
 	return none, err
 }
-
-// Index is the index of this package that has entries of all tenants.
-func Index() tenancy.Index { return tenancy.Index{Prefix: dueKeys, Part: 1} }

@@ -188,35 +188,8 @@ func (w *Webhook) Warnings(ctx context.Context, t *agent.Tool) []string {
 func (w *Webhook) Repeatable(t *agent.Tool, _ json.RawMessage) bool { return t.Idempotent }
 
 // shownSecret is shown in place of secrets.
-const shownSecret = "********"
+const shownSecret = agent.ShownSecret
 
 // Redact returns a tool's config in a form that may be shown. It masks the signing secret and the values of all headers, any of
 // which may be a credential.
-func Redact(config json.RawMessage) json.RawMessage {
-	var members map[string]json.RawMessage
-	var headers map[string]string
-	if json.Unmarshal(config, &members) != nil {
-		return config
-	}
-	_, signed := members["signing_secret"]
-	if raw, has := members["headers"]; has && json.Unmarshal(raw, &headers) != nil {
-		return nil
-	}
-	if !signed && len(headers) == 0 {
-		return config
-	}
-	if signed {
-		members["signing_secret"] = json.RawMessage(`"` + shownSecret + `"`)
-	}
-	if len(headers) > 0 {
-		for name := range headers {
-			headers[name] = shownSecret
-		}
-		members["headers"], _ = json.Marshal(headers) // strings always encode
-	}
-	out, err := json.Marshal(members)
-	if err != nil {
-		return nil
-	}
-	return out
-}
+func Redact(config json.RawMessage) json.RawMessage { return agent.RedactConfig(config) }

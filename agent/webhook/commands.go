@@ -44,6 +44,14 @@ func Define(reg *storage.Registry) *Commands {
 	c.remove = storage.Define(reg, "webhook.delete", c.evalRemove)
 	c.record = storage.Define(reg, "webhook.record", c.evalRecord)
 	c.redeliver = storage.Define(reg, "webhook.redeliver", c.evalRedeliver)
+	c.table.Declare(reg, "webhook", tenancy.ExportJSON(shown))
+	tenancy.DeclareExported(reg, "delivery", "tenant/{tenant}/deliveries/{webhook}/{event}",
+		tenancy.ExportJSON(tenancy.Whole[Delivery]))
+	tenancy.Derived.Declare(reg,
+		"tenant/{tenant}/webhook-any/",
+		"tenant/{tenant}/webhook-open/{webhook}",
+		dueKeys+"{ms}/{tenant}/{webhook}/{event}",
+	)
 	return c
 }
 
@@ -329,6 +337,3 @@ func (c *Commands) evalRedeliver(tx storage.Tx, a redeliverArgs) (Delivery, erro
 	}
 	return d.Delivery, a.Audit(tx, "webhook.redeliver", "webhook/"+a.WebhookID, map[string]any{"delivery_id": a.EventID})
 }
-
-// Index is the index of this package that has entries of all tenants.
-func Index() tenancy.Index { return tenancy.Index{Prefix: dueKeys, Part: 1} }

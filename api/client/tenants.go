@@ -191,8 +191,8 @@ func (c *Client) DeleteTenant(ctx context.Context, tenantID string) (*TenantDele
 	return change[TenantDeletion](ctx, c, http.MethodDelete, "tenant_deletion", "/v1/admin/tenants/{id}", nil, tenantID)
 }
 
-// ExportTenant writes what a tenant has to w, one JSON object a line. The only member of each says what it is: tenant, usage, agent, run, event or
-// audit_record; and audit_head in the last line, without which the copy broke off. An error in the last line says why. It requires a platform admin.
+// ExportTenant writes what a tenant has to w, one JSON object a line. The only member of each says what it is, such as tenant, run, memory or
+// file; it is audit_head in the last line, without which the copy broke off. An error in the last line says why. It requires a platform admin.
 func (c *Client) ExportTenant(ctx context.Context, tenantID string, w io.Writer) error {
 	r := Request{Method: http.MethodGet, Path: "/v1/admin/tenants/" + url.PathEscape(tenantID) + "/export"}
 	resp, err := c.send(ctx, r, nil, "application/jsonl")

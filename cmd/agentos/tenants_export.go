@@ -16,19 +16,35 @@ import (
 var exportFiles = [...]struct{ member, file string }{
 	{"tenant", "tenant.jsonl"},
 	{"agent", "agents.jsonl"},
+	{"agent_revision", "agent-revisions.jsonl"},
+	{"tool", "tools.jsonl"},
 	{"run", "runs.jsonl"},
 	{"event", "events.jsonl"},
+	{"call", "calls.jsonl"},
+	{"conversation", "conversations.jsonl"},
+	{"memory", "memory.jsonl"},
+	{"file", "files.jsonl"},
+	{"file_content", "file-contents.jsonl"},
+	{"schedule", "schedules.jsonl"},
+	{"webhook", "webhooks.jsonl"},
+	{"delivery", "deliveries.jsonl"},
+	{"ruleset", "rulesets.jsonl"},
+	{"route", "routes.jsonl"},
+	{"key", "keys.jsonl"},
 	{"usage", "usage.jsonl"},
+	{"audit_retention", "audit-retention.jsonl"},
 	{"audit_record", "audit.jsonl"},
 	{"audit_head", "audit-head.jsonl"},
+	{"unreadable", "unreadable.jsonl"},
 }
 
 func (a *app) tenantsExportCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use: "export TENANT --out DIR", Short: "Copy what a tenant has into files",
-		Long: `Copy a tenant's agents, runs with their events, usage and audit log into a new directory, one JSON object a line. The directory appears only when
-it is complete. "agentos audit verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,
+		Long: `Copy everything that deleting the tenant would destroy, except for secrets, into a new directory: one file for each kind of
+record, one JSON object a line. The directory appears only when it is complete.
+"agentos audit verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,
 		Example: "  agentos tenants export tnt_mine --out tnt_mine.export",
 		Args:    exactly(1, "one tenant id"),
 		PreRunE: needs("out"),
@@ -55,6 +71,9 @@ it is complete. "agentos audit verify --file DIR/audit.jsonl" verifies the audit
 			}
 			if err != nil {
 				return err
+			}
+			if n := lines["unreadable"]; n > 0 {
+				a.say("warning: the export lacks unreadable records (%d); unreadable.jsonl names them", n)
 			}
 			if a.output == "json" {
 				return a.json(map[string]any{"directory": dir, "lines": lines})

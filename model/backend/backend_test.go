@@ -52,6 +52,7 @@ type node struct {
 	store   *mem.Store
 	tenants *tenancy.Directory
 	by      tenancy.Actor
+	damage  storage.Call[string, struct{}]
 	version storage.Call[string, struct{}]
 }
 
@@ -62,6 +63,10 @@ func newNode(t *testing.T, change func(*backend.Options)) *node {
 	commands, tenants := backend.Define(reg), tenancy.Define(reg)
 	n.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
 		tx.Set(feature.VersionKey, []byte(v))
+		return none, nil
+	})
+	n.damage = storage.Define(reg, "test.damage", func(tx storage.Tx, key string) (none struct{}, err error) {
+		tx.Set(key, []byte("{"))
 		return none, nil
 	})
 	n.store = mem.New(mem.Options{Registry: reg})
@@ -253,6 +258,26 @@ func TestConnect_Unusable(t *testing.T) {
 	}
 	if _, err := n.SetTier(t.Context(), n.by, "fast", []string{"builtin/echo-1"}); !fault.Is(err, fault.UnsupportedCapability) {
 		t.Error(err)
+	}
+}
+
+// An unreadable backend or tier doesn't keep others from being connected, listed or disconnected, and can be removed itself.
+func TestConnect_Unreadable(t *testing.T) {
+	n := newNode(t, nil)
+	for _, key := range []string{"model/connected/backends/damaged", "model/connected/tiers/fast"} {
+		_, _, err := n.damage.Do(t.Context(), n.store, "", key)
+		n.must(err)
+	}
+	_, err := n.connect("local", backend.Request{URL: vendors.Start(t, "llamacpp").URL})
+	n.must(err)
+	_, _, err = n.Tiers(t.Context(), storage.Read{})
+	n.must(err)
+	for _, name := range []string{"local", "damaged"} {
+		_, err = n.Disconnect(t.Context(), n.by, name)
+		n.must(err)
+	}
+	if all := n.stored(); strings.Contains(all, "model/connected/backends/") || !strings.Contains(all, `"backend.remove"`) {
+		t.Errorf("the store holds\n%s", all)
 	}
 }
 

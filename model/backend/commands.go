@@ -30,6 +30,7 @@ const (
 
 // Commands are the commands that change backends and tiers.
 type Commands struct {
+	table   tenancy.Table[Record]
 	put     storage.Call[putArgs, putResult]
 	remove  storage.Call[removeArgs, removal]
 	setTier storage.Call[tierArgs, struct{}]
@@ -37,10 +38,15 @@ type Commands struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
-	c := new(Commands)
-	c.put = storage.Define(reg, "backend.put", func(tx storage.Tx, a putArgs) (putResult, error) { return a.run(tx) })
-	c.remove = storage.Define(reg, "backend.remove", remove)
+	c := &Commands{table: tenancy.Table[Record]{
+		Prefix: backendKeys, Noun: "backend", Plural: "model backends", Max: maxBackends, DeleteAction: "remove",
+		ID:    func(r *Record) string { return r.Name },
+		Dates: func(r *Record) (created, updated *time.Time) { return &r.CreatedAt, &r.UpdatedAt },
+	}}
+	c.put = storage.Define(reg, "backend.put", c.evalPut)
+	c.remove = storage.Define(reg, "backend.remove", c.evalRemove)
 	c.setTier = storage.Define(reg, "backend.tier", func(tx storage.Tx, a tierArgs) (struct{}, error) { return struct{}{}, a.run(tx) })
+	tenancy.Platform.Declare(reg, backendKeys+"{name}", tierKeys+"{tier}")
 	return c
 }
 
@@ -56,31 +62,12 @@ type putResult struct {
 	New    bool   `json:"new"`
 }
 
-func (a putArgs) run(tx storage.Tx) (done putResult, err error) {
+func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error) {
 	if err := feature.ConnectedBackends.Require(tx); err != nil {
 		return done, err
 	}
-	all, err := list(tx)
-	if err != nil {
-		return done, err
-	}
 	r := a.Record
-	r.CreatedAt, r.UpdatedAt = tx.Now(), tx.Now()
-	i := slices.IndexFunc(all, func(old Record) bool { return old.Name == r.Name })
-	if err := unchanged(a.By, all, i); err != nil {
-		return done, err
-	}
-	if i >= 0 {
-		r.CreatedAt = all[i].CreatedAt
-	} else if done.New = true; len(all) >= maxBackends {
-		return done, fault.New(fault.Conflict, "There are %d model backends, the most there may be; disconnect one that nobody uses.", len(all))
-	}
-	raw, err := json.Marshal(r)
-	if err != nil {
-		return done, fmt.Errorf("backend: encode: %w", err)
-	}
-	tx.Set(backendKeys+r.Name, raw)
-	if err := a.By.Audit(tx, "backend.put", "backend/"+r.Name, map[string]any{"kind": r.Kind, "url": r.URL}); err != nil {
+	if done.New, err = c.table.Put(tx, a.By, &r, map[string]any{"kind": r.Kind, "url": r.URL}); err != nil {
 		return done, err
 	}
 	for _, t := range a.Tenants {
@@ -90,14 +77,6 @@ func (a putArgs) run(tx storage.Tx) (done putResult, err error) {
 	}
 	done.Record = r
 	return done, nil
-}
-
-// unchanged checks the editions that by demands of the backend all[i], which doesn't exist if i is negative.
-func unchanged(by tenancy.By, all []Record, i int) error {
-	if i < 0 {
-		return by.Unchanged("backend", false, time.Time{})
-	}
-	return by.Unchanged("backend", true, all[i].UpdatedAt)
 }
 
 type removeArgs struct {
@@ -114,16 +93,10 @@ type removal struct {
 	Unfinished bool `json:"unfinished"`
 }
 
-func remove(tx storage.Tx, a removeArgs) (none removal, err error) {
-	all, err := list(tx)
-	if err != nil {
-		return none, err
-	}
-	i := slices.IndexFunc(all, func(r Record) bool { return r.Name == a.Name })
-	if i < 0 {
+func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none removal, err error) {
+	if err := c.table.CheckDelete(tx, a.By, a.Name); fault.Is(err, fault.NotFound) {
 		return none, notConnected(a.Name)
-	}
-	if err := unchanged(a.By, all, i); err != nil {
+	} else if err != nil {
 		return none, err
 	}
 	set, err := tiers(tx)
@@ -139,8 +112,7 @@ func remove(tx storage.Tx, a removeArgs) (none removal, err error) {
 	if more, err := tenancy.WithdrawBackend(tx, a.By, a.Name, maxWithdrawn); err != nil || more {
 		return removal{Unfinished: more}, err
 	}
-	tx.Delete(backendKeys + a.Name)
-	return none, a.By.Audit(tx, "backend.remove", "backend/"+a.Name, nil)
+	return none, c.table.Delete(tx, a.By, a.Name)
 }
 
 func notConnected(name string) error {
@@ -186,36 +158,15 @@ func ValidTier(tier string, models []string) error {
 	return nil
 }
 
-// list reads all backends in the order in which they were connected.
-func list(r storage.Reader) (all []Record, err error) {
-	scanned := r.Scan(storage.Prefix(backendKeys), func(_ string, raw []byte) bool {
-		var rec Record
-		if err = json.Unmarshal(raw, &rec); err != nil {
-			err = fmt.Errorf("backend: decode: %w", err)
-		}
-		all = append(all, rec)
-		return err == nil
-	})
-	if scanned != nil {
-		err = scanned
-	}
-	slices.SortStableFunc(all, func(a, b Record) int { return a.CreatedAt.Compare(b.CreatedAt) })
-	return all, err
-}
-
-// tiers reads the tiers that the operator has set.
-func tiers(r storage.Reader) (set map[string][]string, err error) {
-	set = make(map[string][]string)
-	scanned := r.Scan(storage.Prefix(tierKeys), func(key string, raw []byte) bool {
+// tiers reads the tiers that the operator has set. An unreadable one counts as not set, as it does for calls.
+func tiers(r storage.Reader) (map[string][]string, error) {
+	set := make(map[string][]string)
+	err := r.Scan(storage.Prefix(tierKeys), func(key string, raw []byte) bool {
 		models := []string{}
-		if err = json.Unmarshal(raw, &models); err != nil {
-			err = fmt.Errorf("backend: decode a tier: %w", err)
+		if json.Unmarshal(raw, &models) == nil {
+			set[strings.TrimPrefix(key, tierKeys)] = models
 		}
-		set[strings.TrimPrefix(key, tierKeys)] = models
-		return err == nil
+		return true
 	})
-	if scanned != nil {
-		err = scanned
-	}
 	return set, err
 }

@@ -52,7 +52,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		if warnings, err = narrow(s, tenants); err != nil {
 			return err
 		}
-		old, err = get(s, name)
+		old, err = b.o.Commands.get(s, name)
 		return err
 	})
 	if err != nil {

@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -55,16 +54,13 @@ func describe(r *Record) *Description {
 	return d
 }
 
-func get(r storage.Reader, name string) (*Record, error) {
-	raw, err := r.Get(backendKeys + name)
-	if err != nil || raw == nil {
-		return nil, err
+// get returns nil if there is no such backend. The result is shared and must not be modified.
+func (c *Commands) get(r storage.Reader, name string) (*Record, error) {
+	rec, err := c.table.Get(r, "", name)
+	if fault.Is(err, fault.NotFound) {
+		return nil, nil
 	}
-	rec := new(Record)
-	if err := json.Unmarshal(raw, rec); err != nil {
-		return nil, fmt.Errorf("backend: decode: %w", err)
-	}
-	return rec, nil
+	return rec, err
 }
 
 // Get describes one backend, without its models.
@@ -76,7 +72,7 @@ func (b *Backends) Get(ctx context.Context, read storage.Read, name string) (d *
 	}
 	err = storage.Find(ctx, b.o.Store, read, func(s storage.Snapshot) error {
 		index = s.Index()
-		rec, err := get(s, name)
+		rec, err := b.o.Commands.get(s, name)
 		if err == nil && rec == nil {
 			return notConnected(name)
 		}

@@ -25,6 +25,7 @@ type Commands struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
+	tenancy.Platform.Declare(reg, pricesKey)
 	return &Commands{put: storage.Define(reg, "prices.put", put)}
 }
 

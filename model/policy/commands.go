@@ -40,6 +40,7 @@ func Define(reg *storage.Registry) *Commands {
 		return putDone{Stored: s, Created: created}, err
 	})
 	c.remove = storage.Define(reg, "policy.delete", c.evalRemove)
+	c.table.Declare(reg, "ruleset", tenancy.ExportJSON(tenancy.Whole[Stored]))
 	return c
 }
 

@@ -38,6 +38,7 @@ func Define(reg *storage.Registry, runs *run.Commands) *Commands {
 	c.ingest = storage.Define(reg, "forward.ingest", c.evalIngest)
 	c.resolve = storage.Define(reg, "forward.resolve", c.evalResolve)
 	c.notify = storage.Define(reg, "forward.notify", c.evalNotify)
+	tenancy.Platform.Declare(reg, tokenKeys+"{trust domain}/{hash}", tokenOrder+"{second}/{trust domain}/{hash}")
 	return c
 }
 

@@ -32,6 +32,8 @@ type Commands struct {
 
 // Define adds the package's commands to reg.
 func Define(reg *storage.Registry) *Commands {
+	tenancy.Platform.Declare(reg, clusterKey, versionKey, transferKey)
+	tenancy.Platform.Declare(reg, memberKeys+"{stack}", tokenKeys+"{id}", secretKeys+"{id}")
 	return &Commands{
 		Init:                storage.Define(reg, "cluster.init", initCluster),
 		AddFirstMember:      storage.Define(reg, "cluster.found", addFirstMember),

@@ -36,6 +36,7 @@ type PeeringCommands struct {
 
 // DefinePeerings adds the commands to reg.
 func DefinePeerings(reg *storage.Registry) *PeeringCommands {
+	tenancy.Platform.Declare(reg, peeringKeys+"{peering}", invitationKeys+"{peering}")
 	return &PeeringCommands{
 		Invite:       storage.Define(reg, "peering.invite", invite),
 		Join:         storage.Define(reg, "peering.join", joinPeering),

@@ -54,6 +54,7 @@ type ReportCommands struct {
 
 // DefineReports adds the commands to reg.
 func DefineReports(reg *storage.Registry) *ReportCommands {
+	tenancy.Platform.Declare(reg, ReportKeys+"{peering}/{stack}")
 	return &ReportCommands{Put: storage.Define(reg, "peer.heard", putReport)}
 }
 

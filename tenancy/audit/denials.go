@@ -44,6 +44,10 @@ type refusals struct {
 
 // Define registers this package's commands with reg.
 func Define(reg *storage.Registry) *Commands {
+	tenancy.DeclareExported(reg, "audit_retention", PeriodKeys+"{tenant}", func(e tenancy.Entry) (any, error) {
+		ms, err := readPeriod(e.Reader, e.TenantID)
+		return Period{Chain: e.TenantID, RetentionMS: ms}, err
+	})
 	return &Commands{
 		refused: storage.Define(reg, "audit.refused", evalRefused),
 		period:  storage.Define(reg, "audit.period", evalPeriod),

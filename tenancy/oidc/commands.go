@@ -1,7 +1,6 @@
 package oidc
 
 import (
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -19,6 +18,7 @@ const (
 
 // Commands are the commands that change issuers.
 type Commands struct {
+	table  tenancy.Table[Issuer]
 	put    storage.Call[putArgs, putResult]
 	remove storage.Call[removeArgs, struct{}]
 	keep   storage.Call[keepArgs, struct{}]
@@ -26,10 +26,16 @@ type Commands struct {
 
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
-	return &Commands{
-		put: storage.Define(reg, "issuer.put", put), remove: storage.Define(reg, "issuer.remove", remove),
-		keep: storage.Define(reg, "issuer.keep", keep),
-	}
+	c := &Commands{table: tenancy.Table[Issuer]{
+		Prefix: issuerKeys, Noun: "issuer", Plural: "issuers", ListedBy: "'agentos issuers list'", Max: maxIssuers,
+		ID:    func(i *Issuer) string { return i.ID },
+		Dates: func(i *Issuer) (created, updated *time.Time) { return &i.CreatedAt, &i.UpdatedAt },
+	}}
+	c.put = storage.Define(reg, "issuer.put", c.evalPut)
+	c.remove = storage.Define(reg, "issuer.remove", c.evalRemove)
+	c.keep = storage.Define(reg, "issuer.keep", c.evalKeep)
+	tenancy.Platform.Declare(reg, issuerKeys+"{issuer}", keptKeys+"{issuer}")
+	return c
 }
 
 type putArgs struct {
@@ -42,24 +48,11 @@ type putResult struct {
 	New    bool   `json:"new"`
 }
 
-func put(tx storage.Tx, a putArgs) (done putResult, err error) {
-	others := 0
-	var former time.Time
+func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error) {
 	i := a.Issuer
-	i.CreatedAt, i.UpdatedAt, done.New = tx.Now(), tx.Now(), true
-	err = each(tx, func(old *Issuer) {
-		if others++; old.ID == i.ID {
-			i.CreatedAt, former, done.New = old.CreatedAt, old.UpdatedAt, false
-		}
-	})
-	if err == nil {
-		err = a.By.Unchanged("issuer", !done.New, former)
-	}
+	done.New, err = c.table.Put(tx, a.By, &i, map[string]any{"url": i.URL, "audiences": i.Audiences, "rules": i.Rules})
 	if err != nil {
 		return done, err
-	}
-	if done.New && others >= maxIssuers {
-		return done, fault.New(fault.Conflict, "There are %d issuers, the most there may be; delete one that nobody uses.", others)
 	}
 	for n, r := range i.Rules {
 		if r.TenantID == "" {
@@ -71,13 +64,8 @@ func put(tx storage.Tx, a putArgs) (done putResult, err error) {
 			return done, err
 		}
 	}
-	raw, err := json.Marshal(i)
-	if err != nil {
-		return done, fmt.Errorf("oidc: encode: %w", err)
-	}
-	tx.Set(issuerKeys+i.ID, raw)
 	done.Issuer = i
-	return done, a.By.Audit(tx, "issuer.put", "issuer/"+i.ID, map[string]any{"url": i.URL, "audiences": i.Audiences, "rules": i.Rules})
+	return done, nil
 }
 
 type removeArgs struct {
@@ -85,56 +73,7 @@ type removeArgs struct {
 	ID string     `json:"issuer_id"`
 }
 
-func remove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
-	i, err := get(tx, a.ID)
-	if err == nil {
-		err = a.By.Unchanged("issuer", true, i.UpdatedAt)
-	}
-	if err != nil {
-		return none, err
-	}
-	tx.Delete(issuerKeys + a.ID)
+func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 	tx.Delete(keptKeys + a.ID)
-	return none, a.By.Audit(tx, "issuer.delete", "issuer/"+a.ID, nil)
-}
-
-func get(r storage.Reader, issuerID string) (*Issuer, error) {
-	if !validID.MatchString(issuerID) {
-		return nil, notFound()
-	}
-	raw, err := r.Get(issuerKeys + issuerID)
-	if err != nil {
-		return nil, fmt.Errorf("oidc: read: %w", err)
-	}
-	if raw == nil {
-		return nil, notFound()
-	}
-	return decode(raw)
-}
-
-func notFound() error {
-	return fault.New(fault.NotFound, "There is no such issuer; see 'agentos issuers list' for those there are.")
-}
-
-func decode(raw []byte) (*Issuer, error) {
-	i := new(Issuer)
-	if err := json.Unmarshal(raw, i); err != nil {
-		return nil, fmt.Errorf("oidc: decode: %w", err)
-	}
-	return i, nil
-}
-
-// each calls do with all issuers, ordered by id.
-func each(r storage.Reader, do func(*Issuer)) (err error) {
-	scanned := r.Scan(storage.Prefix(issuerKeys), func(_ string, raw []byte) bool {
-		var i *Issuer
-		if i, err = decode(raw); err == nil {
-			do(i)
-		}
-		return err == nil
-	})
-	if scanned != nil {
-		return scanned
-	}
-	return err
+	return none, c.table.Delete(tx, a.By, a.ID)
 }

@@ -43,7 +43,7 @@ func (s *Issuers) Provider(ctx context.Context, issuerID string) (*signin.Provid
 		o.provider.Store(&provider{p, time.Now()})
 		return p, nil
 	}
-	return nil, notFound()
+	return nil, s.o.Commands.table.NotFound()
 }
 
 // discoverProvider asks the issuer where it signs people in. It is reached by the same rules as for its keys.

@@ -31,6 +31,7 @@ type Options struct {
 // soon as it reaches their copies of the store. It is safe for concurrent use.
 type Issuers struct {
 	o       Options
+	stored  tenancy.Records[Issuer]
 	current atomic.Pointer[[]*opened] // ordered by id
 	cache   *cache.Cache[cache.Records]
 	running sync.WaitGroup // all that fetch keys
@@ -52,7 +53,7 @@ func New(o Options) *Issuers {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	s := &Issuers{o: o}
+	s := &Issuers{o: o, stored: tenancy.Records[Issuer]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	s.current.Store(new([]*opened))
 	s.cache = cache.New(cache.RecordOptions(o.Store, records, "issuers", s.use))
 	return s
@@ -82,7 +83,7 @@ func (s *Issuers) use(stored cache.Records) {
 			next = append(next, before[at])
 			continue
 		}
-		i, err := decode(raw)
+		i, err := s.o.Commands.table.Decode(key, raw)
 		if err == nil {
 			o := &opened{Issuer: i, raw: bytes.Clone(raw)}
 			if at >= 0 && before[at].source() == i.source() {
@@ -131,22 +132,12 @@ func (s *Issuers) follow(o *opened) error {
 
 // Get returns one issuer, or fault.NotFound.
 func (s *Issuers) Get(ctx context.Context, read storage.Read, _, issuerID string) (i *Issuer, index uint64, err error) {
-	err = storage.Find(ctx, s.o.Store, read, func(r storage.Snapshot) error {
-		index = r.Index()
-		i, err = get(r, issuerID)
-		return err
-	})
-	return i, index, err
+	return s.stored.Get(ctx, read, "", issuerID)
 }
 
 // List returns all issuers, ordered by id.
 func (s *Issuers) List(ctx context.Context, read storage.Read) (all []Issuer, index uint64, err error) {
-	all = []Issuer{}
-	err = s.o.Store.View(ctx, read, func(r storage.Snapshot) error {
-		index = r.Index()
-		return each(r, func(i *Issuer) { all = append(all, *i) })
-	})
-	return all, index, err
+	return s.stored.All(ctx, read)
 }
 
 // SignIn is what a program needs for signing somebody in with an issuer. None of it is secret.

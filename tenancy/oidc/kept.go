@@ -40,8 +40,8 @@ type keepArgs struct {
 	Keys   json.RawMessage `json:"keys"`
 }
 
-func keep(tx storage.Tx, a keepArgs) (none struct{}, err error) {
-	if _, err := get(tx, a.ID); err != nil { // it was deleted meanwhile
+func (c *Commands) evalKeep(tx storage.Tx, a keepArgs) (none struct{}, err error) {
+	if _, err := c.table.Get(tx, "", a.ID); err != nil { // it was deleted meanwhile
 		return none, err
 	}
 	raw, err := storage.Encode(kept{Source: a.Source, Keys: a.Keys, ReadAt: tx.Now()})

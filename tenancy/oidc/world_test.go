@@ -24,6 +24,7 @@ type world struct {
 	dir     *tenancy.Directory
 	admin   tenancy.Actor
 	issuer  *issuer.Issuer
+	damage  storage.Call[string, struct{}]
 }
 
 func newWorld(t *testing.T) *world {
@@ -31,6 +32,10 @@ func newWorld(t *testing.T) *world {
 	reg := storage.NewRegistry()
 	cmds, commands := tenancy.Define(reg), oidc.Define(reg)
 	w := &world{T: t, store: mem.New(mem.Options{Registry: reg}), issuer: issuer.Start(t)}
+	w.damage = storage.Define(reg, "test.damage", func(tx storage.Tx, key string) (none struct{}, err error) {
+		tx.Set(key, []byte("{"))
+		return none, nil
+	})
 	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: commands})
 	w.dir = tenancy.New(tenancy.Options{Store: w.store, Commands: cmds, Tokens: w.issuers})
 	w.store.Start()

@@ -90,6 +90,21 @@ func UsageRows(r storage.Reader, tenantID string, from, to time.Time, window str
 	return sorted(sums), nil
 }
 
+// DeclareKinds declares the keys of this package, which has no commands of its own.
+func DeclareKinds(reg *storage.Registry) {
+	const t = "tenant/{tenant}/"
+	tenancy.DeclareExported(reg, "usage", t+"usage/day/{day}/{principal}/{agent}/{model}/{operation}", exportRow)
+	tenancy.Derived.Declare(reg, t+"budget/{window}/{label}", t+"reservation/{id}",
+		t+"quota/runs", t+"quota/waiting", t+"quota/tools", t+"quota/models", t+"quota/files")
+}
+
+func exportRow(e tenancy.Entry) (any, error) {
+	t, err := parseTally(e.Value)
+	sums := make(map[string]*UsageRow, 1)
+	addRow(sums, groupOf(e.Parts, "day", GroupNames[:]), GroupNames[:], t)
+	return sorted(sums)[0], err
+}
+
 // groupOf returns the values of the groupBy fields, in that order.
 func groupOf(parts []string, window string, groupBy []string) []string {
 	values := make([]string, len(groupBy))

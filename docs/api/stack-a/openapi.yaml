@@ -1919,6 +1919,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -1944,6 +1945,8 @@ paths:
         - apiKey: []
       x-agentos-scope: memory:write
       parameters:
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -1961,6 +1964,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
@@ -1974,6 +1978,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
@@ -1985,6 +1990,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -2000,6 +2007,7 @@ paths:
         - apiKey: []
       x-agentos-scope: memory:write
       parameters:
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -2015,6 +2023,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -2458,7 +2468,9 @@ paths:
       tags: [admin]
       summary: Copy what a tenant has
       description: >-
-        Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `usage`, `agent`, `run`, `event` or `audit_record`. The
+        Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `key`, `usage`, `agent`,
+        `agent_revision`, `tool`, `run`, `event`, `call`, `conversation`, `memory`, `file`, `file_content`, `schedule`, `webhook`, `delivery`,
+        `ruleset`, `route`, `audit_retention` or `audit_record`; `unreadable` names a damaged record. Secrets are left out. The
         last line is the `audit_head`; without it, the copy broke off, and an `error` in the last line says why. The audit log records the export.
       security:
         - bearer: []

@@ -1,0 +1,59 @@
+package run
+
+import (
+	"encoding/json"
+
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// declareKinds declares the keys of runs. Lists are ordered by {ms}, a Unix time in milliseconds.
+func declareKinds(reg *storage.Registry) {
+	const t = "tenant/{tenant}/"
+	tenancy.DeclareExported(reg, "run", t+"runs/{run}", func(e tenancy.Entry) (any, error) {
+		return read(e.Reader, keys{e.TenantID, e.Parts[0]}, true)
+	})
+	tenancy.DeclareExported(reg, "event", t+"runs/{run}/events/{sequence}", tenancy.ExportJSON(
+		func(e *struct{ Event json.RawMessage }) json.RawMessage { return e.Event }))
+	tenancy.DeclareExported(reg, "call", t+"runs/{run}/calls/{call}", tenancy.ExportJSON(tenancy.Whole[Call]))
+	tenancy.DeclareExported(reg, "conversation", t+"conversation/{id}", func(e tenancy.Entry) (any, error) {
+		c := struct {
+			ID string `json:"conversation_id"`
+			conversation
+		}{ID: e.Parts[0]}
+		return &c, json.Unmarshal(e.Value, &c.conversation)
+	})
+	tenancy.Derived.Declare(reg,
+		t+"runs/{run}/state",
+		t+"runs/{run}/waiting",       // what the run waits for, if its worker has to wait long
+		t+"runs/{run}/turns/{event}", // what a model's vendor wants back after an answer, until the run ends
+		t+"runs/{run}/forward",       // where the run goes, if another organisation executes it
+		t+"runs/{run}/origin",        // where the run came from, if it is another organisation's
+		t+"runs/{run}/veil",          // written by nodes of the first release; see inbound_end.go
+		t+"runs/{run}/ended-calls/{call}",
+		t+"run-list/{ms}/{run}",
+		t+"run-agent/{agent}/{ms}/{run}",
+		t+"run-status/{status}/{ms}/{run}",
+		t+"run-label/{hash}/{ms}/{run}",
+		t+"run-user/{hash}/{ms}/{run}",
+		t+"run-conversation/{first run}/{ms}/{run}",
+		t+"run-parent/{parent}/{ms}/{run}",
+		t+"run-call/{ms}/{run}/{call}",
+		t+"run-key/{hash}", // idempotency keys
+		t+"quota/grant/{peering}/{origin tenant}",
+		t+"grant-run/{peering}/{origin tenant}/{child or held}/{ms}/{run}",
+		t+"tool-offers/{queue}",
+		deadlineKeys+"{ms}/{tenant}/{run}",           // when to check a run
+		waitKeys+"{tenant}/{run}",                    // a forwarded run that no node relays at the moment
+		inboundKeys+"{trust domain}/{cluster}/{run}", // a knownRun
+		originNews+"{peering}/{origin tenant}/{tenant}/{run}",
+		toolCallKeys+"{tenant}/queue/{queue}/{ms}/{run}/{call}",
+		toolCallKeys+"{tenant}/worker/{worker}/{call}",
+		toolWorkerKeys+"{tenant}/{worker}",
+		toolWorkerDue+"{ms}/{tenant}/{worker}",
+	)
+	tenancy.Platform.Declare(reg,
+		inboundCount+"{trust domain}/{cluster}",
+		inboundOrder+"{ms}/{trust domain}/{cluster}/{run}",
+	)
+}
