@@ -57,7 +57,7 @@ func (n *Node) backup(ctx context.Context) (*replica.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.w.store.BackupAbout(ctx, raw)
+	return n.w.replica.BackupAbout(ctx, raw)
 }
 
 // checkSealed returns an error if the node has another seal key than its cluster. Its backups would name that one, and no key would open them.

@@ -30,6 +30,7 @@ type clusterParts struct {
 	current     atomic.Pointer[[]registry.Member] // replaces the cached members until this node has caught up; see refreshMembers
 	peerings    *registry.PeeringCache
 	gossip      *gossip.Pool
+	gossiping   func() []gossip.Member // the members of gossip
 	membership  *cluster.Membership
 	caughtUp    atomic.Bool
 	changed     chan struct{}  // capacity 1: this node's entry in the member list may have to change
@@ -108,7 +109,7 @@ func (n *Node) timing(fast, standard time.Duration) time.Duration {
 
 // openCluster introduces the node to the other members and starts answering them. The store is open, but not started yet.
 func (n *Node) openCluster(context.Context) error {
-	c, store, log := &n.cluster, n.w.store, n.log.Named("members")
+	c, store, log := &n.cluster, n.w.replica, n.log.Named("members")
 	c.changed = make(chan struct{}, 1)
 	members := registry.NewMemberCache(store, log)
 	c.members.Store(members)
@@ -141,6 +142,7 @@ func (n *Node) openCluster(context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.gossiping = c.gossip.Members
 	n.down.push("gossip", func(ctx context.Context) error {
 		last, cancel := leaveContext(ctx)
 		defer cancel()
@@ -157,7 +159,7 @@ func (n *Node) openCluster(context.Context) error {
 }
 
 func (n *Node) handleCommands(ctx context.Context, batch []byte) []byte {
-	answer, err := n.w.store.HandleForward(ctx, batch)
+	answer, err := n.w.replica.HandleForward(ctx, batch)
 	if err != nil {
 		n.log.Warn("a batch of commands could not be read", zap.Error(err))
 		return nil // the caller can't decode that either, and asks again
@@ -170,13 +172,13 @@ func (n *Node) transferLeadership(ctx context.Context) error {
 	if n.w.store.Status().Role != storage.Leader {
 		return nil
 	}
-	others := slices.ContainsFunc(n.w.store.Configuration(), func(s replica.Server) bool { return s.Voter && s.ID != n.dir.id.ServerID })
+	others := slices.ContainsFunc(n.w.replica.Configuration(), func(s replica.Server) bool { return s.Voter && s.ID != n.dir.id.ServerID })
 	if !others {
 		return nil
 	}
 	ctx, cancel := leaveContext(ctx)
 	defer cancel()
-	if err := n.w.store.Transfer(ctx, ""); err != nil {
+	if err := n.w.replica.Transfer(ctx, ""); err != nil {
 		n.log.Warn("leadership was not transferred; the others elect a leader by themselves", zap.Error(err))
 	}
 	return nil
@@ -202,7 +204,7 @@ func (n *Node) status() cluster.Status {
 	return cluster.Status{
 		StackID: n.dir.id.StackID, ServerID: n.dir.id.ServerID, Version: n.o.Build.Version, Leader: st.Leader, Term: st.Term,
 		Applied: st.Applied, Hash: st.Hash, Ready: n.cluster.caughtUp.Load() && !n.draining.Load(), GossipKeys: cluster.NameKeys(n.cluster.gossip.Keys()),
-		DiskFreeBytes: n.w.store.DiskFree(), CertificateExpiresAt: n.cluster.credentials.tls.Leaf().NotAfter,
+		DiskFreeBytes: n.w.replica.DiskFree(), CertificateExpiresAt: n.cluster.credentials.tls.Leaf().NotAfter,
 		CAFingerprint: n.cluster.credentials.tls.Authority(),
 		Clock:         time.Now().UTC(),
 		Warnings:      taskWarnings(n.w.store.Tasks()),

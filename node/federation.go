@@ -136,7 +136,7 @@ func (n *Node) ownNodes() []registry.Peer {
 // heard returns which nodes gossip, by their stack ids.
 func (n *Node) heard() map[string]bool {
 	alive := make(map[string]bool)
-	for _, m := range n.cluster.gossip.Members() {
+	for _, m := range n.cluster.gossiping() {
 		alive[m.Name] = m.State == gossip.Alive
 	}
 	return alive

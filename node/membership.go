@@ -20,7 +20,7 @@ func (n *Node) membersChanged() {
 	if err := registry.CheckStoreVersion(n.dir.id.StackID, members.StoreVersion(), n.o.StoreVersion); err != nil {
 		n.fail("store", err)
 		// Close it now rather than after all requests and steps have ended: they would use data that this binary can't read.
-		if err := n.w.store.Close(); err != nil {
+		if err := n.w.replica.Close(); err != nil {
 			n.log.Error("the store was not closed cleanly", zap.Error(err))
 		}
 		return
@@ -65,13 +65,13 @@ func (n *Node) setDrained(drained bool) {
 // the cluster. If that has no leader, the node serves what it has and keeps waiting in the background: reads need no quorum.
 func (n *Node) startMembership(ctx context.Context) error {
 	c := &n.cluster
-	if err := n.w.store.Start(ctx); err != nil {
+	if err := n.w.replica.Start(ctx); err != nil {
 		return err
 	}
 	n.down.background("search for members", func(ctx context.Context) { c.membership.Find(ctx, n.o.Join) })
 	first, cancel := context.WithTimeout(ctx, n.timing(3*time.Second, 5*time.Second))
 	defer cancel()
-	err := n.w.store.Ready(first)
+	err := n.w.replica.Ready(first)
 	if wrong := n.checkVersion(ctx); wrong != nil { // it may have been raised while this node was down
 		return wrong
 	}
@@ -158,7 +158,7 @@ func (n *Node) syncMembership(ctx context.Context) error {
 	c := &n.cluster
 	if !c.caughtUp.Load() {
 		wait, cancel := context.WithTimeout(ctx, n.timing(3*time.Second, 10*time.Second))
-		err := n.w.store.Ready(wait)
+		err := n.w.replica.Ready(wait)
 		cancel()
 		if err != nil {
 			// The leader may not know this node's current address, or may no longer accept the node. Or this node doesn't accept

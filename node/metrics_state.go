@@ -25,9 +25,9 @@ func (n *Node) gauges() {
 	m.gauge("event_streams", "Event streams that are open at this node.", func() float64 { return float64(w.hub.Followers()) })
 	m.gauge("ready", "1 while this node accepts requests.", func() float64 { return oneIf(!n.draining.Load()) })
 	m.constant("api_info", "1, with the address at which others reach the API of this node.", 1, prometheus.Labels{"url": n.self().APIURL})
-	m.gauge("disk_free_bytes", "Free space of the disk with the store.", func() float64 { return float64(w.store.DiskFree()) })
-	m.gauge("disk_floor_bytes", "Free space below which this node accepts nothing new.", func() float64 { return float64(w.store.DiskFloor()) })
-	m.gauge("store_size_bytes", "What this node's copy of the store takes on disk, with its log.", func() float64 { return float64(w.store.DiskUsage()) })
+	m.gauge("disk_free_bytes", "Free space of the disk with the store.", func() float64 { return float64(w.replica.DiskFree()) })
+	m.gauge("disk_floor_bytes", "Free space below which this node accepts nothing new.", func() float64 { return float64(w.replica.DiskFloor()) })
+	m.gauge("store_size_bytes", "What this node's copy of the store takes on disk, with its log.", func() float64 { return float64(w.replica.DiskUsage()) })
 	m.registry.MustRegister(metric.Read(func(set metric.Set) {
 		for _, backend := range n.backendNames() {
 			set("model_circuits_open", "Open circuits of a model backend: its own, and those of its models.", float64(w.router.OpenCircuits(backend)), "backend", backend)

@@ -19,7 +19,7 @@ func (n *Node) runStorage(ctx context.Context) *cluster.RunStorage {
 		tenants, next, _, err := n.w.directory.ListTenants(ctx, storage.Read{Consistency: storage.Stale}, cursor, 200)
 		for i := 0; i < len(tenants) && err == nil; i++ {
 			one := cluster.TenantRuns{TenantID: tenants[i].ID}
-			one.Bytes, err = n.w.store.Size(run.Keys(one.TenantID))
+			one.Bytes, err = n.w.replica.Size(run.Keys(one.TenantID))
 			if s.Bytes += one.Bytes; tenants[i].RunRetentionMS == nil {
 				s.KeptForEver = append(s.KeptForEver, one)
 			}

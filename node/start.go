@@ -33,6 +33,7 @@ import (
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/oidc"
@@ -48,6 +49,8 @@ type wiring struct {
 	running        *running.Clock
 	commands       commands
 	store          *monitoredStore
+	replica        *replica.Store
+	bootClock      func() time.Duration // for sessions; nil means the machine's
 	issuers        *oidc.Issuers
 	directory      *tenancy.Directory
 	denials        *audit.Denials
@@ -57,7 +60,7 @@ type wiring struct {
 	catalog        *agent.Catalog
 	memory         *memory.Store
 	// public makes requests to addresses that a model chooses, outside those to tools that a tenant has stored, and informed those to its webhooks.
-	public, outside, informed *safehttp.Client
+	public, outside, informed webhook.Client
 	tools                     *tool.Set
 	hub                       *event.Hub
 	sessions                  *queue.Sessions
@@ -135,6 +138,7 @@ func (n *Node) parts() []func(context.Context) error {
 		n.openTenancy,     // tenants, permissions and audit
 		n.openModels,      // Stack B
 		n.openPeers,       // other organisations, whose nodes Stack A can place runs on
+		n.openOutside,     // the clients for tools and webhooks
 		n.openAgents,      // Stack A
 		n.startMembership, // from here on the node votes, leads and follows
 		n.seed,            // what a first start creates
@@ -177,17 +181,18 @@ func (n *Node) openTenancy(context.Context) error {
 }
 
 // openOutside opens the clients for addresses that tenants choose.
-func (n *Node) openOutside() error {
+func (n *Node) openOutside(context.Context) error {
 	allowed, err := n.o.toolNetworks()
 	if err != nil {
 		return err
 	}
-	n.w.public = safehttp.New(safehttp.Options{})
-	n.down.close("requests of models", n.w.public.Close)
-	n.w.outside = safehttp.New(safehttp.Options{Timeout: tool.MaxTimeout, Allow: allowed, Setting: "--tool-networks (" + EnvName("tool-networks") + ")"})
-	n.down.close("requests of tools", n.w.outside.Close)
-	n.w.informed = safehttp.New(safehttp.Options{Allow: allowed, Setting: "--tool-networks (" + EnvName("tool-networks") + ")", MaxRedirects: -1})
-	n.down.close("requests to webhooks", n.w.informed.Close)
+	public := safehttp.New(safehttp.Options{})
+	n.down.close("requests of models", public.Close)
+	outside := safehttp.New(safehttp.Options{Timeout: tool.MaxTimeout, Allow: allowed, Setting: "--tool-networks (" + EnvName("tool-networks") + ")"})
+	n.down.close("requests of tools", outside.Close)
+	informed := safehttp.New(safehttp.Options{Allow: allowed, Setting: "--tool-networks (" + EnvName("tool-networks") + ")", MaxRedirects: -1})
+	n.down.close("requests to webhooks", informed.Close)
+	n.w.public, n.w.outside, n.w.informed = public, outside, informed
 	return nil
 }
 
@@ -218,9 +223,6 @@ func (n *Node) openAgents(context.Context) error {
 		Tenants: everyTenant(w.directory), Logger: n.log.Named("memory"),
 	})
 	n.down.close("memory", w.memory.Close)
-	if err := n.openOutside(); err != nil {
-		return err
-	}
 	n.openWebhooks()
 	servers := tool.NewServer(tool.ServerOptions{
 		Client:   w.outside,
@@ -253,7 +255,7 @@ func (n *Node) openAgents(context.Context) error {
 	w.hub = event.New(event.Options{Store: w.store, Organization: n.o.Organization, Heartbeat: heartbeat})
 	n.down.close("event hub", w.hub.Close)
 	w.sessions = queue.New(queue.Options{
-		Store: w.store, Commands: w.commands.queue, StackID: who.StackID, Region: n.o.Region, Workers: n.o.Workers, TTL: n.o.SessionTTL, Logger: n.log.Named("queue"),
+		Store: w.store, Commands: w.commands.queue, StackID: who.StackID, Region: n.o.Region, Workers: n.o.Workers, TTL: n.o.SessionTTL, Boot: w.bootClock, Logger: n.log.Named("queue"),
 	})
 	w.placer = n.newPlacer()
 	w.runs = run.New(run.Options{

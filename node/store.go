@@ -12,6 +12,12 @@ import (
 	"github.com/nexixai/agentos/storage/replica"
 )
 
+// serviceStore is what the services need of the replica. The lifecycle test keeps it in memory.
+type serviceStore interface {
+	storage.Store
+	CheckDisk() error
+}
+
 // openStore opens the store, or creates it in a directory that doesn't have one yet.
 func (n *Node) openStore(ctx context.Context) error {
 	who := n.dir.id
@@ -30,7 +36,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	n.w.store = &monitoredStore{Store: store}
+	n.w.store, n.w.replica = &monitoredStore{serviceStore: store}, store
 	n.down.push("store", func(context.Context) error { return store.Close() })
 	if err := n.checkVersion(ctx); err != nil { // before this node writes, votes or answers
 		return err

@@ -5,12 +5,11 @@ import (
 
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/storage/leader"
-	"github.com/nexixai/agentos/storage/replica"
 )
 
 // monitoredStore is the node's store. It collects the leader tasks that are started with it.
 type monitoredStore struct {
-	*replica.Store
+	serviceStore
 	leader.Monitor
 }
 
