@@ -269,6 +269,8 @@ func (n *Node) openAgents(context.Context) error {
 		Policy:            w.gateway,
 		Placer:            w.placer,
 		Files:             w.files,
+		Principals:        w.directory,
+		Peerings:          forward.Grants{},
 		CheckAnswer:       w.tools.CheckAnswer,
 		CheckOutputSchema: n.checkOutputSchema,
 		Resumed:           w.running.Resumed,

@@ -1,12 +1,12 @@
 package tenancy
 
 import (
-	"github.com/nexixai/agentos/storage/leader"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // The layout of the store. All data of a tenant is under "tenant/{tenant_id}/". Beside it are the list of tenants, the index of
@@ -17,6 +17,9 @@ const (
 	platformChain = "platform/" // platform/audit/…
 	dueKeys       = "due/"      // due/{kind}/{unix second}/{tenant_id}/{what}
 )
+
+// CredentialKeys is the prefix under which something changes whenever an API key does.
+const CredentialKeys = hashKeys
 
 // TenantKey returns the key of a record that belongs to a tenant: tenant/{tenantID}/{part}/{part}….
 func TenantKey(tenantID string, parts ...string) string {

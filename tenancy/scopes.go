@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -131,4 +132,33 @@ func (p PolicyContext) Tighten(want PolicyContext, field string) (PolicyContext,
 
 func widened(field string) error {
 	return fault.New(fault.Forbidden, "The credential's policy context can be tightened, not widened.").With("field", field)
+}
+
+// Covers reports whether p restricts where data may go at least as much as o does.
+func (p PolicyContext) Covers(o PolicyContext) bool {
+	have, _ := ClassRank(p.DataClassification)
+	want, _ := ClassRank(o.DataClassification)
+	return have >= want && (o.Region == "" || o.Region == p.Region)
+}
+
+// Join returns the policy context of data that is bound by both p and inherited: the higher class,
+// the region of either, and the consent tags of both. The purpose is p's, if it has one. The error
+// is fault.Conflict if they name different regions.
+func (p PolicyContext) Join(inherited PolicyContext) (PolicyContext, error) {
+	if p.Region != "" && inherited.Region != "" && p.Region != inherited.Region {
+		return p, fault.New(fault.Conflict, "The run is bound to the region %s, but gets data that is bound to %s.", p.Region, inherited.Region).
+			With("field", "policy_context.region")
+	}
+	p.Region, p.Purpose = cmp.Or(p.Region, inherited.Region), cmp.Or(p.Purpose, inherited.Purpose)
+	if !p.Covers(inherited) {
+		p.DataClassification = inherited.DataClassification
+	}
+	if p.ConsentTags == nil {
+		p.ConsentTags = inherited.ConsentTags
+	} else if inherited.ConsentTags != nil {
+		p.ConsentTags = slices.DeleteFunc(slices.Clone(p.ConsentTags), func(tag string) bool {
+			return !slices.Contains(inherited.ConsentTags, tag)
+		})
+	}
+	return p, nil
 }

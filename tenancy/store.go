@@ -3,6 +3,7 @@ package tenancy
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -19,6 +20,15 @@ func GetTenant(r storage.Reader, tenantID string) (*Tenant, error) {
 		return nil, noTenant()
 	}
 	return decodeTenant(raw)
+}
+
+// TenantIDs returns the ids of all tenants.
+func TenantIDs(r storage.Reader) (ids []string, err error) {
+	err = r.Scan(storage.Prefix(tenantKeys), func(key string, _ []byte) bool {
+		ids = append(ids, strings.Clone(key[len(tenantKeys):]))
+		return true
+	})
+	return ids, err
 }
 
 func decodeTenant(raw []byte) (*Tenant, error) {

@@ -77,6 +77,7 @@ func drafts(entries []Entry) ([]event.Draft, error) {
 // reload reads what others have written to the journal.
 func (w *worker) reload() (Outcome, error) {
 	w.resume()
+	waited := w.state.find((*toolCall).slow) != nil
 	err := w.persist(func() error {
 		work, err := w.r.o.Runs.LoadNews(w.r.ctx, w.lease, w.state.Last())
 		if err == nil {
@@ -89,6 +90,9 @@ func (w *worker) reload() (Outcome, error) {
 	}
 	if err := w.fold(); err != nil {
 		return Outcome{Kind: WorkerFailed, Err: err}, nil
+	}
+	if waited {
+		return w.reauthorize(Reloaded)
 	}
 	return Outcome{Kind: Reloaded}, nil
 }

@@ -17,7 +17,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		return Outcome{}, err
 	}
 	ctx, callID, in := w.ctx, action.Requested.CallID, tool.Invocation{
-		Auth: &w.work.Auth, Tenant: w.tenant, RunID: w.work.RunID, AgentID: w.work.AgentID, MemoryOwner: w.memoryOwner,
+		Auth: new(w.work.Auth), Tenant: w.tenant, RunID: w.work.RunID, AgentID: w.work.AgentID, MemoryOwner: w.memoryOwner,
 		User: tool.User{ID: w.work.Request.Context.UserID, Origin: w.work.Origin}, Tool: action.Tool, EffectID: action.EffectID,
 		CorrelationID: w.work.CorrelationID, Traceparent: event.WithSpan(w.work.Traceparent, action.Span), Input: action.Requested.Input,
 		Question: action.Question, Answer: action.Answer,

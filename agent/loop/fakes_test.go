@@ -277,8 +277,8 @@ func (h *fakeNode) Agent(_ context.Context, _, agentID string) (*agent.Agent, []
 	return &agent.Agent{ID: agentID, TenantID: tenantID, ModelRef: "tier:fast"}, tools, nil
 }
 
-func (h *fakeNode) Renew(_ context.Context, auth tenancy.Auth) (tenancy.Auth, error) {
-	return auth, nil
+func (h *fakeNode) Reauthorize(_ context.Context, a *run.Assignment) (tenancy.Auth, error) {
+	return a.Auth, nil
 }
 
 func (h *fakeNode) Tenant(_ context.Context, tenantID string) (*tenancy.Tenant, error) {

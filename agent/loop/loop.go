@@ -31,6 +31,8 @@ type Runs interface {
 	LoadNews(ctx context.Context, l run.Lease, after uint64) (*run.Work, error)
 	// Follow returns a channel that is closed once the local copy of the journal has events after after. stop must be called.
 	Follow(ctx context.Context, l run.Lease, after uint64) (more <-chan struct{}, stop func())
+	// Reauthorize returns the rights that the run's creator still has, or fault.Forbidden.
+	Reauthorize(ctx context.Context, a *run.Assignment) (tenancy.Auth, error)
 	// PrepareChild decides where the run of a call goes that is about to be journaled.
 	PrepareChild(ctx context.Context, by *run.Assignment, spanID string, c *run.Child) error
 	// Release ends the leases of unfinished runs, so that other nodes can continue them.
@@ -75,8 +77,6 @@ var _ Agents = (*agent.Catalog)(nil)
 type Tenants interface {
 	// Tenant returns a tenant, which is shared and must not be modified.
 	Tenant(ctx context.Context, tenantID string) (*tenancy.Tenant, error)
-	// Renew returns auth with the rights that its principal still has, or fault.Forbidden.
-	Renew(ctx context.Context, auth tenancy.Auth) (tenancy.Auth, error)
 }
 
 var _ Tenants = (*tenancy.Directory)(nil)

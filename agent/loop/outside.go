@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -38,17 +39,24 @@ func (a *Approvals) needed(t *agent.Tool) bool {
 	return t.ID != tool.Ask && t.ID != tool.Wait && (t.Approval == agent.Always || t.In(a.Tools))
 }
 
-// withoutWaiting divides tools into those that runs can use which can't wait for calls, and the others.
-func (a *Approvals) withoutWaiting(tools []agent.Tool) (usable []agent.Tool, omitted []payload.OmittedTool) {
-	for i := range tools {
-		t := &tools[i]
-		if _, byWorker := tool.ServedBy(t); byWorker || t.ID == tool.Ask || t.ID == tool.Wait || tool.AgentOf(t) != "" || a.needed(t) {
-			omitted = append(omitted, payload.OmittedTool{ToolID: t.ID, Reason: "unsupported"})
-		} else {
-			usable = append(usable, *t)
-		}
+// omitUnsupported leaves out the tools whose calls the run can't wait for.
+func (p *Plan) omitUnsupported() {
+	if p.CanPark && !p.NoQuestions {
+		return
 	}
-	return usable, omitted
+	p.Tools = slices.DeleteFunc(slices.Clone(p.Tools), func(t agent.Tool) bool {
+		omit := t.ID == tool.Ask || !p.CanPark && (resolvedOutside(&t) || p.Approvals.needed(&t))
+		if omit {
+			p.ToolsOmitted = append(p.ToolsOmitted, payload.OmittedTool{ToolID: t.ID, Reason: "unsupported"})
+		}
+		return omit
+	})
+}
+
+// resolvedOutside reports whether somebody else than the run's worker gives the outcome of t's calls.
+func resolvedOutside(t *agent.Tool) bool {
+	_, byWorker := tool.ServedBy(t)
+	return byWorker || t.ID == tool.Ask || t.ID == tool.Wait || tool.AgentOf(t) != ""
 }
 
 // digest identifies what an approval covers: the call's input, and the tool as it is defined now.
@@ -63,9 +71,9 @@ func digest(t *agent.Tool, input json.RawMessage) string {
 
 // leaveTo returns what a call waits for if its outcome comes from outside, or the reason for refusing it.
 func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCall, error) {
-	served, byWorker := tool.ServedBy(t)
-	agentID := tool.AgentOf(t)
-	if t.ID != tool.Ask && t.ID != tool.Wait && !byWorker && agentID == "" && !s.plan.Approvals.needed(t) {
+	// A call that was put up for approval stays subject to it, whatever its tool has become.
+	needsApproval := c.decided != nil || s.plan.Approvals.needed(t)
+	if !needsApproval && !resolvedOutside(t) {
 		return nil, nil
 	}
 	if err := s.plan.CheckInput(t, c.Arguments); err != nil {
@@ -75,14 +83,15 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 	if t.WaitMS > 0 {
 		open.Until = now.Add(time.Duration(t.WaitMS) * time.Millisecond)
 	}
-	if s.plan.Approvals.needed(t) {
+	if needsApproval {
 		open.Digest = digest(t, c.Arguments)
 		if approved, err := s.approved(c, open.Digest); err != nil || !approved {
 			open.Needs = run.NeedsApproval
 			return open, err
 		}
 	}
-	switch {
+	served, byWorker := tool.ServedBy(t)
+	switch agentID := tool.AgentOf(t); {
 	case t.ID == tool.Ask:
 		open.Needs = run.NeedsAnswer
 	case t.ID == tool.Wait:
@@ -166,6 +175,9 @@ func (s *State) leave(now time.Time, c *toolCall, open run.OpenCall) Action {
 func (c *toolCall) soon() bool {
 	return c.outside != nil && (c.outside.Needs == run.NeedsResult || c.outside.Needs == run.NeedsRun)
 }
+
+// slow reports whether a call waits for a person or a timer.
+func (c *toolCall) slow() bool { return c.outside != nil && !c.soon() }
 
 // withdraw returns the entries that end a call that is left to others, because the run ends.
 func (s *State) withdraw(now time.Time, c *toolCall) []Entry {

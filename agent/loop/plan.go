@@ -53,7 +53,7 @@ func (w *worker) plan() (*Plan, error) {
 		MaxSteps:  work.Request.Options.MaxSteps,
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
-		CanPark:   work.CanPark,
+		CanPark: work.CanPark, NoQuestions: work.NoQuestions,
 		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval},
 	}
 	err := w.persist(func() error {
@@ -61,12 +61,9 @@ func (w *worker) plan() (*Plan, error) {
 		if err != nil {
 			return err
 		}
-		if work.Waited && work.Origin == "" { // the rights of others are their organisation's matter
-			if work.Auth, err = w.r.o.Tenants.Renew(w.r.ctx, work.Auth); err != nil {
+		if work.Waited {
+			if work.Auth, err = w.r.o.Runs.Reauthorize(w.r.ctx, &work.Assignment); err != nil {
 				return err
-			}
-			if !work.Auth.Has(tenancy.RunsCreate) {
-				return fault.New(fault.Forbidden, "%s has lost the scope runs:create while its run waited.", work.Auth.Principal.ID).With("scope", string(tenancy.RunsCreate))
 			}
 		}
 		a, defined, err := w.r.o.Agents.Agent(w.r.ctx, work.TenantID, work.AgentID)
@@ -88,15 +85,26 @@ func (w *worker) plan() (*Plan, error) {
 		}
 		if work.CanPark { // whoever reads the journal knows that steps may overlap
 			p.MaxParallel = work.Request.Options.MaxParallelCalls
-		} else {
-			var omitted []payload.OmittedTool
-			p.Tools, omitted = p.Approvals.withoutWaiting(p.Tools)
-			p.ToolsOmitted = append(p.ToolsOmitted, omitted...)
 		}
+		p.omitUnsupported()
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		return nil
 	})
 	return p, err
+}
+
+// reauthorize looks up the rights of the run's creator after a wait during which the worker kept the
+// run. It returns next, unless the run has to fail.
+func (w *worker) reauthorize(next OutcomeKind) (Outcome, error) {
+	err := w.persist(func() (err error) {
+		w.work.Auth, err = w.r.o.Runs.Reauthorize(w.r.ctx, &w.work.Assignment)
+		return err
+	})
+	if fault.Is(err, fault.Forbidden) {
+		w.state.fatal, err = errorOf(err), nil
+	}
+	w.state.plan.MayInvoke = w.work.Auth.Has(tenancy.ToolsInvoke)
+	return Outcome{Kind: next}, err
 }
 
 // fold folds the journal's events that the state has not seen yet.

@@ -28,7 +28,7 @@ func (s *State) ask(c *toolCall, err error) error {
 	switch {
 	case !ok:
 		return err
-	case !s.plan.CanPark:
+	case !s.plan.CanPark || s.plan.NoQuestions:
 		return fault.New(fault.UnsupportedCapability, "The tool asks for further input, and this run can't wait for an answer.").With("missing", []string{"run_waiting"})
 	}
 	c.question = question{asks: asks}

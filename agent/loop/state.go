@@ -60,6 +60,8 @@ type Plan struct {
 	MaxParallel int
 	// CanPark is set if the run may wait without a worker.
 	CanPark bool
+	// NoQuestions is set if nobody could answer the run's questions.
+	NoQuestions bool
 	// Repeatable reports whether a call with an unknown outcome may be repeated.
 	Repeatable func(*agent.Tool, json.RawMessage) bool
 	// CheckInput returns an error if an input doesn't fit its tool. It is only used for calls whose outcome comes from outside.

@@ -269,6 +269,9 @@ func (s *State) pauseUntil(until time.Time, calls bool) Action {
 // adopt continues a tool call whose tool has an answer or whose worker was lost, or records that its outcome is unknown.
 func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
 	switch {
+	case c.workers == 1 && s.refusal(c) != nil: // the tool or the right to call it went while its question waited
+		s.refuse(now, c, s.refusal(c))
+		return Action{}, false
 	case c.workers != 1 && !s.repeatable(c):
 		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("It was not repeated, because the tool isn't declared idempotent.")})
 		return Action{}, false

@@ -208,7 +208,9 @@ func (w *worker) loop(action Action) (Action, error) {
 			in = w.await(&action)
 		case Wait:
 			w.wait(&action)
-			in.Kind = Waited
+			if in.Kind = Waited; w.pause.noted {
+				in, err = w.reauthorize(Waited)
+			}
 		}
 		if err != nil {
 			return action, err

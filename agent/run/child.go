@@ -47,9 +47,9 @@ func (s *Service) PrepareChild(ctx context.Context, by *Assignment, spanID strin
 	}
 	req.Context.Metadata = nil // it says something about the parent's request
 	req.SetStreamEvents(by.Request.Options.StreamEvents)
-	meta := Meta{Traceparent: event.WithSpan(by.Traceparent, event.SpanOf(event.NewTraceparent())), ParentSpan: spanID, CorrelationID: by.CorrelationID, Origin: by.Origin}
-	if by.Origin != "" { // it stays here: nobody would notice if it came back to where its parent has been
-		meta.Hops = new(int)
+	meta := Meta{
+		Traceparent: event.WithSpan(by.Traceparent, event.SpanOf(event.NewTraceparent())), ParentSpan: spanID,
+		CorrelationID: by.CorrelationID, Constraints: by.constraints(),
 	}
 	auth := by.Auth
 	args, err := s.prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)

@@ -1,8 +1,10 @@
 package run
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
@@ -31,14 +33,41 @@ func (s spent) plus(o spent) spent {
 	return spent{s.InputTokens + o.InputTokens, s.OutputTokens + o.OutputTokens, s.TotalTokens + o.TotalTokens, s.CostNUSD + o.CostNUSD}
 }
 
+// minus returns the difference, without negative amounts.
+func (s spent) minus(o spent) spent {
+	return spent{
+		max(s.InputTokens-o.InputTokens, 0), max(s.OutputTokens-o.OutputTokens, 0),
+		max(s.TotalTokens-o.TotalTokens, 0), max(s.CostNUSD-o.CostNUSD, 0),
+	}
+}
+
+// total returns what the run and all runs below it have spent.
+func (st *state) total() spent { return st.spent().plus(st.Below) }
+
+// withTotalUsage returns the payload of a final event with the member total_usage, from which the
+// origin of a run learns what its children here have spent.
+func (st *state) withTotalUsage(body []byte) ([]byte, error) {
+	sum := st.total().usage()
+	total, err := payload.Encode(&payload.Usage{
+		InputTokens: sum.InputTokens, OutputTokens: sum.OutputTokens, TotalTokens: sum.TotalTokens, CostUSD: payload.USD(sum.CostUSD),
+	})
+	return slices.Concat(body[:len(body)-1], []byte(`,"total_usage":`), total, []byte("}")), err
+}
+
+// followTotalUsage applies the total_usage in the final event of a forwarded run, if it has a valid one.
+func (st *state) followTotalUsage(body []byte) {
+	if total, err := usageIn(body, "total_usage"); err == nil && total != (spent{}) {
+		st.HasChildren, st.Below = true, total.minus(st.spent())
+	}
+}
+
 func (s spent) usage() Usage {
 	return Usage{InputTokens: s.InputTokens, OutputTokens: s.OutputTokens, TotalTokens: s.TotalTokens, CostUSD: float64(s.CostNUSD) / 1e9}
 }
 
 // spendAbove adds what st has spent since before to the sums of the runs above it.
 func (st *state) spendAbove(tx storage.Tx, before spent) error {
-	now := st.spent()
-	more := spent{now.InputTokens - before.InputTokens, now.OutputTokens - before.OutputTokens, now.TotalTokens - before.TotalTokens, now.CostNUSD - before.CostNUSD}
+	more := st.total().minus(before)
 	if more == (spent{}) {
 		return nil
 	}
@@ -63,7 +92,7 @@ func (r *Run) addFamily(s storage.Reader, st *state, tree bool) (err error) {
 	if !st.HasChildren {
 		return nil
 	}
-	r.TotalUsage = new(st.spent().plus(st.Below).usage())
+	r.TotalUsage = new(st.total().usage())
 	if tree {
 		r.Children, err = st.children(s, new(int))
 	}

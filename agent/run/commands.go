@@ -34,6 +34,7 @@ type Commands struct {
 	clear    storage.Call[clearArgs, struct{}]
 	letGo    storage.Call[letGoArgs, bool]
 	told     storage.Call[toldArgs, struct{}]
+	review   storage.Call[reviewArgs, struct{}]
 	reopen   storage.Call[reopenArgs, struct{}]
 }
 
@@ -60,6 +61,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 	c.offers = storage.Define(reg, "run.offers", evalOffers)
 	c.letGo = storage.Define(reg, "run.let_go", evalLetGo)
 	c.told = storage.Define(reg, "run.origin_told", evalTold)
+	c.review = storage.Define(reg, "run.review", evalReview)
 	c.reopen = storage.Define(reg, "run.reopen_call", evalReopen)
 	c.forget = storage.Define(reg, "run.forget_conversation", evalForget)
 	c.expire = storage.Define(reg, "run.expire", evalExpire)

@@ -63,6 +63,9 @@ type conversation struct {
 	LastRunID string `json:"last_run_id"`
 	// Waiting are the runs that wait for their turn, in their order.
 	Waiting []string `json:"waiting,omitempty"`
+	// Policy is the policy context of the latest run, which covers those of all others. It is nil
+	// if release 7bed3b09 has written the record.
+	Policy *tenancy.PolicyContext `json:"policy_context,omitempty"`
 }
 
 func conversationKey(tenantID, conversationID string) string {
@@ -107,20 +110,48 @@ func (c *conversation) unfinished(r storage.Reader, tenantID string) (*state, er
 	return st, err
 }
 
-// findConversation finds out whether the run's conversation has earlier turns, which matters for where the run can go. The error says that a
-// member of the cluster doesn't support conversations, or messages as input, yet.
-func (s *Service) findConversation(ctx context.Context, a *createArgs) error {
+// checkConversations returns an error if a member of the cluster doesn't support conversations, or
+// messages as input, yet, and the run needs them.
+func (s *Service) checkConversations(ctx context.Context, a *createArgs) error {
 	if a.Conversation == nil && !a.HasMessages {
 		return nil
 	}
-	return s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		if err := feature.Conversations.Require(r); err != nil || a.Conversation == nil {
+	return feature.Conversations.Check(ctx, s.store, storage.Read{})
+}
+
+// bindTurn adds the policy contexts of a conversation's turns to those of a new one, and reports
+// whether there are any. conversationID is "" for a run without a conversation.
+func (s *Service) bindTurn(ctx context.Context, read storage.Read, tenantID, conversationID string, to *Constraints) (continues bool, err error) {
+	if conversationID == "" {
+		return false, nil
+	}
+	err = s.store.View(ctx, read, func(r storage.Snapshot) error {
+		c, err := readConversation(r, tenantID, conversationID)
+		if continues = c != nil; !continues {
 			return err
 		}
-		c, err := readConversation(r, a.TenantID, a.Conversation.ID)
-		a.Continues = c != nil
-		return err
+		if c.Policy != nil {
+			to.Policy, err = to.Policy.Join(*c.Policy)
+			return err
+		}
+		for _, runID := range append(c.Waiting, c.LastRunID) {
+			rec, err := readRecord(r, keys{tenantID, runID})
+			if err == nil {
+				to.Policy, err = to.Policy.Join(rec.Auth.PolicyContext)
+			}
+			if err != nil && !unreadable(err) {
+				return err
+			}
+		}
+		return nil
 	})
+	return continues, err
+}
+
+// conversationChanged reports whether a turn was refused because it was prepared without another
+// one that has just been added.
+func conversationChanged(err error) bool {
+	return fault.Is(err, fault.Conflict) && fault.Of(err).Details["reason"] == "conversation_changed"
 }
 
 // turn is what a create command has found out about its run's conversation.
@@ -146,12 +177,13 @@ func (a *createArgs) findTurn(tx storage.Tx) (*turn, error) {
 		return nil, err
 	}
 	switch {
-	case a.Forwarding != nil && !a.Continues:
-		return nil, fault.New(fault.Conflict, "The conversation has just begun with another run; try again.").With("run_id", c.LastRunID)
+	case t.before != nil && a.Conversation.IfBusy == Reject:
+		return nil, t.before.errBusy(tx)
+	case a.Forwarding != nil && !a.Continues, c.Policy != nil && !a.PolicyContext.Covers(*c.Policy):
+		return nil, fault.New(fault.Conflict, "The conversation has just got another run; try again.").
+			With("run_id", c.LastRunID).With("reason", "conversation_changed")
 	case t.before == nil:
 		return t, nil
-	case a.Conversation.IfBusy == Reject:
-		return nil, t.before.errBusy(tx)
 	case len(c.Waiting) >= maxEnqueued:
 		return nil, fault.New(fault.Conflict, "%d runs of the conversation wait for their turn already, as many as may.", maxEnqueued).With("run_id", c.LastRunID)
 	}
@@ -176,7 +208,7 @@ func (t *turn) join(tx storage.Tx, a *createArgs, st *state) error {
 	if t == nil {
 		return nil
 	}
-	st.ConversationID = a.Conversation.ID
+	st.ConversationID, t.Policy = a.Conversation.ID, &a.PolicyContext
 	tx.Set(t.runsPrefix(a.TenantID)+st.listEntry(), nil)
 	switch {
 	case t.before == nil:

@@ -30,11 +30,7 @@ type Meta struct {
 	CorrelationID string
 	// Selector restricts where the run may go.
 	Selector *Selector
-	// Hops is how many organisations the run may still cross; nil means MaxHops. Via lists those that it has already crossed.
-	Hops *int
-	Via  []Hop
-	// Origin is set for the run of a call in a run from another organisation (Assignment.Origin).
-	Origin string
+	Constraints
 }
 
 // Create creates a run of an agent, or returns the one that was created with the same idempotency key (replayed). A refused
@@ -44,20 +40,20 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 	if meta.CorrelationID == "" {
 		meta.CorrelationID = by.CorrelationID
 	}
-	args, err := s.prepare(by, agentID, &req, meta)
-	if err != nil {
-		return nil, false, 0, err
+	var args *createArgs
+	var done created
+	for read := (storage.Read{}); ; read.Consistency = storage.Linearizable {
+		if args, err = s.prepareCreate(ctx, read, by, agentID, &req, meta); err != nil {
+			return nil, false, 0, err
+		}
+		if s.session != nil && s.session.Free() > 0 {
+			args.Session = s.session.ID()
+		}
+		done, index, err = s.createPlaced(ctx, args, by.Auth, &req, &meta)
+		if !conversationChanged(err) || read.Consistency == storage.Linearizable {
+			break
+		}
 	}
-	if err := s.findConversation(ctx, args); err != nil {
-		return nil, false, 0, err
-	}
-	if err := s.executable(ctx, &req); err != nil {
-		return nil, false, 0, err
-	}
-	if s.session != nil && s.session.Free() > 0 {
-		args.Session = s.session.ID()
-	}
-	done, index, err := s.createPlaced(ctx, args, by.Auth, &req, &meta)
 	if err != nil {
 		return nil, false, index, err
 	}
@@ -66,6 +62,23 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 		return r, done.RunID != args.RunID, max(index, at), err
 	}
 	return s.newRun(args, &done, &req), false, index, nil
+}
+
+// prepareCreate prepares a run that a principal asks for. It may be a turn of a conversation.
+func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenancy.Actor, agentID string, req *Request, meta Meta) (*createArgs, error) {
+	continues, err := s.bindTurn(ctx, read, by.Auth.TenantID, req.conversationID(), &meta.Constraints)
+	if err != nil {
+		return nil, err
+	}
+	args, err := s.prepare(by, agentID, req, meta)
+	if err != nil {
+		return nil, err
+	}
+	args.Continues = continues
+	if err := s.checkConversations(ctx, args); err != nil {
+		return nil, err
+	}
+	return args, s.executable(ctx, req)
 }
 
 // executable returns an error if r asks for something that a member of the cluster can't do, which would do without: a call that needs an
@@ -98,6 +111,9 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 		return nil, err
 	}
 	if auth.PolicyContext, err = tighten(auth.PolicyContext, req.PolicyContext); err != nil {
+		return nil, err
+	}
+	if auth.PolicyContext, err = auth.PolicyContext.Join(meta.Policy); err != nil {
 		return nil, err
 	}
 	args := &createArgs{

@@ -44,14 +44,8 @@ type Reason struct {
 // DryRun reports what Create would do, and changes nothing. It returns the same errors as Create for an invalid request, but
 // reports quotas, the policy's verdict and the lack of a suitable place in the result.
 func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, req Request) (*DryRun, error) {
-	args, err := s.prepare(by, agentID, &req, Meta{})
+	args, err := s.prepareCreate(ctx, storage.Read{}, by, agentID, &req, Meta{})
 	if err != nil {
-		return nil, err
-	}
-	if err := s.findConversation(ctx, args); err != nil {
-		return nil, err
-	}
-	if err := s.executable(ctx, &req); err != nil {
 		return nil, err
 	}
 	if err := s.checkFiles(ctx, args.TenantID, &req.Input); err != nil {

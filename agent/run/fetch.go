@@ -116,8 +116,12 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 		if due || renew {
 			args.WaitMS = max(time.Until(end).Milliseconds(), 0)
 			got, index, err := s.commands.fetch.Do(ctx, s.store, "", args)
-			if err != nil || len(got.Calls)+len(got.Canceled) > 0 {
-				return &got, index, err
+			if err != nil {
+				return nil, index, err
+			}
+			if len(got.Calls)+len(got.Canceled) > 0 {
+				got.Calls = slices.Clone(got.Calls) // a command's result may be shared
+				return &got, index, s.dropForbidden(ctx, tenantID, &got)
 			}
 			renew = false
 		}

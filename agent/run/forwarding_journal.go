@@ -79,11 +79,14 @@ func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
 	if err := readable(event.Type(v.Type), v.Payload); err != nil {
 		return fault.Invalid("events", "The payload of a %s can't be read: %v", v.Type, err)
 	}
-	before := st.spent()
+	before := st.total()
 	if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())
 	}
 	tx.Set(event.Key(st.tenantID, st.runID, st.Sequence), raw)
+	if st.Status.Final() {
+		st.followTotalUsage(v.Payload)
+	}
 	if err := st.followWait(tx, f, event.Type(v.Type), v.Payload, at); err != nil {
 		return err
 	}

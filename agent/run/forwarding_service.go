@@ -30,6 +30,8 @@ type Forward struct {
 	TenantDeleted bool
 	// Waits says that the run waits for calls at its executor.
 	Waits bool
+	// Forbidden is set if the run's creator lost its rights while the run waited. Nothing more may be sent.
+	Forbidden *fault.Error
 	// Outcomes are those that people here have given to calls at the executor and that its journal doesn't have yet.
 	Outcomes []Call
 	// Last is the journal's last sequence number, and LastID the id of that event.
@@ -59,15 +61,14 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 			return err
 		}
 		f.Forwarding = *fwd
-		if f.Assignment, err = readAssignment(r, l); err != nil {
+		if f.Assignment, err = st.assignment(r); err != nil {
 			return err
 		}
-		before, err := st.history(r, maxMessageBytes)
+		before, err := st.history(r, f.Auth.PolicyContext, maxMessageBytes)
 		if err != nil {
 			return err
 		}
 		f.Input = f.Request.Input.After(before.Messages)
-		f.Deadline = timeOf(st.DeadlineMS) // which moves while a run waits for its turn
 		f.Unsent = f.Phase == Offered && f.Attempt == 1 && f.FirstEpoch == l.Epoch
 		if f.Waits = st.phase() == awaitingCalls; !st.Status.Final() {
 			if f.Outcomes, err = st.unsentOutcomes(r); err != nil {
@@ -98,6 +99,11 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 		}
 		return err
 	})
+	if err == nil && f.Waited && !f.Ended && (f.Phase == Offered || f.Waits || len(f.Outcomes) > 0) {
+		if f.Auth, err = s.Reauthorize(ctx, &f.Assignment); fault.Is(err, fault.Forbidden) {
+			f.Forbidden, err = fault.Of(err), nil
+		}
+	}
 	return f, err
 }
 

@@ -7,9 +7,11 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Limits on what is read of journals as messages, in bytes.
@@ -38,12 +40,12 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 		if err != nil {
 			return err
 		}
-		before, err := st.history(r, maxHistory)
+		own, err := st.transcript(r, maxOwn)
 		if err != nil {
 			return err
 		}
-		own, _, err := st.messages(r, maxOwn)
-		before.Messages = append(before.Messages, own...)
+		before, err := st.history(r, own.policy, maxHistory)
+		before.Messages = append(before.Messages, own.messages...)
 		h = &before
 		return err
 	})
@@ -51,8 +53,11 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 }
 
 // history returns the messages of the runs before st in its conversation, as many of the latest runs as have up to limit bytes.
-func (st *state) history(r storage.Reader, limit int) (h History, err error) {
+// It ends before a run that policy, which is that of st, doesn't cover. A new turn inherits the
+// policy of all others, so that only happens if a stricter one was put ahead of st.
+func (st *state) history(r storage.Reader, policy tenancy.PolicyContext, limit int) (h History, err error) {
 	var turns [][]model.Message
+	refused := false // whether policy has refused a call whose new messages included the end of this run
 	for previous := st.Previous; previous != ""; {
 		one, err := readState(r, keys{st.tenantID, previous})
 		if unreadable(err) {
@@ -61,14 +66,18 @@ func (st *state) history(r storage.Reader, limit int) (h History, err error) {
 		if err != nil {
 			return h, err
 		}
-		messages, size, err := one.messages(r, limit)
+		t, err := one.transcript(r, limit)
 		if err != nil && !unreadable(err) {
 			return h, err
 		}
-		if limit -= size; err != nil || limit < 0 {
+		if err != nil || t.size > limit || !policy.Covers(t.policy) {
 			break
 		}
-		turns, previous = append(turns, messages), one.Previous
+		if refused = t.blocked || refused && one.Status != Completed; refused {
+			t.dropRefused()
+			refused = t.accepted == 0
+		}
+		turns, previous, limit = append(turns, t.messages), one.Previous, limit-t.size
 	}
 	h.Dropped = st.Earlier - int64(len(turns))
 	slices.Reverse(turns)
@@ -76,41 +85,53 @@ func (st *state) history(r storage.Reader, limit int) (h History, err error) {
 	return h, nil
 }
 
-// messages returns the messages of a run, and their size. It stops when they have more than limit bytes.
-func (st *state) messages(r storage.Reader, limit int) ([]model.Message, int, error) {
+// transcript returns the messages of a run. It stops when they have more than limit bytes.
+func (st *state) transcript(r storage.Reader, limit int) (*transcript, error) {
 	rec, err := readRecord(r, st.keys)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	req, err := rec.request()
 	if err != nil {
-		return nil, 0, broken("request", st.keys, err)
+		return nil, broken("request", st.keys, err)
 	}
-	t := transcript{outcomes: make(map[string]string), begun: make(map[string]bool)}
+	t := &transcript{policy: rec.Auth.PolicyContext, outcomes: make(map[string]string), begun: make(map[string]bool)}
 	t.add(req.Input.ForModel()...)
 	for n := uint64(1); n <= st.Sequence && t.size <= limit; n++ {
 		raw, err := r.Get(event.Key(st.tenantID, st.runID, n))
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		v, err := event.ScanOwn(raw)
 		if err != nil {
-			return nil, 0, broken(fmt.Sprint("event ", n), st.keys, err)
+			return nil, broken(fmt.Sprint("event ", n), st.keys, err)
 		}
 		if err := t.fold(&v); err != nil {
-			return nil, 0, broken(fmt.Sprint("event ", n), st.keys, err)
+			return nil, broken(fmt.Sprint("event ", n), st.keys, err)
 		}
 	}
-	return t.messages, t.size, nil
+	return t, nil
 }
 
 // transcript collects a run's messages from its journal.
 type transcript struct {
 	messages []model.Message
-	size     int                // of the messages, in bytes
-	calls    []payload.ToolCall // of the latest answer, until all have their outcomes
-	outcomes map[string]string  // by the calls' ids
-	begun    map[string]bool    // by the ids of calls that may have had their effect
+	size     int                   // of the messages, in bytes
+	calls    []payload.ToolCall    // of the latest answer, until all have their outcomes
+	outcomes map[string]string     // by the calls' ids
+	begun    map[string]bool       // by the ids of calls that may have had their effect
+	policy   tenancy.PolicyContext // of the run
+	accepted int                   // how many of the messages a model has answered
+	blocked  bool                  // the run failed because policy refused something
+}
+
+// dropRefused leaves only the messages that have passed the policy. Any other might be what it has
+// refused, and would be refused in every later turn.
+func (t *transcript) dropRefused() {
+	if t.messages = t.messages[:t.accepted]; t.accepted > 0 {
+		const note = "(The rest of this turn is left out, because policy refused it. Tool calls in it may have had their effect.)"
+		t.messages = append(t.messages, model.Message{Role: "assistant", Content: note})
+	}
 }
 
 func (t *transcript) add(messages ...model.Message) {
@@ -139,6 +160,7 @@ func (t *transcript) fold(v *event.View) error {
 	switch body := body.(type) {
 	case *payload.ModelCompleted:
 		if body.Error == nil && body.Output != nil {
+			t.accepted = len(t.messages)
 			t.add(body.Output.ForModel())
 			t.calls = body.Output.ToolCalls
 		}
@@ -151,6 +173,7 @@ func (t *transcript) fold(v *event.View) error {
 	case *payload.RunCompleted:
 		t.end(string(body.Output.Text))
 	case *payload.RunFailed:
+		t.blocked = body.Error.Code == fault.PolicyBlocked
 		t.end("(I could not answer: the run failed. " + string(body.Error.Message) + ")")
 	case *payload.RunCanceled:
 		t.end("(I did not answer: the run was canceled.)")

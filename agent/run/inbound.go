@@ -122,6 +122,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", maxPrefix)
 	}
 	a.Request.Conversation = nil // it belongs to the origin
+	a.Meta.Origin = a.Origin.name()
 	args, err := s.prepare(a.By, a.AgentID, &a.Request, a.Meta)
 	if err != nil {
 		return nil, err
@@ -129,7 +130,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if len(args.Files) > 0 {
 		return nil, errNoFiles()
 	}
-	if err := s.findConversation(ctx, args); err != nil {
+	if err := s.checkConversations(ctx, args); err != nil {
 		return nil, err
 	}
 	if a.Waiting {

@@ -19,7 +19,7 @@ import (
 type Filter struct {
 	AgentID string
 	Status  Status
-	// UserID is that of the run's context.
+	// UserID is that of the run's context. It selects no runs of other organisations, whose users are others.
 	UserID         string
 	ConversationID string
 
@@ -211,13 +211,11 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 				before, jumped = next+"\x00", true
 				continue
 			}
-			if f.Status == StatusWaiting {
-				if waits, err := waiting(r, tenantID, entry); err != nil {
-					return nil, "", err
-				} else if !waits {
-					before = entry
-					continue
-				}
+			if ok, err := f.matches(r, tenantID, entry); err != nil {
+				return nil, "", err
+			} else if !ok {
+				before = entry
+				continue
 			}
 			if len(entries) == limit {
 				return entries, entries[limit-1], nil
@@ -234,18 +232,29 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 	return entries, before, nil
 }
 
-// waiting reports whether the run of an entry waits for something before it goes on.
-func waiting(r storage.Reader, tenantID, entry string) (bool, error) {
+// matches applies to the run of an entry what no index covers: whether it waits, and whether its
+// user is one of this organisation.
+func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err error) {
+	if f.Status != StatusWaiting && f.UserID == "" {
+		return true, nil
+	}
 	_, runID, _ := strings.Cut(entry, "/")
 	st, err := readState(r, keys{tenantID, runID})
-	if unreadable(err) || err == nil && st.Status.Final() {
+	ok = err == nil && (f.UserID == "" || !st.Remote.in()) && (f.Status != StatusWaiting || !st.Status.Final())
+	if ok && f.UserID != "" && st.ParentID != "" {
+		var rec *record
+		rec, err = readRecord(r, st.keys)
+		ok = err == nil && rec.Origin == ""
+	}
+	if ok && f.Status == StatusWaiting {
+		var w *Waiting
+		w, err = st.waitsFor(r, new(Placement))
+		ok = w != nil
+	}
+	if unreadable(err) {
 		return false, nil
 	}
-	if err != nil {
-		return false, err
-	}
-	w, err := st.waitsFor(r, new(Placement))
-	return w != nil, err
+	return ok, err
 }
 
 // onAll returns entry if it is on all lists. Otherwise it returns the next older entry of a list that lacks it, or "" if there is

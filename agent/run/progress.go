@@ -47,9 +47,12 @@ func (p *Progress) Next(t event.Type, body []byte, at time.Time) error {
 	case event.ModelRequested:
 		next.Summary.ModelCalls++
 	case event.ModelCompleted:
-		if err := next.add(body); err != nil {
+		more, err := usageIn(body, "usage")
+		if err != nil {
 			return err
 		}
+		sum := next.spent().plus(more)
+		next.InputTokens, next.OutputTokens, next.TotalTokens, next.CostNUSD = sum.InputTokens, sum.OutputTokens, sum.TotalTokens, sum.CostNUSD
 	case event.CancelRequested:
 		next.CancelMS = ms
 	case event.RunCanceled:
@@ -107,29 +110,25 @@ func orNew(s Status) Status {
 // maxCount limits the tokens and nano-dollars of one call, so that sums can't overflow.
 const maxCount = 1e15
 
-// add adds the usage in the payload of a model.completed event.
-func (p *Progress) add(completed []byte) error {
+// usageIn returns the usage in a member of a payload, which is zero if there is no such member.
+func usageIn(body []byte, member string) (spent, error) {
 	var u payload.Usage
-	err := event.Members(completed, func(key, value []byte) error {
-		if string(key) != "usage" {
+	err := event.Members(body, func(key, value []byte) error {
+		if string(key) != member {
 			return nil
 		}
 		return json.Unmarshal(value, &u)
 	})
 	if err != nil {
-		return fmt.Errorf("run: usage can't be read: %w", err)
+		return spent{}, fmt.Errorf("run: usage can't be read: %w", err)
 	}
 	if least, most := min(u.InputTokens, u.OutputTokens, u.TotalTokens), max(u.InputTokens, u.OutputTokens, u.TotalTokens); least < 0 || most > maxCount {
-		return errors.New("run: usage has counts that are out of range")
+		return spent{}, errors.New("run: usage has counts that are out of range")
 	}
 	cost := math.Round(float64(u.CostUSD) * 1e9)
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(float64(u.CostUSD), 'f', -1, 64), ".")
 	if cost < 0 || cost > maxCount || len(decimals) > 9 {
-		return fmt.Errorf("run: cost %v is not an amount with at most nine decimals", u.CostUSD)
+		return spent{}, fmt.Errorf("run: cost %v is not an amount with at most nine decimals", u.CostUSD)
 	}
-	p.InputTokens += u.InputTokens
-	p.OutputTokens += u.OutputTokens
-	p.TotalTokens += u.TotalTokens
-	p.CostNUSD += int64(cost)
-	return nil
+	return spent{u.InputTokens, u.OutputTokens, u.TotalTokens, int64(cost)}, nil
 }

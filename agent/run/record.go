@@ -23,7 +23,7 @@ type record struct {
 	StackID       string          `json:"stack_id"` // of the node that received the request
 	Organization  string          `json:"organization"`
 	Key           string          `json:"key,omitempty"` // of the idempotency record
-	// Origin is that of the run whose call created this one, if that came from another organisation.
+	// Origin is Constraints.Origin. Releases up to 7bed3b09 store it only for children.
 	Origin string `json:"origin,omitempty"`
 }
 

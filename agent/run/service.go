@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // Session is this node's offer to execute runs.
@@ -41,6 +42,9 @@ type Options struct {
 	Placer Placer
 	// Files, if set, describes the files that messages name. Without it, messages can't name any.
 	Files Files
+	// Principals and Peerings, if set, look up rights after a wait. Without them, a run keeps its rights.
+	Principals Principals
+	Peerings   Peerings
 	// CheckAnswer, if set, checks an answer against the schema in the input of its call.
 	CheckAnswer func(input, output json.RawMessage) error
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
@@ -65,10 +69,13 @@ type Service struct {
 	policy     Policy
 	placer     Placer
 	files      Files
+	principals Principals
+	peerings   Peerings
 	answers    func(input, output json.RawMessage) error
 	schemas    func(schema json.RawMessage) error
 	log        *zap.Logger
 	reconciler *reconciler
+	review     *leader.Task
 	fetches    *fetches
 }
 
@@ -83,16 +90,19 @@ func New(o Options) *Service {
 	if o.Resumed == nil {
 		o.Resumed = func() time.Time { return time.Time{} }
 	}
-	return &Service{
+	s := &Service{
 		store: o.Store, commands: o.Commands, stackID: o.StackID, org: o.Organization, region: o.Region,
 		session: o.Session, policy: o.Policy, placer: o.Placer, files: o.Files, answers: o.CheckAnswer, schemas: o.CheckOutputSchema, log: o.Logger, reconciler: newReconciler(&o),
-		fetches: newFetches(o.Store),
+		fetches: newFetches(o.Store), principals: o.Principals, peerings: o.Peerings,
 	}
+	s.review = s.startReview()
+	return s
 }
 
 // Close stops watching the store. The leader tasks end with the store.
 func (s *Service) Close() {
 	s.reconciler.close()
+	s.review.Close()
 	s.fetches.stop()
 }
 

@@ -243,7 +243,14 @@ func (st *state) item() queue.Item {
 
 // append adds one event to the journal and updates the progress.
 func (st *state) append(tx storage.Tx, d *event.Draft) error {
-	at, before := tx.Now(), st.spent()
+	at, before := tx.Now(), st.total()
+	if d.Type.Final() && st.Remote.in() && st.HasChildren {
+		final, err := *d, error(nil)
+		if final.Payload, err = st.withTotalUsage(d.Payload); err != nil {
+			return err
+		}
+		d = &final
+	}
 	if err := st.Next(d.Type, d.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())
 	}

@@ -109,7 +109,11 @@ func (st *state) waitsFor(r storage.Reader, place *Placement) (*Waiting, error) 
 		}
 		return w, err
 	case p == awaitingSlot:
-		return &Waiting{For: ForQuota, Limit: "max_concurrent_runs"}, nil
+		g, err := st.grant(r)
+		if g != nil && g.Limit >= 0 {
+			return &Waiting{For: ForQuota, Limit: "grant.max_concurrent_runs"}, err
+		}
+		return &Waiting{For: ForQuota, Limit: "max_concurrent_runs"}, err
 	case p == awaitingModel:
 		return &Waiting{For: ForModel, Until: timeOrNil(st.modelRetryMS())}, nil
 	case p == awaitingCalls:

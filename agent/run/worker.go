@@ -34,6 +34,10 @@ type Assignment struct {
 	Deadline      time.Time
 	// Origin is the organisation and the tenant that the run comes from, or the run above it; "" for one of this cluster.
 	Origin string
+	// Waited is set if the run may continue long after it was created, and needs Reauthorize.
+	Waited bool
+
+	startedRemotely bool
 }
 
 // Work is everything a worker needs to begin or continue a run.
@@ -49,10 +53,10 @@ type Work struct {
 	// CanPark is set if the run may leave calls to others. Open are those calls that have no outcome yet, and Approved has the digests of
 	// the calls that were approved, by their ids.
 	CanPark bool
-	// Waited is set if the run has left calls to others, and may go on long after it was created.
-	Waited   bool
-	Open     []WaitingCall
-	Approved map[string]string
+	// NoQuestions is set for a run below a peer's: its questions would not reach that peer's people.
+	NoQuestions bool
+	Open        []WaitingCall
+	Approved    map[string]string
 	// Questions has what the tools want back that have asked something, by the ids of their calls.
 	Questions map[string]json.RawMessage
 }
@@ -87,8 +91,9 @@ type Append struct {
 	ModelBack bool `json:"model_back,omitempty"`
 }
 
-func readAssignment(r storage.Reader, l Lease) (a Assignment, err error) {
-	rec, err := readRecord(r, keys{l.TenantID, l.RunID})
+// assignment reads the run's record.
+func (st *state) assignment(r storage.Reader) (a Assignment, err error) {
+	rec, err := readRecord(r, st.keys)
 	if err != nil {
 		return a, err
 	}
@@ -97,10 +102,18 @@ func readAssignment(r storage.Reader, l Lease) (a Assignment, err error) {
 		return a, err
 	}
 	a = Assignment{
-		Lease: l, AgentID: rec.AgentID, Auth: rec.Auth, Request: req, Traceparent: rec.Traceparent, CorrelationID: rec.CorrelationID,
-		CreatedAt: timeOf(rec.CreatedMS), Deadline: timeOf(rec.DeadlineMS), Origin: rec.Origin,
+		Lease: st.lease(), AgentID: rec.AgentID, Auth: rec.Auth, Request: req, Traceparent: rec.Traceparent,
+		CorrelationID: rec.CorrelationID, CreatedAt: timeOf(rec.CreatedMS), Deadline: timeOf(st.DeadlineMS),
+		Origin: rec.Origin, Waited: st.hasWaited(time.Now()), startedRemotely: st.Remote.out() && st.StartedMS != 0,
 	}
 	a.Auth.HomeTenantID = rec.HomeTenantID
+	if st.Remote.in() && a.Origin == "" {
+		in, err := readInbound(r, st.keys)
+		if err != nil {
+			return a, err
+		}
+		a.Origin = in.name()
+	}
 	return a, nil
 }
 
@@ -122,7 +135,7 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 		if err != nil {
 			return err
 		}
-		if w.Assignment, err = readAssignment(r, l); err != nil {
+		if w.Assignment, err = st.assignment(r); err != nil {
 			return err
 		}
 		if st.Reserved != "" {
@@ -135,20 +148,12 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 				return err
 			}
 		}
-		w.Deadline = timeOf(st.DeadlineMS) // it moves while a run waits for calls
 		w.CanPark = (!st.Remote.in() || st.Remote.waits()) && feature.WaitingRuns.Require(r) == nil
-		w.Waited = st.HasCalls && st.Epoch > 1
+		w.NoQuestions = w.Origin != "" && st.ParentID != ""
 		if err := st.readOutside(r, w); err != nil {
 			return err
 		}
-		if st.Remote.in() {
-			in, err := readInbound(r, k)
-			if err != nil {
-				return err
-			}
-			w.Origin = in.TrustDomain + "/" + in.TenantID
-		}
-		if w.History, err = st.history(r, maxHistory); err != nil {
+		if w.History, err = st.history(r, w.Auth.PolicyContext, maxHistory); err != nil {
 			return err
 		}
 		w.Journal, err = readJournal(r, k, 0, st.Sequence)

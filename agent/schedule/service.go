@@ -147,14 +147,18 @@ func (s *Service) setStatus(ctx context.Context, by tenancy.Actor, scheduleID, s
 	return &done, index, nil
 }
 
-// Trigger creates a run at once, whatever else the schedule says. The run belongs to by. Requests with the same key, unless it is
+// Trigger creates a run at once, whatever else the schedule says. The run belongs to by,
+// and is bound by the schedule's policy context too. Requests with the same key, unless it is
 // empty, create one run.
 func (s *Service) Trigger(ctx context.Context, by tenancy.Actor, scheduleID, key string, meta run.Meta) (*run.Run, uint64, error) {
-	v, index, err := s.Get(ctx, storage.Read{}, by.Auth.TenantID, scheduleID)
+	v, index, err := s.records.Get(ctx, storage.Read{}, by.Auth.TenantID, scheduleID)
 	if err != nil {
 		return nil, index, err
 	}
 	agentID, req, err := v.request()
+	if err == nil {
+		meta.Constraints, err = req.Detach(&v.Auth)
+	}
 	if err != nil {
 		return nil, index, err
 	}

@@ -21,7 +21,11 @@ const kvNamespace = "kv"
 func RunNamespace(runID string) string { return kvNamespace + ".run." + runID }
 
 // namespace returns the memory namespace of the owner that the agent's definition names. Nothing in it comes from the model.
-func (in *Invocation) namespace() (string, error) {
+// A run from another organisation needs scope for it.
+func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
+	if in.User.Origin != "" && !in.Auth.Has(scope) {
+		return "", fault.New(fault.Forbidden, "The grant doesn't give the scope %s.", scope).With("scope", string(scope))
+	}
 	switch in.MemoryOwner {
 	case "":
 		return kvNamespace, nil
@@ -49,7 +53,7 @@ type memoryKV struct{ store *memory.Store }
 
 // PutKV implements KV.
 func (m memoryKV) PutKV(ctx context.Context, in *Invocation, key string, value json.RawMessage) error {
-	namespace, err := in.namespace()
+	namespace, err := in.namespace(tenancy.MemoryWrite)
 	if err != nil {
 		return err
 	}
@@ -60,7 +64,7 @@ func (m memoryKV) PutKV(ctx context.Context, in *Invocation, key string, value j
 
 // GetKV implements KV.
 func (m memoryKV) GetKV(ctx context.Context, in *Invocation, key string) (json.RawMessage, error) {
-	namespace, err := in.namespace()
+	namespace, err := in.namespace(tenancy.MemoryRead)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -192,12 +193,13 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 	if m.ContextID != "" && m.ContextID != contextOf(run) {
 		return "", fault.Invalid("params.message.contextId", "The task belongs to another context.")
 	}
+	open, err := q.open(ctx, run)
+	if err != nil {
+		return "", err
+	}
 	callID, outcome := m.named()
 	if callID == "" {
-		open, err := q.open(ctx, run)
 		switch {
-		case err != nil:
-			return "", err
 		case run.Final():
 			return "", &protocolError{unsupportedOperation, "The task has ended. Leave out taskId and keep contextId to go on with the conversation."}
 		case len(open) == 0:
@@ -207,10 +209,14 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 			return "", err
 		}
 	}
-	_, err = q.api.ResolveCall(ctx, run.ID, callID, outcome)
+	asker := run.ID
+	if i := slices.IndexFunc(open, func(c client.OpenCall) bool { return c.ID == callID }); i >= 0 {
+		asker = open[i].RunID
+	}
+	_, err = q.api.ResolveCall(ctx, asker, callID, outcome)
 	if text := m.text(); fault.Is(err, fault.InvalidRequest) && len(outcome.Output) > 0 && json.Valid([]byte(text)) {
 		// The question's schema may want a number, and many clients only have words.
-		_, err = q.api.ResolveCall(ctx, run.ID, callID, client.Resolve{Output: json.RawMessage(text)})
+		_, err = q.api.ResolveCall(ctx, asker, callID, client.Resolve{Output: json.RawMessage(text)})
 	}
 	return run.ID, err
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -104,6 +105,8 @@ func (q *request) task(ctx context.Context, run *client.Run) (*task, error) {
 			return nil, err
 		}
 		t.ask(open)
+		t.delegated = run.Waiting != nil &&
+			slices.ContainsFunc(run.Waiting.Calls, func(c client.WaitingCall) bool { return c.ChildRunID != "" })
 	}
 	return t, nil
 }
@@ -154,9 +157,9 @@ func output(run *client.Run) []part {
 	return []part{textPart(run.Output.Text)}
 }
 
-// open returns the calls of a run to which its client can give an outcome.
+// open returns the calls to which the client can give an outcome: those of the run, and of the runs below it.
 func (q *request) open(ctx context.Context, run *client.Run) ([]client.OpenCall, error) {
-	if run.Waiting == nil || !slices.ContainsFunc(run.Waiting.Calls, asks) {
+	if run.Waiting == nil || len(run.Waiting.Calls) == 0 {
 		return nil, nil
 	}
 	var open []client.OpenCall
@@ -164,16 +167,11 @@ func (q *request) open(ctx context.Context, run *client.Run) ([]client.OpenCall,
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(run.Waiting.Calls, func(w client.WaitingCall) bool { return w.ID == c.ID && asks(w) }) {
+		if c.Needs == "approval" || c.Needs == "answer" { // the list lacks those that a peer resolves
 			open = append(open, c)
 		}
 	}
 	return open, nil
-}
-
-// asks reports whether a call waits for somebody at this organisation to approve or to answer.
-func asks(c client.WaitingCall) bool {
-	return c.Peer == "" && (c.Needs == "approval" || c.Needs == "answer")
 }
 
 // cancel cancels a task, and returns it as it is then: usually canceled, unless a step takes longer.
@@ -209,12 +207,15 @@ func (q *request) watch(ctx context.Context, t *task, emit emit) error {
 	q.Params = nil // a run may take long, and a message is large if it has files
 	q.Release()
 	var text bytes.Buffer // what the client has of the answer
-	for f, err := range q.api.Follow(ctx, t.ID, q.After) {
+	for f, err := range q.follow(ctx, t) {
 		switch {
 		case err != nil:
 			return err
+		case f.Event == nil && t.delegated:
+			if rests, err := q.look(ctx, t, 0, text.String(), emit); err != nil || rests {
+				return err
+			}
 		case f.Event == nil:
-			continue
 		case f.Delta():
 			var delta struct {
 				Text string `json:"text"`
@@ -239,6 +240,40 @@ func (q *request) watch(ctx context.Context, t *task, emit emit) error {
 	return err
 }
 
+// follow yields the frames of a task's run, and an empty one each second: the question of a run
+// below it causes no event.
+func (q *request) follow(ctx context.Context, t *task) iter.Seq2[client.Frame, error] {
+	return func(yield func(client.Frame, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		frames, tick := make(chan client.Frame), time.NewTicker(time.Second)
+		var failed error
+		go func(runID string) {
+			defer close(frames)
+			for f, err := range q.api.Follow(ctx, runID, q.After) {
+				if failed = err; err == nil {
+					frames <- f
+				}
+			}
+		}(t.ID)
+		defer func() {
+			tick.Stop()
+			cancel()
+			for range frames { // until the goroutine has ended
+			}
+		}()
+		for f, open := (client.Frame{}), true; open && yield(f, nil); {
+			select {
+			case f, open = <-frames:
+			case <-tick.C:
+				f = client.Frame{}
+			}
+			if !open && failed != nil {
+				yield(f, failed)
+			}
+		}
+	}
+}
+
 // look emits how a task differs from t, which it then updates, and reports whether nothing more will happen. Events only say when to look: those
 // that are older than t then change nothing.
 func (q *request) look(ctx context.Context, t *task, sequence uint64, sent string, emit emit) (rests bool, err error) {
@@ -250,6 +285,7 @@ func (q *request) look(ctx context.Context, t *task, sequence uint64, sent strin
 	if err != nil {
 		return false, err
 	}
+	t.delegated = now.delegated
 	if now.Status.State == t.Status.State && (now.Status.Message == nil || t.Status.Message != nil && now.Status.Message.MessageID == t.Status.Message.MessageID) {
 		return false, nil
 	}

@@ -79,6 +79,8 @@ type task struct {
 	ContextID string     `json:"contextId"`
 	Status    status     `json:"status"`
 	Artifacts []artifact `json:"artifacts,omitempty"`
+
+	delegated bool // the run waits for a child
 }
 
 type status struct {

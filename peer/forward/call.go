@@ -118,7 +118,9 @@ func (f *Forwarder) claims(it *run.Forward) trust.ForwardClaims {
 	target := it.Target()
 	scopes := slices.Clone(seeing[:])
 	for _, s := range doing {
-		if it.Auth.Has(s) {
+		// A key of this organisation needs no memory scopes for the memory tools, here or there.
+		own := it.Origin == "" && (s == tenancy.MemoryRead || s == tenancy.MemoryWrite)
+		if it.Auth.Has(s) || own && it.Auth.Has(tenancy.ToolsInvoke) {
 			scopes = append(scopes, s)
 		}
 	}

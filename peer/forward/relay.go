@@ -115,9 +115,10 @@ func (r *relay) advance() error {
 	return r.conclude()
 }
 
-// load reads the run, and starts to forward a cancel if one was requested. It returns errDone if there is nothing left to do.
+// load reads the run, and starts to forward a cancel if one was requested. It ends a run whose creator
+// has lost its rights. It returns errDone if there is nothing left to do.
 func (r *relay) load() error {
-	return r.store(func() error {
+	err := r.store(func() error {
 		it, err := r.f.o.Runs.LoadForward(r.ctx, r.lease)
 		if err != nil {
 			return err
@@ -134,11 +135,15 @@ func (r *relay) load() error {
 			r.canceling = true
 			r.f.relays.Go(func() { r.sendCancel(it) })
 		}
-		if it.Phase == run.Accepted {
+		if it.Phase == run.Accepted && it.Forbidden == nil {
 			r.sendOutcomes(it)
 		}
 		return nil
 	})
+	if err == nil && r.it.Forbidden != nil {
+		return r.endHere("ended", r.it.Forbidden)
+	}
+	return err
 }
 
 // valid returns errDone if the lease may have passed to another node.

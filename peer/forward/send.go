@@ -111,7 +111,7 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 	it := r.it
 	wanted, err := storage.Encode(RunRequest{
-		AgentID: it.AgentID, Input: it.Input, Context: it.Request.Context, Tooling: it.Request.Tooling, Options: it.Options(),
+		AgentID: it.AgentID, Input: it.Input, Context: it.ForwardedContext(), Tooling: it.Request.Tooling, Options: it.Options(),
 		IdempotencyKey: it.Request.IdempotencyKey,
 	})
 	if err != nil {

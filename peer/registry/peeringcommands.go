@@ -56,6 +56,9 @@ type PeeringResult struct {
 	Peering Peering `json:"peering"`
 }
 
+// PeeringKeys is the prefix of the peerings' records.
+const PeeringKeys = peeringKeys
+
 // putPeering stores a changed peering and appends the change to the platform's audit chain.
 func putPeering(tx storage.Tx, p *Peering, by tenancy.By, action string, details map[string]any) error {
 	p.UpdatedAt = tx.Now()

@@ -1,0 +1,145 @@
+package run
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Principals looks up the rights of this organisation's principals.
+type Principals interface {
+	// Renew returns auth with the rights that its principal still has, or fault.Forbidden.
+	Renew(ctx context.Context, auth tenancy.Auth) (tenancy.Auth, error)
+}
+
+// Peerings looks up the rights of other organisations.
+type Peerings interface {
+	// Prefix returns the store prefix under which they change.
+	Prefix() string
+	// Revoked reports whether a peering has ended for good.
+	Revoked(r storage.Reader, peeringID string) (bool, error)
+	// Renew returns auth with the rights that the grant still gives a run of agentID, or
+	// fault.Forbidden. It leaves auth unchanged while there is no grant: the run then gets no slot.
+	Renew(r storage.Reader, from *Origin, agentID string, auth tenancy.Auth) (tenancy.Auth, error)
+}
+
+// startsWithin is how long a run may be queued before that counts as a wait.
+const startsWithin = time.Second
+
+// hasWaited reports whether the rights of the run's creator have to be looked up before it continues.
+func (st *state) hasWaited(now time.Time) bool {
+	return st.HasWaited || st.HasCalls && st.Epoch > 1 ||
+		st.StartedMS == 0 && now.Sub(timeOf(st.CreatedMS)) > startsWithin
+}
+
+// Reauthorize returns the rights that the run's creator still has. The error is fault.Forbidden if
+// the run may not continue.
+func (s *Service) Reauthorize(ctx context.Context, a *Assignment) (tenancy.Auth, error) {
+	switch {
+	case a.Origin != "" && s.peerings != nil:
+		return s.reauthorizePeer(ctx, a)
+	case a.Origin != "" || s.principals == nil:
+		return a.Auth, nil
+	}
+	auth, err := s.principals.Renew(ctx, a.Auth)
+	if err != nil {
+		return a.Auth, err
+	}
+	needed := []tenancy.Scope{tenancy.RunsCreate}
+	if !a.Auth.Has(tenancy.RunsCreate) {
+		needed[0] = tenancy.RunsForward
+	}
+	if a.startedRemotely { // its executor keeps the scopes that it was sent with
+		needed = append(needed, tenancy.ToolsInvoke, tenancy.ModelsInvoke)
+	}
+	for _, scope := range needed {
+		if a.Auth.Has(scope) && !auth.Has(scope) {
+			lost := fault.New(fault.Forbidden, "%s has lost the scope %s while its run waited.", auth.Principal.ID, scope)
+			return a.Auth, lost.With("scope", string(scope))
+		}
+	}
+	return auth, nil
+}
+
+func (s *Service) reauthorizePeer(ctx context.Context, a *Assignment) (auth tenancy.Auth, err error) {
+	auth = a.Auth
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := readState(r, keys{a.TenantID, a.RunID})
+		if err != nil {
+			return err
+		}
+		root, in, err := st.inboundRoot(r)
+		if err != nil || in == nil { // an orphan, which is being canceled
+			return err
+		}
+		if revoked, err := s.peerings.Revoked(r, in.PeeringID); err != nil {
+			return err
+		} else if revoked {
+			return errPeeringRevoked()
+		}
+		if tenant, err := s.commands.tenants.Tenant(r, a.TenantID); err != nil {
+			return err
+		} else if tenant.Status != tenancy.Active {
+			return errDisabled()
+		}
+		auth, err = s.peerings.Renew(r, &in.Origin, root.AgentID, a.Auth)
+		return err
+	})
+	return auth, err
+}
+
+func errPeeringRevoked() *fault.Error {
+	return fault.New(fault.Forbidden, "The peering that the run came by was revoked.").With("reason", "peering_revoked")
+}
+
+// dropForbidden removes the calls from a fetch that waited for their tool worker while their runs
+// lost the right to make them, and ends them with an error.
+func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetched) (err error) {
+	got.Calls = slices.DeleteFunc(got.Calls, func(c FetchedCall) bool {
+		if err != nil {
+			return false
+		}
+		var allowed bool
+		if allowed, err = s.mayInvoke(ctx, keys{tenantID, c.RunID}); allowed || err != nil {
+			return false
+		}
+		refusal := CallError{Code: string(fault.Forbidden), Message: "The run lost the right to call tools while the call waited."}
+		_, _, err = s.commands.resolve.Do(ctx, s.store, "", Resolving{
+			By:    tenancy.By{TenantID: tenantID, Principal: tenancy.NodePrincipal},
+			RunID: c.RunID, CallID: c.ID, EventID: id.New(id.Event), Resolve: Resolve{Error: &refusal},
+		})
+		if fault.Is(err, fault.Conflict) || unreadable(err) { // it has just ended
+			err = nil
+		}
+		return true
+	})
+	return err
+}
+
+// mayInvoke reports whether a run may still call tools.
+func (s *Service) mayInvoke(ctx context.Context, k keys) (bool, error) {
+	var a Assignment
+	var g *grant
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := readState(r, k)
+		if err != nil || !st.hasWaited(time.Now()) {
+			return err
+		}
+		if g, err = st.grant(r); err == nil {
+			a, err = st.assignment(r)
+		}
+		return err
+	})
+	if err == nil && a.Waited {
+		a.Auth, err = s.Reauthorize(ctx, &a)
+	}
+	if fault.Is(err, fault.Forbidden) || unreadable(err) {
+		return false, nil
+	}
+	return !a.Waited || a.Auth.Has(tenancy.ToolsInvoke) && !g.closed(), err
+}

@@ -1,0 +1,40 @@
+package forward
+
+import (
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Grants reads from the stored peerings what the runs of other organisations may still do.
+type Grants struct{}
+
+var _ run.Peerings = Grants{}
+
+// Prefix implements run.Peerings.
+func (Grants) Prefix() string { return registry.PeeringKeys }
+
+// Revoked implements run.Peerings.
+func (Grants) Revoked(r storage.Reader, peeringID string) (bool, error) {
+	p, err := registry.GetPeering(r, peeringID)
+	if fault.Is(err, fault.NotFound) { // only those that have ended are deleted
+		return true, nil
+	}
+	return p.State == registry.PeeringRevoked, err
+}
+
+// Renew implements run.Peerings.
+func (Grants) Renew(r storage.Reader, from *run.Origin, agentID string, auth tenancy.Auth) (tenancy.Auth, error) {
+	p, err := registry.GetPeering(r, from.PeeringID)
+	grant, ok := p.Export(from.TenantID)
+	if err != nil || !ok || grant.LocalTenantID != auth.TenantID {
+		return auth, err
+	}
+	if allowed(true, &grant, agentID, auth.PolicyContext.DataClassification) != nil {
+		return auth, fault.New(fault.Forbidden, "The grant was narrowed while the run waited, and no longer covers it.")
+	}
+	auth.Scopes = grant.Rights(auth.Scopes)
+	return auth, nil
+}
