@@ -2,8 +2,6 @@ package node_test
 
 import (
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -11,10 +9,13 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tests/collector"
 	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // writtenKeys is a storage.Reader of every key that a store has had, however briefly.
@@ -67,14 +68,29 @@ func (o *organisation) unclaimed(r storage.Reader) []string {
 // administer creates one of every record of the cluster.
 func (o *organisation) administer() {
 	o.Helper()
-	models := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"data":[{"id":"m"}]}`) }))
-	o.Cleanup(models.Close)
-	o.do("PUT", "/v1/admin/backends/x", `{"backend":{"kind":"openai","url":"`+models.URL+`/v1"}}`)
+	models := vendors.Start(o.T, "openai")
+	_, err := o.admin.PutBackend(o.Context(), "x", client.BackendPut{Kind: "openai", URL: models.URL, Key: &models.Key}, []string{busyTenant})
+	o.must(err)
+	polls := 0
+	o.until(func() string {
+		if polls++; polls%50 == 1 { // a value is embedded at once only if the node knows the backend's models already
+			o.do("PUT", fmt.Sprint("/v1/memory/notes/", polls), `{"value":"and this"}`)
+		}
+		missing := "memory has no vector of the connected model"
+		o.scan(func(key string, _ []byte) {
+			if strings.HasPrefix(key, "tenant/tnt_busy/memory_connected/") {
+				missing = ""
+			}
+		})
+		return missing
+	})
+	o.do("POST", "/v1/models:invoke", `{"request":{"operation":"chat","model_ref":"builtin/echo-1",
+		"input":{"messages":[{"role":"user","content":"x"}]}}}`)
 	o.do("PUT", "/v1/admin/tiers/fast", `{"tier":{"models":["builtin/echo-1"]}}`)
 	o.do("PUT", "/v1/admin/prices", `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1}}}`)
 	o.do("PUT", "/v1/admin/backup-targets/disk", `{"backup_target":{"directory":"`+o.TempDir()+`"}}`)
 	o.do("POST", "/v1/admin/cluster/join-secrets", `{"nodes":["stk_next"]}`)
-	_, err := o.admin.CreateJoinToken(o.Context(), time.Hour, 1)
+	_, err = o.admin.CreateJoinToken(o.Context(), time.Hour, 1)
 	o.must(err)
 	o.do("PUT", "/v1/admin/issuers/work", `{"issuer":{"url":"`+issuer.Start(o.T).URL+`","audiences":["a"],
 		"rules":[{"name":"all","claims":{"sub":["*"]},"tenant_id":"tnt_demo","roles":["tenant_user"]}]}}`)
@@ -111,6 +127,7 @@ func (o *organisation) delete() {
 	stays := []string{
 		"tenant-deletions/tnt_busy", "platform/audit/",
 		"cmd/",                              // saved responses, which expire
+		"feed/",                             // removed by the receivers of traces
 		"peerings/records/", "peers/heard/", // grants
 	}
 	o.until(func() (left string) {
@@ -131,18 +148,22 @@ func (o *organisation) delete() {
 // Requirements: T8.
 func TestKinds(t *testing.T) {
 	t.Parallel()
+	traces := collector.New()
+	t.Cleanup(traces.Close)
 	network := nodetest.NewNetwork(t)
-	acme, globex := newOrganisation(t, network, "acme"), newOrganisation(t, network, "globex")
+	acme := newOrganisation(t, network, "acme", func(o *node.Options) { o.OTLPEndpoint = traces.URL })
+	globex := newOrganisation(t, network, "globex")
 	written := map[*organisation]*writtenKeys{acme: acme.record(), globex: globex.record()}
 	acme.define()
 	globex.define()
 	acme.work()
 	acme.forwardTo(globex)
 	acme.administer()
-	for range 2 {
-		acme.run("agt_a", `{`+text("/wait 10m")+`}`, "running", "status")
-	}
+	acme.run("agt_a", `{`+text("/wait 10m")+`}`, "running", "status")
+	second := acme.run("agt_a", `{`+text("/wait 10m")+`}`, "running", "status")
 	acme.run("agt_a", `{`+text("both workers are busy")+`}`, "worker", "waiting", "for")
+	acme.do("POST", "/v1/runs/"+second+":cancel", "")
+	acme.run("agt_a", `{`+text("after the one that waited")+`}`, "completed", "status")
 	acme.delete()
 	globex.delete()
 	for o, keys := range written {

@@ -33,9 +33,10 @@ type organisation struct {
 	content []byte // of the tenant's file
 }
 
-func newOrganisation(t *testing.T, network *nodetest.Network, name string) *organisation {
+func newOrganisation(t *testing.T, network *nodetest.Network, name string, configure ...func(*node.Options)) *organisation {
 	t.Helper()
-	n := network.NewOrg(name, 1, func(o *node.Options) { o.Workers, o.ToolNetworks = 2, []string{"127.0.0.1/32"} }).Node(0)
+	configure = append(configure, func(o *node.Options) { o.Workers, o.ToolNetworks = 2, []string{"127.0.0.1/32"} })
+	n := network.NewOrg(name, 1, configure...).Node(0)
 	return &organisation{T: t, node: n, admin: n.Client()}
 }
 
@@ -89,8 +90,8 @@ func (o *organisation) until(missing func() string) {
 	}
 }
 
-// run creates a run, and waits until the member at path has the wanted value.
-func (o *organisation) run(agentID, body string, want any, path ...string) {
+// run creates a run, and waits until the member at path has the wanted value. It returns the run's id.
+func (o *organisation) run(agentID, body string, want any, path ...string) string {
 	o.Helper()
 	runID := member(o.do("POST", "/v1/agents/"+agentID+"/runs", body), "run", "run_id")
 	o.until(func() string {
@@ -99,6 +100,7 @@ func (o *organisation) run(agentID, body string, want any, path ...string) {
 		}
 		return ""
 	})
+	return runID.(string)
 }
 
 func text(s string) string { return fmt.Sprintf(`"input":{"type":"text","text":%q}`, s) }
