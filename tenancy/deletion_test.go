@@ -20,6 +20,9 @@ type deleting struct {
 	busy atomic.Int64 // runs that have not ended
 }
 
+// stuckTenant is a tenant whose runs can't be ended.
+const stuckTenant = "tnt_damaged"
+
 func newDeleting(t *testing.T) *deleting {
 	t.Helper()
 	reg := storage.NewRegistry()
@@ -30,7 +33,12 @@ func newDeleting(t *testing.T) *deleting {
 	c.dir = tenancy.New(tenancy.Options{Store: c.store, Commands: c.cmds})
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store: c.store, Commands: c.cmds,
-		EndRuns: func(context.Context, string, time.Time) (int, error) { return int(c.busy.Load()), nil },
+		EndRuns: func(_ context.Context, tenantID string, _ time.Time) (int, error) {
+			if tenantID == stuckTenant {
+				return 0, fault.New(fault.Internal, "A run is damaged.")
+			}
+			return int(c.busy.Load()), nil
+		},
 	})
 	c.store.Start()
 	t.Cleanup(func() {

@@ -25,6 +25,12 @@ func (s *Service) EndAll(ctx context.Context, tenantID string, since time.Time) 
 		if open, err = openRuns(v, tenantID, onePage); err == nil {
 			leases, err = leasesOf(v, tenantID)
 		}
+		damaged := func(runID string) bool { // nobody can end such a run
+			_, err := readState(v, keys{tenantID, runID})
+			return unreadable(err)
+		}
+		open = slices.DeleteFunc(open, damaged)
+		leases = slices.DeleteFunc(leases, func(l Lease) bool { return damaged(l.RunID) })
 		return err
 	})
 	for _, runID := range open {
