@@ -164,3 +164,37 @@ func TestStore_Connected_noSpace(t *testing.T) {
 		}
 	})
 }
+
+// slow is a connected model that takes a second for each call, and notes whose it was.
+type slow struct {
+	clever
+	first sync.Map // when each tenant made its first call
+}
+
+func (s *slow) Embed(ctx context.Context, tenantID, principal, model string, texts []string) ([][]float32, error) {
+	s.first.LoadOrStore(tenantID, time.Now())
+	<-time.After(time.Second)
+	return s.clever.Embed(ctx, tenantID, principal, model, texts)
+}
+
+// A tenant's values get their vectors without waiting for all those of a large tenant.
+func TestStore_Connected_turns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const many = 1000
+		c := &slow{}
+		w := newConnected(t, &letters{model: "letters"}, c, 1<<24, "tnt_b")
+		for i := range many {
+			w.mustPut(t, "n", fmt.Sprint("key", i), `"a car"`, ``)
+		}
+		if _, _, _, err := w.memory.Put(t.Context(), by("tnt_b"), memory.Write{Namespace: "n", Key: "k", Value: []byte(`"a dog"`)}); err != nil {
+			t.Fatal(err)
+		}
+		c.set("slow", nil)
+		began := time.Now()
+		w.store.Start()
+		<-time.After(50 * time.Second)
+		if at, ok := c.first.Load("tnt_b"); !ok || at.(time.Time).Sub(began) > 10*time.Second || c.embedded() != many+1 {
+			t.Errorf("the small tenant began at %v, and %d texts are embedded", at, c.embedded())
+		}
+	})
+}

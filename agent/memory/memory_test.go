@@ -72,7 +72,13 @@ func newConnected(tb testing.TB, embedder memory.Embedder, connected memory.Conn
 	directory := tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands})
 	w.memory = memory.New(memory.Options{
 		Store: w.store, Commands: commands, Embedder: embedder, Connected: connected,
-		Tenants: func(_ context.Context, visit func(string) error) error { return visit("tnt_a") },
+		Tenants: func(_ context.Context, visit func(string) error) error {
+			err := visit("tnt_a")
+			for i := 0; i < len(tenants) && err == nil; i++ {
+				err = visit(tenants[i])
+			}
+			return err
+		},
 	})
 	tb.Cleanup(func() {
 		w.memory.Close()

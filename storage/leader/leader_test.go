@@ -180,7 +180,7 @@ func TestTask_FailingItems(t *testing.T) {
 		pass(2 * time.Second)
 		mu.Lock()
 		if !slices.Equal(tried["bad9"], []time.Duration{0, 250, 750, 1750}) || !slices.Equal(tried["good"], []time.Duration{1000}) {
-			t.Errorf("attempts at %d", tried)
+			t.Errorf("attempts at %v", tried)
 		}
 		mu.Unlock()
 		pass(28 * time.Second)

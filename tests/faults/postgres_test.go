@@ -233,3 +233,32 @@ func TestPostgres_refuses(t *testing.T) {
 		t.Errorf("usage that is the same was written again: by transactions %q, then %q", first, again)
 	}
 }
+
+// A tenant whose audit log can't be written doesn't stop the copy for the tenants after it, and is
+// copied when that is possible again.
+//
+// Requirements: Q2.
+func TestPostgres_oneTenantFails(t *testing.T) {
+	t.Parallel()
+	p := startPostgres(t)
+	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.urlFile(t))
+	awaitCopy(t, d, p)
+	p.query(t, `CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE insufficient_privilege; END';
+		CREATE TRIGGER fail BEFORE INSERT ON agentos.audit FOR EACH ROW WHEN (NEW.tenant_id = 'tnt_a') EXECUTE FUNCTION fail()`)
+	for _, id := range []string{"tnt_a", "tnt_z"} {
+		d.Admin(t).Want(t, 201, "POST", "/v1/admin/tenants", map[string]any{"tenant_create": map[string]any{"tenant_id": id, "name": id}})
+	}
+	await := func(want string) {
+		t.Helper()
+		got := ""
+		if !harness.Poll(time.Minute, 200*time.Millisecond, func() bool {
+			got = p.query(t, "SELECT DISTINCT tenant_id FROM agentos.audit WHERE tenant_id IN ('tnt_a', 'tnt_z') ORDER BY 1")
+			return got == want
+		}) {
+			t.Fatalf("the database has audit records of %q, want %q", got, want)
+		}
+	}
+	await("tnt_z")
+	p.query(t, "DROP TRIGGER fail ON agentos.audit")
+	await("tnt_a tnt_z")
+}
