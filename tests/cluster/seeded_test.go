@@ -102,6 +102,7 @@ func TestSeededBugs(t *testing.T) {
 
 // try causes the bug's fault in a binary with the given edits, and checks that a history reveals a bug exactly if wrong is set.
 func (b *bug) try(t *testing.T, edits []edit, wrong bool) {
+	harness.Needs(t, "mount", "ip") // before the build, which takes a while
 	if !harness.InNamespace(t, build(t, edits), 10*time.Minute) {
 		return
 	}

@@ -28,6 +28,7 @@ type postgres struct {
 
 func startPostgres(t *testing.T) *postgres {
 	t.Helper()
+	harness.Needs(t, "pg_ctlcluster")
 	bins, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if len(bins) == 0 {
 		harness.NeedsFile(t, "/usr/lib/postgresql/15/bin/postgres")

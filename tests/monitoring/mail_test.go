@@ -38,6 +38,7 @@ func newMailServer(t *testing.T) *mailServer {
 	}()
 	t.Cleanup(func() {
 		_ = s.Close()
+		_ = l.Close() // s doesn't know the listener if Serve hasn't started yet
 		<-done
 	})
 	return m
