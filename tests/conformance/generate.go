@@ -231,15 +231,40 @@ func (m *Maker) put(s *openapi3.Schema, body any, at []string, v any, drop bool)
 	p := kind(s.Properties[name].Value, out[name])
 	inner := out[name]
 	if inner == nil {
-		least := map[string]any{}
-		for _, need := range p.Required {
-			least[need] = m.Value(p.Properties[need].Value)
-		}
-		inner = least
+		inner = requiredMembers(p)
 	}
 	inner, ok = m.put(p, inner, at[1:], v, drop)
 	out[name] = inner
 	return out, ok
+}
+
+// requiredMembers returns an object with the members that a schema requires, to surround a fault.
+// Their values are fixed and plain: a node may refuse what the schema accepts, such as an empty
+// name, and would then report that second fault.
+func requiredMembers(s *openapi3.Schema) map[string]any {
+	out := map[string]any{}
+	for _, name := range s.Required {
+		out[name] = plainValue(s.Properties[name].Value)
+	}
+	return out
+}
+
+// plainValue returns a value that the schema accepts and that is not empty.
+func plainValue(s *openapi3.Schema) any {
+	s = kind(s, "x")
+	switch {
+	case len(s.Enum) > 0:
+		return s.Enum[0]
+	case s.Type.Is("object"):
+		return requiredMembers(s)
+	case s.Type.Is("array"):
+		return slices.Repeat([]any{plainValue(s.Items.Value)}, int(max(s.MinItems, 1)))
+	case s.Type.Is("string") && s.Pattern == "" && s.Format == "":
+		return strings.Repeat("x", int(max(s.MinLength, 1)))
+	}
+	required := *s
+	required.Nullable = false
+	return (&Maker{Rand: rand.New(rand.NewPCG(1, 1))}).Value(&required)
 }
 
 // Extra returns a copy of body with an unknown member added to every object that the schema defines, and a duplicate of
