@@ -9,19 +9,19 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-func releasedBinary(t *testing.T) string {
-	t.Helper()
-	return harness.Compile(t, harness.Checkout(t, harness.FirstRelease), "./cmd/agentos", "agentos-released", "")
-}
-
-// TestReleased checks that today's nodes and those of the first release tell each other how forwarded runs have ended. tests/released
-// checks the rest of their work together.
+// TestReleased checks that today's nodes and those of each release tell each other how forwarded
+// runs have ended. tests/released checks the rest of their work together.
 func TestReleased(t *testing.T) {
 	t.Parallel()
-	today, released := suite.Binary(t), releasedBinary(t)
-	t.Run("it executes", func(t *testing.T) { t.Parallel(); endsLate(t, pairOf(t, today, released, 1)) })
-	t.Run("it forwards", func(t *testing.T) { t.Parallel(); endsLate(t, pairOf(t, released, today, 1)) })
-	t.Run("a member is one", func(t *testing.T) { t.Parallel(); upgrades(t, pairOf(t, today, released, 1), today) })
+	for _, commit := range []string{harness.FirstRelease, harness.LatestRelease} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
+			t.Run("it executes", func(t *testing.T) { t.Parallel(); endsLate(t, pairOf(t, today, released, 1)) })
+			t.Run("it forwards", func(t *testing.T) { t.Parallel(); endsLate(t, pairOf(t, released, today, 1)) })
+			t.Run("a member is one", func(t *testing.T) { t.Parallel(); upgrades(t, pairOf(t, today, released, 1), today) })
+		})
+	}
 }
 
 // endsLate checks that what a lost peer has done meanwhile is shown at both ends.

@@ -183,7 +183,7 @@ func TestWaiting_Granted(t *testing.T) {
 // Nodes of the first release get no runs whose calls have to be approved, and see no change in the runs that they send.
 func TestWaiting_Released(t *testing.T) {
 	t.Parallel()
-	today, released := suite.Binary(t), releasedBinary(t)
+	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.FirstRelease)
 	t.Run("it executes", func(t *testing.T) {
 		t.Parallel()
 		c := pairOf(t, today, released, 1)

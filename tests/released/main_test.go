@@ -1,5 +1,6 @@
-// Package released_test runs today's binary together with the first released one, and programs of that release against today's
-// packages and nodes. Clusters whose members run both are tested by tests/cluster.
+// Package released_test runs today's binary together with the released ones, their programs against
+// today's packages and nodes, and today's binary on a store of each version. Clusters whose members
+// run different releases are tested by tests/cluster.
 package released_test
 
 import (
@@ -16,21 +17,25 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 
-// release is the first release: the directory of its source, and its binary.
-type release struct{ source, binary string }
+// release is a released commit, the directory of its source, and its binary.
+type release struct{ commit, source, binary string }
 
-// TestReleased builds the first release once, for all that has to go on working with it.
+// TestReleased builds each release once, for all that has to go on working with it.
 //
 // Requirements: N5, P2, V3.
 func TestReleased(t *testing.T) {
-	source := harness.Checkout(t, harness.FirstRelease)
-	r := release{source: source, binary: harness.Compile(t, source, "./cmd/agentos", "agentos-released", "")}
-	for name, test := range map[string]func(*testing.T, release){
-		"examples": examples, "client": program, "upgrade": upgrade, "pairing": pairing,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, r)
+	for _, commit := range []string{harness.FirstRelease, harness.LatestRelease} {
+		t.Run(commit, func(t *testing.T) {
+			source := harness.Checkout(t, commit)
+			r := release{commit, source, harness.Compile(t, source, "./cmd/agentos", "agentos-released", "")}
+			for name, test := range map[string]func(*testing.T, release){
+				"examples": examples, "client": program, "upgrade": upgrade, "pairing": pairing,
+			} {
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					test(t, r)
+				})
+			}
 		})
 	}
 }

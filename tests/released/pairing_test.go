@@ -15,12 +15,12 @@ func pairing(t *testing.T, r release) {
 	acme, globex := harness.NewOrganization(t, suite.Binary(t), &starter, "acme"), harness.NewOrganization(t, r.binary, &starter, "globex")
 	acme.AddNode(t, "stk_acme")
 	globex.AddNode(t, "stk_globex")
-	forward(t, acme, globex)
-	forward(t, globex, acme)
+	forward(t, r, acme, globex)
+	forward(t, r, globex, acme)
 }
 
 // forward pairs two organisations, forwards a run that completes and one that is canceled, and ends the peering.
-func forward(t *testing.T, from, to *harness.Cluster) {
+func forward(t *testing.T, r release, from, to *harness.Cluster) {
 	t.Helper()
 	inviter, accepter := from.Admin(t, 0), to.Admin(t, 0)
 	invited := inviter.Want(t, 201, "POST", "/v1/federation/peerings", map[string]any{"ttl_seconds": 600})
@@ -38,7 +38,7 @@ func forward(t *testing.T, from, to *harness.Cluster) {
 		return a.At("decision.target") != nil
 	})
 
-	if from.Organization == "acme" { // today's release, whose peer can't follow when it replaces its CA
+	if from.Organization == "acme" && r.commit == harness.FirstRelease { // that peer can't follow a new CA
 		a := inviter.Want(t, 409, "POST", "/v1/admin/cluster:rotate-ca", nil)
 		if lost, _ := a.At("error.details.peerings").([]any); a.Code() != "unsupported_capability" || !slices.Equal(lost, []any{invited.Str("peering.peering_id")}) {
 			t.Errorf("a new CA that a peer would refuse: %s", a.Body)

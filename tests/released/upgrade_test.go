@@ -26,7 +26,7 @@ var computed = []string{
 	"memory search notes --query monday", "policy check --text ann@example.com", "models chat --text hello", "audit verify", "node config --print",
 }
 
-// upgrade lets today's binary continue a deployment of the first release: two organisations with data of every kind and with
+// upgrade lets today's binary continue a deployment of a release: two organisations with data of every kind and with
 // unfinished runs. acme is upgraded first and works with a globex that isn't, then globex follows.
 func upgrade(t *testing.T, r release) {
 	d := harness.NewDeployment(t, r.binary)

@@ -1,0 +1,272 @@
+package released_test
+
+import (
+	"archive/zip"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// storeCommits are the commits whose binaries wrote the fixtures of store versions 1, 2, and so on.
+var storeCommits = []string{harness.FirstRelease, "17366f2", "ab6c66b", "27d159f", harness.LatestRelease}
+
+const (
+	// fixtureNode is the stack id of the node whose data directory a fixture holds.
+	fixtureNode = "stk_fixture"
+	// fixtureServer is the address of every server that a fixture refers to. It is fixed, so the
+	// test runs in a network namespace of its own.
+	fixtureServer = "127.0.0.1:8600"
+	// toolNetworks lets a node of store version 3 or later deliver webhooks to fixtureServer.
+	toolNetworks = "--tool-networks=" + fixtureServer
+)
+
+// manifest describes the contents of a fixture.
+type manifest struct {
+	TenantKey     string `json:"tenant_key"`
+	WebhookSecret string `json:"webhook_secret,omitempty"`
+	// Interrupted is the run that was running when the node was killed.
+	Interrupted string `json:"interrupted"`
+	// Waiting are two runs that wait for an approval, from store version 3 on.
+	Waiting []string `json:"waiting,omitempty"`
+	Reads   []read   `json:"reads"`
+	// Journals holds the events of finished runs by run id.
+	Journals map[string][]string `json:"journals"`
+}
+
+// read is a GET request, and the response of the binary that wrote the fixture.
+type read struct {
+	Path  string `json:"path"`
+	Admin bool   `json:"admin,omitempty"` // sent by the platform administrator
+	Body  string `json:"body"`
+}
+
+func fixturePath(version int) string { return fmt.Sprintf("testdata/stores/v%d.zip", version) }
+
+// TestStores starts today's binary on a data directory of each store version. Every record must
+// read as it did in the binary that wrote it, and unfinished runs must complete, both before and
+// after the upgrade is made final.
+//
+// With AGENTOS_TEST_WRITE_STORE=VERSION it writes the fixture of that version instead.
+//
+// Requirements: N5.
+func TestStores(t *testing.T) {
+	t.Parallel()
+	if version := os.Getenv("AGENTOS_TEST_WRITE_STORE"); version != "" {
+		writeFixture(t, version)
+		return
+	}
+	if !harness.InNamespace(t, suite.Binary(t), 10*time.Minute) {
+		return
+	}
+	server := startFixtureServer(t)
+	for i := range storeCommits {
+		t.Run(fmt.Sprintf("v%d", i+1), func(t *testing.T) { openFixture(t, i+1, server) })
+	}
+}
+
+func openFixture(t *testing.T, version int, server *receiver) {
+	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
+	n := c.Restored(t, fixtureNode, toolNetworks)
+	m := extract(t, fixturePath(version), n.DataDir)
+	n.Launch(t)
+	n.AwaitReady(t)
+	admin, tenant := c.Admin(t, 0), n.Client(m.TenantKey)
+	if got := c.Describe(t, 0).Int("cluster.store_version"); got != int64(version) {
+		t.Fatalf("the store has version %d", got)
+	}
+
+	m.compare(t, admin, tenant)
+	completes(t, tenant, m.Interrupted)
+	if version >= 3 {
+		approve(t, tenant, m.Waiting[0])
+		server.awaitDelivery(t, m.Waiting[0], m.WebhookSecret)
+	}
+
+	admin.Want(t, 200, "POST", "/v1/admin/cluster:finalize", nil)
+	if got := c.Describe(t, 0).Int("cluster.store_version"); got != int64(len(storeCommits)) {
+		t.Errorf("the final store version is %d, and the last fixture has %d", got, len(storeCommits))
+	}
+	m.compare(t, admin, tenant)
+	completes(t, tenant, createRun(t, tenant, "hello", nil))
+	if version >= 3 {
+		approve(t, tenant, m.Waiting[1])
+		completes(t, tenant, tenant.Want(t, 201, "POST", "/v1/schedules/sch_paused:trigger", nil).Str("run.run_id"))
+		turn := createRun(t, tenant, "second turn", inConversation)
+		completes(t, tenant, turn)
+		if a := tenant.Want(t, 200, "GET", "/v1/runs/"+turn+"/context", nil); !strings.Contains(string(a.Body), "first turn") {
+			t.Errorf("the conversation has lost its history: %s", a.Body)
+		}
+	}
+}
+
+// extract unpacks a fixture's data directory to dir, and returns its manifest.
+func extract(t *testing.T, path, dir string) (m manifest) {
+	t.Helper()
+	archive, err := zip.OpenReader(path)
+	must(t, err)
+	defer archive.Close()
+	data, err := fs.Sub(archive, "data")
+	must(t, err)
+	must(t, os.CopyFS(dir, data))
+	must(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		return os.Chmod(path, 0o600)
+	}))
+	text, err := fs.ReadFile(archive, "manifest.json")
+	must(t, err)
+	must(t, json.Unmarshal(text, &m))
+	return m
+}
+
+// compare repeats the manifest's reads. A response may have gained members and list items.
+func (m manifest) compare(t *testing.T, admin, tenant *harness.Client) {
+	t.Helper()
+	for _, r := range m.Reads {
+		c := tenant
+		if r.Admin {
+			c = admin
+		}
+		a := c.Want(t, 200, "GET", r.Path, nil)
+		before := withoutVolatile(harness.Decode([]byte(r.Body)))
+		if before == nil && string(a.Body) != r.Body { // not JSON
+			t.Errorf("%s is %q, and was %q", r.Path, a.Body, r.Body)
+		}
+		for _, difference := range lost(before, harness.Decode(a.Body), r.Path, true) {
+			t.Errorf("changed or gone: %s", difference)
+		}
+	}
+	for id, before := range m.Journals {
+		after := journal(t, tenant, id)
+		if len(after) != len(before) {
+			t.Fatalf("%s has %d events, and had %d", id, len(after), len(before))
+		}
+		for i := range before {
+			for _, difference := range lost(harness.Decode([]byte(before[i])), harness.Decode([]byte(after[i])), id, true) {
+				t.Errorf("changed or gone in event %d: %s", i+1, difference)
+			}
+		}
+	}
+}
+
+// withoutVolatile removes the members that depend on the clock or on other processes.
+func withoutVolatile(v any) any {
+	switch v := v.(type) {
+	case map[string]any:
+		for _, name := range []string{"next_at", "skips", "head", "last_failure"} {
+			delete(v, name)
+		}
+		for _, member := range v {
+			withoutVolatile(member)
+		}
+	case []any:
+		for _, item := range v {
+			withoutVolatile(item)
+		}
+	}
+	return v
+}
+
+// journal returns the events of a run as JSON, once the run has ended.
+func journal(t *testing.T, c *harness.Client, runID string) (events []string) {
+	t.Helper()
+	for _, e := range c.Journal(t, runID) {
+		events = append(events, e.Raw)
+	}
+	return events
+}
+
+func completes(t *testing.T, c *harness.Client, runID string) {
+	t.Helper()
+	events := c.Journal(t, runID)
+	if last := events[len(events)-1]; last.Type != "agentos.run.completed" {
+		t.Fatalf("%s ends with %s", runID, last.Raw)
+	}
+}
+
+// approve approves the call that a run waits for, and checks that the call is made.
+func approve(t *testing.T, c *harness.Client, runID string) {
+	t.Helper()
+	call := c.Want(t, 200, "GET", "/v1/calls?run_id="+runID, nil).Str("calls.0.tool_call_id")
+	c.Want(t, 200, "POST", "/v1/runs/"+runID+"/calls/"+call+":resolve", `{"resolve":{"decision":"approve"}}`)
+	completes(t, c, runID)
+	if a := c.Want(t, 200, "GET", "/v1/runs/"+runID, nil); !strings.Contains(a.Str("run.output.text"), "refund") {
+		t.Errorf("the approved call has no result: %s", a.Body)
+	}
+}
+
+// receiver is the server at fixtureServer. It accepts webhook deliveries, and lists a model.
+type receiver struct{ deliveries chan delivery }
+
+type delivery struct {
+	header http.Header
+	body   string
+}
+
+func startFixtureServer(t *testing.T) *receiver {
+	t.Helper()
+	r := &receiver{deliveries: make(chan delivery, 100)}
+	l, err := net.Listen("tcp", fixtureServer)
+	must(t, err)
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: r}}
+	s.Start()
+	t.Cleanup(s.Close)
+	return r
+}
+
+func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	switch req.URL.Path {
+	case "/hook":
+		body, _ := io.ReadAll(req.Body) // a truncated body fails the check of its signature
+		r.deliveries <- delivery{req.Header, string(body)}
+	case "/v1/models":
+		fmt.Fprint(w, `{"object":"list","data":[{"id":"small","object":"model"}]}`)
+	default:
+		http.NotFound(w, req)
+	}
+}
+
+// awaitDelivery waits for a delivery about a run, and verifies its signature.
+func (r *receiver) awaitDelivery(t *testing.T, runID, secret string) {
+	t.Helper()
+	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
+	must(t, err)
+	for timeout := time.After(time.Minute); ; {
+		select {
+		case <-timeout:
+			t.Fatalf("no webhook was delivered for %s", runID)
+		case d := <-r.deliveries:
+			if !strings.Contains(d.body, runID) {
+				continue
+			}
+			mac := hmac.New(sha256.New, key)
+			fmt.Fprintf(mac, "%s.%s.%s", d.header.Get("webhook-id"), d.header.Get("webhook-timestamp"), d.body)
+			if d.header.Get("webhook-signature") != "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)) {
+				t.Error("the delivery is not signed with the stored secret")
+			}
+			return
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,276 @@
+package released_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// fixtureLifeMS is how long the records of a fixture stay valid: fifty years.
+const fixtureLifeMS int64 = 50 * 365 * 24 * 60 * 60 * 1000
+
+var inConversation = map[string]any{"conversation": map[string]any{"id": "cnv_fixture"}}
+
+// writeFixture builds the commit of a store version, fills a node with that version's kinds of
+// records, and archives the node's data directory.
+func writeFixture(t *testing.T, versionText string) {
+	version, err := strconv.Atoi(versionText)
+	if err != nil || version < 1 || version > len(storeCommits) {
+		t.Fatalf("there is no store version %q", versionText)
+	}
+	var binary string
+	if !harness.InsideNamespace() {
+		source := harness.Checkout(t, storeCommits[version-1])
+		extendLifetimes(t, source, version)
+		binary = harness.Compile(t, source, "./cmd/agentos", "agentos", "")
+	}
+	if !harness.InNamespace(t, binary, 10*time.Minute) {
+		return
+	}
+	args := []string{fmt.Sprintf("--certificate-life=%dms", fixtureLifeMS)}
+	if version >= 3 {
+		args = append(args, toolNetworks)
+	}
+	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
+	n := c.AddNode(t, fixtureNode, args...)
+	w := &fixtureWriter{t: t, admin: c.Admin(t, 0), server: startFixtureServer(t)}
+	w.Journals = map[string][]string{}
+	for _, fill := range []func(){w.version1, w.version2, w.version3, w.version4, w.version5}[:version] {
+		fill()
+	}
+	n.Stop(t) // the next start moves the records from the write-ahead log into tables
+	n.Launch(t)
+	n.AwaitReady(t)
+	w.admin.Close()
+	w.tenant.Close()
+	w.recordReads()
+	w.startRuns(version)
+	n.Kill(t)
+	w.archive(n.DataDir, fixturePath(version))
+}
+
+// extendLifetimes raises the constants that would make a fixture expire within days or years.
+// They decide which times are stored, not how.
+func extendLifetimes(t *testing.T, source string, version int) {
+	t.Helper()
+	milliseconds := strconv.FormatInt(fixtureLifeMS, 10)
+	duration := milliseconds + " * time.Millisecond"
+	for _, c := range []struct {
+		since             int
+		file, name, value string
+	}{
+		{1, "agent/validate.go", "MaxTimeoutMS", milliseconds},
+		{1, "peer/trust/authority.go", "authorityLife", duration},
+		{1, "peer/trust/authority.go", "CertificateLife", duration},
+		{3, "agent/webhook/commands.go", "kept", duration},
+		{4, "agent/file/file.go", "Kept", duration},
+	} {
+		if version < c.since {
+			continue
+		}
+		path := filepath.Join(source, c.file)
+		text, err := os.ReadFile(path)
+		must(t, err)
+		constant := regexp.MustCompile(`(?m)^\t` + c.name + ` += .*$`)
+		if !constant.Match(text) {
+			t.Fatalf("%s has no constant %s", c.file, c.name)
+		}
+		must(t, os.WriteFile(path, constant.ReplaceAll(text, []byte(c.name+" = "+c.value)), 0o600))
+	}
+}
+
+// fixtureWriter fills a node and collects the manifest.
+type fixtureWriter struct {
+	manifest
+	t             *testing.T
+	admin, tenant *harness.Client
+	server        *receiver
+}
+
+// send sends a request that has to succeed.
+func (w *fixtureWriter) send(c *harness.Client, method, path string, body any) harness.Answer {
+	w.t.Helper()
+	a := c.Do(w.t, method, path, body)
+	if a.Status/100 != 2 {
+		w.t.Fatalf("%s %s: %d %s", method, path, a.Status, a.Body)
+	}
+	return a
+}
+
+// expect adds paths to the manifest's reads.
+func (w *fixtureWriter) expect(c *harness.Client, paths ...string) {
+	for _, path := range paths {
+		w.Reads = append(w.Reads, read{Path: path, Admin: c == w.admin})
+	}
+}
+
+// put stores a record, and adds it to the manifest's reads.
+func (w *fixtureWriter) put(c *harness.Client, path, body string) harness.Answer {
+	w.t.Helper()
+	w.expect(c, path)
+	return w.send(c, "PUT", path, body)
+}
+
+// finish waits for the end of a run, and adds the run and its journal to the manifest.
+func (w *fixtureWriter) finish(runID string) string {
+	w.t.Helper()
+	w.Journals[runID] = journal(w.t, w.tenant, runID)
+	w.expect(w.tenant, "/v1/runs/"+runID)
+	return runID
+}
+
+func createRun(t *testing.T, c *harness.Client, text string, extra map[string]any) string {
+	t.Helper()
+	return c.Want(t, 201, "POST", "/v1/agents/agt_fixture/runs", harness.Body(text, extra)).Str("run.run_id")
+}
+
+func (w *fixtureWriter) version1() {
+	const tenant = "/v1/admin/tenants/tnt_fixture"
+	w.send(w.admin, "POST", "/v1/admin/tenants", map[string]any{"tenant_create": map[string]any{
+		"tenant_id": "tnt_fixture", "name": "Fixture", "plan_tier": "enterprise", "quotas": harness.UnlimitedQuotas(),
+	}})
+	w.TenantKey = w.send(w.admin, "POST", tenant+"/keys", `{"principal_id":"usr_ann","roles":["tenant_admin"]}`).Str("key.secret")
+	w.tenant = w.admin.As(w.TenantKey)
+	w.put(w.tenant, "/v1/policy/rulesets/pol_fixture", `{"ruleset":{"redact":["email"]}}`)
+	w.put(w.tenant, "/v1/tools/tool.weather", `{"tool":{"kind":"http","description":"Tells the weather.",
+		"config":{"url":"https://weather.example/v1","signing_secret":"not-a-real-secret"}}}`)
+	w.put(w.tenant, "/v1/agents/agt_fixture", `{"agent":{"name":"Fixture","model_ref":"tier:fast",
+		"instructions":"Be brief.","tool_ids":["tool.echo","tool.kv.put","tool.kv.get"]}}`)
+	w.put(w.tenant, "/v1/memory/notes/first", `{"value":{"met":"on Monday"},"metadata":{"kind":"note"}}`)
+	w.put(w.tenant, "/v1/federation/routes/rte_fixture", `{"route":{"match":{"labels":{"team":"blue"}},
+		"targets":[{"organization":"globex"}]}}`)
+	w.put(w.admin, "/v1/admin/prices", `{"prices":{"default":{"input_usd_per_million":2,"output_usd_per_million":8}}}`)
+
+	w.finish(createRun(w.t, w.tenant, `/call tool.kv.put {"key":"k","value":42}`, nil))
+	canceled := createRun(w.t, w.tenant, "/wait 1m", nil)
+	w.send(w.tenant, "POST", "/v1/runs/"+canceled+":cancel", nil)
+	w.finish(canceled)
+
+	globex := harness.NewOrganization(w.t, suite.Binary(w.t), &starter, "globex")
+	peer := globex.AddNode(w.t, "stk_globex")
+	invited := w.send(w.admin, "POST", "/v1/federation/peerings", `{"ttl_seconds":600}`)
+	w.send(globex.Admin(w.t, 0), "POST", "/v1/federation/peerings", map[string]any{
+		"token": invited.Str("token"), "expect_fingerprint": invited.Str("peering.fingerprints.ours"),
+	})
+	peering := "/v1/federation/peerings/" + invited.Str("peering.peering_id")
+	w.send(w.admin, "PUT", peering+"/exports",
+		`{"exports":[{"tenant_id":"tnt_demo","local_tenant_id":"tnt_fixture","scopes":["runs:create","runs:read"]}]}`)
+	peer.Stop(w.t)
+
+	w.expect(w.admin, tenant, tenant+"/keys", tenant+"/quotas", peering, "/v1/admin/tenants", "/v1/admin/audit?limit=500")
+	w.expect(w.tenant, "/v1/runs", "/v1/runs?status=canceled", "/v1/agents", "/v1/admin/audit?limit=500")
+}
+
+func (w *fixtureWriter) version2() {
+	w.put(w.admin, "/v1/admin/backends/local", `{"backend":{"kind":"vllm","url":"http://`+fixtureServer+`/v1",
+		"key":"not-a-real-key"},"tenants":[]}`)
+	w.send(w.admin, "PUT", "/v1/admin/tiers/fast", `{"tier":{"models":["builtin/echo-1"]}}`)
+	w.send(w.admin, "POST", "/v1/admin/cluster/join-secrets", `{"nodes":["stk_later"]}`)
+	w.expect(w.admin, "/v1/admin/tiers", "/v1/admin/cluster/join-secrets")
+}
+
+func (w *fixtureWriter) version3() {
+	w.WebhookSecret = w.put(w.tenant, "/v1/webhooks/whk_fixture",
+		`{"webhook":{"url":"http://`+fixtureServer+`/hook","events":["agentos.run.completed"]}}`).Str("webhook.secret")
+	turn := w.finish(createRun(w.t, w.tenant, "first turn", inConversation))
+	w.server.awaitDelivery(w.t, turn, w.WebhookSecret)
+
+	schedule := `{"schedule":{"run_request":{"agent_id":"agt_fixture","input":{"type":"text","text":"news"}},
+		"cron":"0 8 1 1 *","timezone":"Europe/Berlin"}}`
+	w.put(w.tenant, "/v1/schedules/sch_active", schedule)
+	w.put(w.tenant, "/v1/schedules/sch_paused", schedule)
+	w.send(w.tenant, "POST", "/v1/schedules/sch_paused:pause", nil)
+
+	w.put(w.tenant, "/v1/tools/tool.office", `{"tool":{"kind":"worker","description":"Prints.","config":{"queue":"office"}}}`)
+	for _, name := range []string{"First", "Second"} {
+		w.send(w.tenant, "PUT", "/v1/agents/agt_revised", `{"agent":{"name":"`+name+`","model_ref":"tier:fast"}}`)
+	}
+	w.expect(w.tenant, "/v1/agents/agt_revised/revisions", "/v1/runs/"+turn+"/context", "/v1/webhooks/whk_fixture/deliveries")
+}
+
+func (w *fixtureWriter) version4() {
+	file := "/v1/files/" + w.send(w.tenant, "POST", "/v1/files?name=notes.txt", "Two notes.").Str("file.file_id")
+	w.expect(w.tenant, "/v1/files", file, file+"/content")
+}
+
+func (w *fixtureWriter) version5() {
+	w.send(w.admin, "PATCH", "/v1/admin/tenants/tnt_fixture", fmt.Sprintf(`{"tenant_update":{"run_retention_ms":%d}}`, fixtureLifeMS))
+	w.put(w.admin, "/v1/admin/audit/retention", fmt.Sprintf(`{"audit_retention":{"retention_ms":%d}}`, fixtureLifeMS))
+	w.put(w.admin, "/v1/admin/issuers/staff", `{"issuer":{"url":"http://`+fixtureServer+`","audiences":["agentos"],
+		"rules":[{"name":"staff","claims":{"groups":["staff"]},"tenant_id":"tnt_fixture","roles":["tenant_user"]}]}}`)
+	w.put(w.admin, "/v1/admin/backup-targets/nightly", `{"backup_target":{"s3":{"endpoint":"http://`+fixtureServer+`",
+		"bucket":"backups","access_key_id":"fixture","secret_access_key":"not-a-real-key"}}}`)
+
+	w.send(w.admin, "POST", "/v1/admin/tenants", `{"tenant_create":{"tenant_id":"tnt_deleted"}}`)
+	w.send(w.admin, "POST", "/v1/admin/tenants/tnt_deleted:disable", nil)
+	w.send(w.admin, "DELETE", "/v1/admin/tenants/tnt_deleted", nil)
+	await(w.t, w.admin, "GET", "/v1/admin/tenant-deletions", nil, func(a harness.Answer) bool {
+		return a.Str("tenant_deletions.0.status") == "deleted"
+	})
+	w.expect(w.admin, "/v1/admin/tenant-deletions")
+}
+
+func (w *fixtureWriter) recordReads() {
+	for i, r := range w.Reads {
+		c := w.tenant
+		if r.Admin {
+			c = w.admin
+		}
+		w.Reads[i].Body = string(c.Want(w.t, 200, "GET", r.Path, nil).Body)
+	}
+}
+
+// startRuns creates the runs that are unfinished in the fixture.
+func (w *fixtureWriter) startRuns(version int) {
+	options := map[string]any{"timeout_ms": fixtureLifeMS}
+	for version >= 3 && len(w.Waiting) < 2 {
+		id := createRun(w.t, w.tenant, `/call tool.echo {"refund":30}`, map[string]any{
+			"run_options": options, "tooling": map[string]any{"require_approval": []string{"tool.echo"}},
+		})
+		await(w.t, w.tenant, "GET", "/v1/runs/"+id, nil, func(a harness.Answer) bool { return a.At("run.waiting.calls.0") != nil })
+		w.Waiting = append(w.Waiting, id)
+	}
+	w.Interrupted = createRun(w.t, w.tenant, "/wait 1s\n/say done", map[string]any{"run_options": options})
+	await(w.t, w.tenant, "GET", "/v1/runs/"+w.Interrupted, nil, func(a harness.Answer) bool { return a.Str("run.status") == "running" })
+}
+
+// archive writes the manifest and the data directory to a zip file.
+func (w *fixtureWriter) archive(dataDir, path string) {
+	var out bytes.Buffer
+	z := zip.NewWriter(&out)
+	add := func(name string, content []byte) {
+		if bytes.Contains(content, []byte(os.TempDir())) {
+			w.t.Fatalf("%s contains a path of this machine", name)
+		}
+		f, err := z.Create(name)
+		must(w.t, err)
+		_, err = f.Write(content)
+		must(w.t, err)
+	}
+	text, err := json.MarshalIndent(w.manifest, "", "  ")
+	must(w.t, err)
+	add("manifest.json", text)
+	must(w.t, filepath.WalkDir(dataDir, func(path string, e fs.DirEntry, err error) error {
+		name := "data" + strings.TrimPrefix(path, dataDir)
+		if err != nil || !e.Type().IsRegular() || name == "data/lock" { // the lock names a process
+			return err
+		}
+		content, err := os.ReadFile(path)
+		add(name, content)
+		return err
+	}))
+	must(w.t, z.Close())
+	must(w.t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(w.t, os.WriteFile(path, out.Bytes(), 0o644))
+}
