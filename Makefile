@@ -17,7 +17,14 @@ RACE = $(if $(CI)$(shell $$($(GO) env CC) -fsyntax-only -include stdlib.h -xc /d
 
 # Flags of every test run: no test may depend on another's order, and none may hang. -p 2 keeps two packages at work on a
 # small machine without starving the suites that watch the clock.
-TESTFLAGS ?= $(RACE) -shuffle=on -timeout 20m -p 2
+TESTFLAGS ?= $(RACE) -shuffle=$(or $(SEED),1) -timeout 20m -p 2
+
+# `test` has a fixed seed, so that its result depends on the code alone. `faults` and `soak` draw fresh ones, and print them.
+# SEED=N sets it for all three. SEEDS hands the shell variable seed to tests/seed and to the rapid library.
+FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
+SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
+# The packages with randomized tests.
+RANDOMIZED = $(patsubst %/,./%,$(dir $(shell git grep -lE '"(pgregory.net/rapid|.*/tests/seed)"' -- '*_test.go')))
 
 .PHONY: build release image binaries up nuke test check fmt release-contract bench faults soak clean
 
@@ -48,8 +55,8 @@ nuke: build
 
 # Tests whose tools are missing are left out (tests/harness/needs.go), except in CI. go test doesn't show that, so they add a line to a file.
 test: build
-	@missing=$$(mktemp); $(if $(findstring -race,$(TESTFLAGS)),,echo 'a C compiler: the race detector' >$$missing;) \
-	AGENTOS_TEST_MISSING=$$missing AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test $(TESTFLAGS) ./...; code=$$?; \
+	@seed=$(or $(SEED),1); missing=$$(mktemp); $(if $(findstring -race,$(TESTFLAGS)),,echo 'a C compiler: the race detector' >$$missing;) \
+	$(SEEDS) AGENTOS_TEST_MISSING=$$missing AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test $(TESTFLAGS) ./...; code=$$?; \
 	if [ -s $$missing ]; then echo 'Not tested, because this machine lacks'; sort -u $$missing; fi; rm -f $$missing; exit $$code
 
 check:
@@ -72,11 +79,15 @@ release-contract:
 bench: build
 	AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS))
 
+FAULTS = ./tests/faults ./tests/cluster ./tests/federation ./tests/conformance ./tests/models ./tests/desk ./tests/monitoring ./storage/replica
+
 faults: build
-	AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -v -timeout 90m ./tests/faults/... ./tests/cluster ./tests/federation ./tests/conformance ./tests/models ./tests/desk ./tests/monitoring ./storage/replica
+	@$(FRESH_SEED); \
+	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -v -timeout 90m $(FAULTS) $(filter-out $(FAULTS),$(sort $(RANDOMIZED)))
 
 soak: build
-	AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=20 -timeout 12h ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica
+	@for round in $$(seq 20); do $(FRESH_SEED); \
+	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
 
 clean:
 	rm -rf bin dist

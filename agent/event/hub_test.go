@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"runtime"
 	"strings"
 	"sync"
@@ -17,11 +16,13 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // Readers that join at any moment, fast or slow, receive every event after their position exactly once: there is no seam between
 // replay and live events, whatever drops out of the window meanwhile.
 func TestHub_ReadersAtAnyMoment(t *testing.T) {
+	rng := seed.Rand(t)
 	for _, o := range []event.Options{{}, {Window: 2000}, {Window: 1}, {Memory: 1000}} {
 		t.Run(fmt.Sprintf("window %d memory %d", o.Window, o.Memory), func(t *testing.T) {
 			s := mustStage(t, o)
@@ -31,12 +32,12 @@ func TestHub_ReadersAtAnyMoment(t *testing.T) {
 			var wg sync.WaitGroup
 			for i := range readers {
 				wg.Go(func() {
-					for range rand.IntN(60) {
+					for range rng.IntN(60) {
 						runtime.Gosched()
 					}
 					after := uint64(0)
 					if i%3 != 0 {
-						after = rand.Uint64N(last)
+						after = rng.Uint64N(last)
 					}
 					c := s.mustFollow(t, "run_1", after)
 					defer c.Close()
@@ -45,12 +46,12 @@ func TestHub_ReadersAtAnyMoment(t *testing.T) {
 			}
 			wg.Go(func() {
 				for n := 2; n <= last; {
-					to := min(n+rand.IntN(6), last)
+					to := min(n+rng.IntN(6), last)
 					s.must(t, "run_1", n, to, to == last)
-					if rand.IntN(4) == 0 {
+					if rng.IntN(4) == 0 {
 						s.hub.Delta(event.Delta{TenantID: head.TenantID, RunID: "run_1", Text: "piece"})
 					}
-					if rand.IntN(20) == 0 {
+					if rng.IntN(20) == 0 {
 						s.Jumped(0)
 					}
 					runtime.Gosched()

@@ -2,7 +2,6 @@ package run_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // rows is a state that counts what is read of it.
@@ -69,12 +69,13 @@ func TestFilter_Few(t *testing.T) {
 
 // Whatever the indexes have in common, the pages together must be exactly that, newest first.
 func TestFilter_Model(t *testing.T) {
+	rng := seed.Rand(t)
 	f := run.Filter{AgentID: agentID, Status: run.Failed, Labels: map[string]string{"team": "a", "site": "b"}}
 	for round := range 100 {
 		r := newRows()
-		share := []int{1 + rand.IntN(100), 1 + rand.IntN(100), 1 + rand.IntN(100), 1 + rand.IntN(100)}
+		share := []int{1 + rng.IntN(100), 1 + rng.IntN(100), 1 + rng.IntN(100), 1 + rng.IntN(100)}
 		var want []string
-		from, to := rand.IntN(200), 100+rand.IntN(250)
+		from, to := rng.IntN(200), 100+rng.IntN(250)
 		if round%2 == 0 {
 			from, to = 0, 300
 			f.From, f.To = time.Time{}, time.Time{}
@@ -85,7 +86,7 @@ func TestFilter_Model(t *testing.T) {
 			entry := fmt.Sprintf("%013d/run_%d", i/2, i%2)
 			all := i/2 >= from && i/2 < to
 			for j, key := range f.IndexKeys(tenantID, entry) {
-				if on := rand.IntN(100) < share[j]; on {
+				if on := rng.IntN(100) < share[j]; on {
 					r.Set(key, nil)
 				} else {
 					all = false
@@ -97,7 +98,7 @@ func TestFilter_Model(t *testing.T) {
 		}
 		slices.Reverse(want)
 		var got []string
-		limit, before := 1+rand.IntN(20), ""
+		limit, before := 1+rng.IntN(20), ""
 		for {
 			page, more, err := f.Find(r, tenantID, before, limit)
 			if err != nil || len(page) > limit {

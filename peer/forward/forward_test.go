@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -146,7 +147,7 @@ func TestForwarder_Broken(t *testing.T) {
 		}
 		w.add(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"done"}}`)
 	})
-	p.wire.cut = true
+	p.wire.cut = seed.Rand(t)
 	p.node(t, "stk_acme_1")
 	for range 5 {
 		r := p.create(t, "")

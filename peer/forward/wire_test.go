@@ -70,8 +70,8 @@ type wire struct {
 	instead func(c forward.Call) *http.Response
 	// frames, if set, replaces the body of a stream.
 	frames func(after uint64) io.Reader
-	// cut interrupts streams at arbitrary bytes.
-	cut bool
+	// cut, if set, chooses the bytes at which streams are interrupted.
+	cut *rand.Rand
 	// gate, if set, keeps streams from ending until it is closed; each stream is then sent to bodies.
 	gate   chan struct{}
 	bodies chan *watched
@@ -250,8 +250,8 @@ func (w *wire) stream(ctx context.Context, by *forward.Caller, runID, query stri
 		w.bodies <- body
 		return &http.Response{StatusCode: http.StatusOK, Body: body}
 	}
-	if w.cut {
-		return &http.Response{StatusCode: http.StatusOK, Body: &cutBody{ReadCloser: out, left: rand.N(4000)}}
+	if w.cut != nil {
+		return &http.Response{StatusCode: http.StatusOK, Body: &cutBody{ReadCloser: out, left: w.cut.IntN(4000)}}
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: out}
 }

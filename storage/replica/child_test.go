@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // Some tests need a separate process: to kill it, to watch it terminate itself, or because the damage they cause is permanent.
@@ -116,9 +116,7 @@ func TestStore_Kill(t *testing.T) {
 	if long() {
 		rounds = 60
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	dir := t.TempDir()
 	acked := make(map[string]bool)
 	reg := storage.NewRegistry()

@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // ledger records the acknowledged keys.
@@ -90,9 +91,7 @@ func TestStore_PowerLoss(t *testing.T) {
 	if long() {
 		crashes, every = 400, 3
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	disk := vfs.NewCrashableMem()
 	files := &faultFS{FS: disk}
 	reg := storage.NewRegistry()

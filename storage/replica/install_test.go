@@ -17,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // jumps is a watcher that counts replacements of the whole state.
@@ -144,9 +145,7 @@ func TestCluster_InstallCut(t *testing.T) {
 	if long() {
 		cuts = 200
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	reg := storage.NewRegistry()
 	count := counter(reg)
 	disk := vfs.NewCrashableMem()

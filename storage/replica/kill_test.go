@@ -17,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // process controls a member process.
@@ -242,9 +243,7 @@ func TestCluster_Kill(t *testing.T) {
 	if long() {
 		rounds = 80
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	c := mustTrio(t)
 	for round := range rounds {
 		c.mustProgress(t, 60)

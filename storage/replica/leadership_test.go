@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // adder defines a non-idempotent command that increments a sum and returns it.
@@ -39,9 +39,7 @@ func TestCluster_RetryStorm(t *testing.T) {
 	if long() {
 		commands, moves = 3000, 60
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	reg := storage.NewRegistry()
 	add := adder(reg)
 	c := mustCluster(t, 3, reg, nil)

@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // touch is one operation on one key and its result. A register holds the last value put into it; "" means absent.
@@ -216,9 +217,7 @@ func TestCluster_Linearizable(t *testing.T) {
 	if long() {
 		troubles = 100
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Rand(t)
 	reg := storage.NewRegistry()
 	r := defineRegisters(reg)
 	c := newCluster(t)
@@ -230,7 +229,7 @@ func TestCluster_Linearizable(t *testing.T) {
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for client := range 8 {
-		own := rand.New(rand.NewPCG(seed, uint64(client)+1))
+		own := rand.New(rand.NewPCG(rng.Uint64(), uint64(client)))
 		wg.Go(func() {
 			for {
 				select {

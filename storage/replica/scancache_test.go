@@ -2,7 +2,6 @@ package replica_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sort"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // recorder notes where scans of the state begin.
@@ -72,23 +72,24 @@ func TestScanCache_ScanSmallRange(t *testing.T) {
 
 // A scan must show exactly what the state holds, whatever was written, deleted or scanned before, or is scanned during it.
 func TestScanCache_ScanModel(t *testing.T) {
+	rng := seed.Rand(t)
 	base := &shelf{rows: map[string]string{}}
 	cache := replica.NewScanCache(base)
-	key := func() string { return fmt.Sprintf("%c/%03d", 'a'+rand.IntN(3), rand.IntN(400)) }
+	key := func() string { return fmt.Sprintf("%c/%03d", 'a'+rng.IntN(3), rng.IntN(400)) }
 	span := func() storage.Range {
-		if rand.IntN(3) == 0 {
+		if rng.IntN(3) == 0 {
 			return storage.Prefix(key()[:2])
 		}
 		r := storage.Range{From: key(), To: key()}
-		if rand.IntN(5) == 0 {
+		if rng.IntN(5) == 0 {
 			r.To = ""
 		}
 		return r
 	}
 	for round := range 1500 {
 		g := storage.NewGroup(cache, time.Unix(0, 0))
-		for range rand.IntN(8) {
-			switch rand.IntN(40) {
+		for range rng.IntN(8) {
+			switch rng.IntN(40) {
 			case 0:
 				from := key()
 				g.DeleteRange(storage.Range{From: from, To: from + "~"})
@@ -100,16 +101,16 @@ func TestScanCache_ScanModel(t *testing.T) {
 				g.Set(key(), fmt.Append(nil, round))
 			}
 		}
-		if rand.IntN(10) > 0 {
+		if rng.IntN(10) > 0 {
 			base.apply(g)
 			cache.Apply(g)
 		}
-		outer, inner, most := span(), span(), 1+rand.IntN(300)
+		outer, inner, most := span(), span(), 1+rng.IntN(300)
 		want := scan(t, base, outer, most)
 		var got []string
 		err := cache.Scan(outer, func(key string, value []byte) bool {
 			got = append(got, fmt.Sprintf("%s=%.10s", key, value))
-			if rand.IntN(100) == 0 {
+			if rng.IntN(100) == 0 {
 				if got, want := scan(t, cache, inner, most), scan(t, base, inner, most); got != want {
 					t.Fatalf("round %d: a scan of %v within one of %v shows\n%s\nwant\n%s", round, inner, outer, got, want)
 				}

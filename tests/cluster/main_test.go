@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 var (
@@ -32,7 +33,5 @@ func rounds(few, many int) int {
 // seeded returns a random source, and logs its seed.
 func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 1))
+	return seed.Rand(t)
 }

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nexixai/agentos/tests/conformance"
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // careful returns samples whose target may be damaged. The generated requests of TestGenerated would otherwise change
@@ -63,13 +63,7 @@ func calls(o *conformance.Operation) bool {
 //
 // Requirements: Q1.
 func TestGenerated(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if text := os.Getenv("AGENTOS_TEST_SEED"); text != "" {
-		if err := json.Unmarshal([]byte(text), &seed); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("AGENTOS_TEST_SEED=%d", seed)
+	start := seed.Get(t)
 	rounds := 25
 	if os.Getenv("AGENTOS_FAULTS") == "full" {
 		rounds = 500
@@ -94,7 +88,7 @@ func TestGenerated(t *testing.T) {
 		if s == nil {
 			continue // TestAnswers reports it
 		}
-		g := &generated{world: w, o: o, free: lenient[key(o)], sample: s, make: &conformance.Maker{Rand: rand.New(rand.NewPCG(seed, 1))}}
+		g := &generated{world: w, o: o, free: lenient[key(o)], sample: s, make: &conformance.Maker{Rand: rand.New(rand.NewPCG(start, 1))}}
 		t.Run(o.OperationID, func(t *testing.T) {
 			g.queries(t)
 			if o.Body() != nil {

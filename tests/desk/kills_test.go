@@ -2,12 +2,12 @@ package desk_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // TestDesk_Kills lets all kinds of work go on at two organisations while something breaks at a random moment: a node is killed or frozen, the
@@ -17,9 +17,7 @@ import (
 // Requirements: A2, N6, P5.
 func TestDesk_Kills(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	chance := rand.New(rand.NewPCG(seed, 1))
+	chance := seed.Rand(t)
 	rounds := 3
 	if os.Getenv("AGENTOS_FAULTS") == "full" {
 		rounds = 200

@@ -2,17 +2,16 @@
 // everything acknowledged is there, journals are complete, nothing was done twice, and no quota or slot was lost.
 //
 // Every test run includes the short form. AGENTOS_FAULTS=full selects the long one. Each test prints its seed;
-// AGENTOS_SEED=N repeats it.
+// AGENTOS_TEST_SEED=N repeats it.
 package faults_test
 
 import (
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 var suite harness.Suite
@@ -33,14 +32,5 @@ func rounds(short, long int) int {
 // seeded returns a random source, and logs its seed.
 func seeded(tb testing.TB) *rand.Rand {
 	tb.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if given := os.Getenv("AGENTOS_SEED"); given != "" {
-		n, err := strconv.ParseUint(given, 10, 64)
-		if err != nil {
-			tb.Fatal(err)
-		}
-		seed = n
-	}
-	tb.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return seed.Rand(tb)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/seed"
 )
 
 // bound is the timeout for anything that should happen immediately; it allows for a busy machine.
@@ -26,9 +27,7 @@ func rounds(few, many int) int {
 // seeded returns a random source, and logs its seed.
 func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 1))
+	return seed.Rand(t)
 }
 
 // allScopes are the scopes that a peer can be granted for runs.
