@@ -119,3 +119,18 @@ func Hide(tx storage.Tx, which [2]string) (none struct{}, err error) {
 	tx.Set(statusPrefix(st.tenantID, Running)+st.listEntry(), nil)
 	return none, nil
 }
+
+// Reencode decodes a stored state, and returns what the run waits for by its phase, and its encoding.
+func Reencode(raw []byte) (WaitsFor, []byte, error) {
+	st, err := decodeState(keys{}, raw)
+	if err != nil {
+		return "", nil, err
+	}
+	reasons := map[phase]WaitsFor{awaitingTurn: ForConversation, awaitingSlot: ForQuota, awaitingModel: ForModel, awaitingCalls: ForCall}
+	return reasons[st.phase()], st.encode(), nil
+}
+
+// Unschedule removes a run from the deadline index, as a timer for 1970 did in release 7bed3b09.
+func Unschedule(tx storage.Tx, runID [2]string) (none struct{}, err error) {
+	return none, update(tx, keys{runID[0], runID[1]}, func(st *state) error { st.watch(tx, 0); return nil })
+}

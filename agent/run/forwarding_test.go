@@ -387,6 +387,11 @@ func TestRelay_Unreadable(t *testing.T) {
 	if a.After, err = s.Relay(t.Context(), a); err != nil {
 		t.Fatal(err)
 	}
+	deleted := a
+	deleted.RunID = "run_deleted"
+	if _, err := s.Relay(t.Context(), deleted); !fault.Is(err, fault.NotFound) {
+		t.Errorf("events of a deleted run: %v", err)
+	}
 	for kind, payloads := range map[event.Type][]string{
 		event.RunCompleted: {`{"output":"str"}`, `{"output":{"type":5,"text":{}}}`, `{}`},
 		event.RunFailed:    {`{"error":"x"}`, `{"error":{"code":"zz","message":7}}`, `{"error":{"code":"zz"}}`, `{}`},

@@ -19,14 +19,14 @@ import (
 // doesn't maintain these lists, so an entry is verified before it keeps another run waiting.
 type grant struct {
 	quota.GrantUsage
-	tenantID       string
-	children, held string // key prefixes
+	tenantID          string
+	children, waiting string // key prefixes
 }
 
 func readGrant(r storage.Reader, tenantID string, o *Origin) (*grant, error) {
 	usage, err := quota.ReadGrantUsage(r, tenantID, o.PeeringID, o.TenantID)
 	prefix := tenancy.TenantKey(tenantID, "grant-run", o.PeeringID, o.TenantID)
-	return &grant{GrantUsage: usage, tenantID: tenantID, children: prefix + "/child/", held: prefix + "/held/"}, err
+	return &grant{GrantUsage: usage, tenantID: tenantID, children: prefix + "/child/", waiting: prefix + "/held/"}, err
 }
 
 // inboundRoot returns the peer's run that st is, or is below, and its origin. It returns nil for
@@ -70,7 +70,7 @@ func (g *grant) hasRoom(tx storage.Tx) (bool, error) {
 
 // firstHeld returns the oldest run that waits for a slot, if there is one.
 func (g *grant) firstHeld(tx storage.Tx) ([]keys, error) {
-	return g.list(tx, g.held, 1, func(st *state) bool { return st.phase() == awaitingSlot })
+	return g.list(tx, g.waiting, 1, func(st *state) bool { return st.phase() == awaitingSlot })
 }
 
 // list returns the first n runs under prefix if there are that many, and fewer otherwise. In the
@@ -123,7 +123,7 @@ func (g *grant) admit(tx storage.Tx, limit *int64) error {
 // hold lists a run that waits for a slot.
 func (g *grant) hold(tx storage.Tx, st *state) {
 	if g != nil {
-		tx.Set(g.held+st.listEntry(), nil)
+		tx.Set(g.waiting+st.listEntry(), nil)
 	}
 }
 
@@ -159,7 +159,7 @@ func (st *state) leaveGrant(tx storage.Tx) error {
 // advance takes st off the list of runs that wait for a slot, and lets the next of them try.
 func (g *grant) advance(tx storage.Tx, st *state) error {
 	if st.HasWaited {
-		tx.Delete(g.held + st.listEntry())
+		tx.Delete(g.waiting + st.listEntry())
 	}
 	if g.Limit <= 0 {
 		return nil

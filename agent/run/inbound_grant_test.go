@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -70,5 +71,28 @@ func TestAccept_GrantBoundLater(t *testing.T) {
 	}
 	if !w.under(t, "run_4", "tnt_a", 1) || w.under(t, "run_5", "tnt_a", 1) {
 		t.Error("all have ended, and the bound isn't one")
+	}
+}
+
+// A leader of an earlier release doesn't maintain the lists of a grant's children and waiting runs.
+// What it leaves behind there keeps no run out.
+func TestAccept_GrantListsOutdated(t *testing.T) {
+	w := newAccepting(t, tenancy.Quotas{})
+	if !w.under(t, "run_a0", "tnt_a", 1) {
+		t.Fatal("refused within the grant's bound")
+	}
+	w.mustCancel(t, "run_a0")
+	prefix := "tenant/" + tenantID + "/grant-run/" + arrivalOf("tnt_a", "", 1).Origin.PeeringID + "/tnt_a/"
+	set := storage.Define(w.reg, "test.outdated", func(tx storage.Tx, keys []string) (none struct{}, err error) {
+		for _, key := range keys {
+			tx.Set(prefix+key, nil)
+		}
+		return none, nil
+	})
+	if _, _, err := set.Do(t.Context(), w.store, "", []string{"child/1/run_a0", "child/2/run_gone", "held/1/run_a0"}); err != nil {
+		t.Fatal(err)
+	}
+	if !w.under(t, "run_a1", "tnt_a", 1) || w.under(t, "run_a2", "tnt_a", 1) {
+		t.Error("the grant doesn't take exactly one run")
 	}
 }

@@ -396,3 +396,20 @@ func TestService_ResolveCall_schema(t *testing.T) {
 		}
 	}
 }
+
+// A new leader finds a run that an earlier release has dropped from the deadline index.
+func TestReview_Unscheduled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := mustWorld(t, tenancy.Quotas{})
+		unschedule := storage.Define(w.reg, "test.unschedule", run.Unschedule)
+		l, _ := w.mustPark(t, text("waits"), run.OpenCall{Needs: run.NeedsTimer, Until: time.Unix(0, 0)})
+		if _, _, err := unschedule.Do(t.Context(), w.store, "", [2]string{tenantID, l.RunID}); err != nil {
+			t.Fatal(err)
+		}
+		w.store.Start()
+		time.Sleep(time.Second)
+		if o := w.outcome(t, l.RunID); o == nil || o.Status != "ok" {
+			t.Errorf("the timer ended with %+v", o)
+		}
+	})
+}

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -141,4 +142,28 @@ func (t *Tenant) Complete(tb testing.TB, text string, extra map[string]any) (Ans
 	id := t.Create(tb, text, extra)
 	events := t.Journal(tb, id)
 	return t.Want(tb, 200, "GET", "/v1/runs/"+id, nil), events
+}
+
+// JSON formats a request body.
+func JSON(format string, args ...any) json.RawMessage { return fmt.Appendf(nil, format, args...) }
+
+// Ask creates a run of an agent and returns its ID. members are further members of the body, as JSON.
+func (c *Client) Ask(tb testing.TB, agentID, text string, members ...string) string {
+	tb.Helper()
+	return c.Want(tb, 201, "POST", "/v1/agents/"+agentID+"/runs", Question(text, members...)).Str("run.run_id")
+}
+
+// Question returns the body with which Ask creates a run.
+func Question(text string, members ...string) json.RawMessage {
+	quoted, _ := json.Marshal(text) // a string always encodes
+	input := fmt.Sprintf(`"input":{"type":"text","text":%s}`, quoted)
+	return JSON("{%s}", strings.Join(append([]string{input}, members...), ","))
+}
+
+// Revocable issues a user's only key, and returns a client with it and a function that revokes it.
+func (t *Tenant) Revocable(tb testing.TB, principalID string) (c *Client, revoke func()) {
+	tb.Helper()
+	keys := "/v1/admin/tenants/" + t.ID + "/keys"
+	a := t.Root.Want(tb, 201, "POST", keys, JSON(`{"principal_id":%q,"roles":["tenant_user"]}`, principalID))
+	return t.As(a.Str("key.secret")), func() { t.Root.Want(tb, 204, "DELETE", keys+"/"+a.Str("key.key_id"), nil) }
 }
