@@ -79,7 +79,8 @@ release-contract:
 bench: build
 	AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS))
 
-FAULTS = ./tests/faults ./tests/cluster ./tests/federation ./tests/conformance ./tests/models ./tests/desk ./tests/monitoring ./storage/replica
+# The longest suites come first, so that the short ones fill the gaps.
+FAULTS = ./tests/cluster ./tests/desk ./storage/replica ./tests/faults ./tests/monitoring ./tests/conformance ./tests/federation ./tests/models
 
 faults: build
 	@$(FRESH_SEED); \
