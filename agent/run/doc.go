@@ -8,8 +8,6 @@
 // Service is the interface for the API, for workers and for package node. Its background task on the leader reclaims the
 // runs of ended sessions and ends runs whose deadline has passed.
 //
-// What concerns only runs that cross organisations is in the files forwarding*.go (we are the origin) and inbound*.go (we
+// Most of what concerns runs that cross organisations is in the files forwarding*.go (we are the origin) and inbound*.go (we
 // are the executor). See DESIGN.md.
-//
-// It imports agent, agent/event, agent/memory, agent/queue, model, tenancy, storage and internal/….
 package run

@@ -9,8 +9,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// executor is who works on a run: the workers of this cluster, or a peer, which is another organisation (forwarding_peer.go). All that
-// the commands do differently for a forwarded run is behind these methods.
+// executor is who works on a run: the workers of this cluster, or a peer, which is another organisation (forwarding_peer.go).
 type executor interface {
 	// cancel ends the run, or asks whoever works on it to do so.
 	cancel(tx storage.Tx, st *state, eventID string) error

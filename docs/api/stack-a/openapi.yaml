@@ -5958,18 +5958,21 @@ components:
       properties:
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
+        total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunFailedPayload:
       type: object
       required: [status, error]
       properties:
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
+        total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunCanceledPayload:
       type: object
       required: [status, by]
       properties:
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
+        total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
 
     # Agents.
     RunDefaults:
