@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -29,6 +30,7 @@ type Command struct {
 type Registry struct {
 	kinds    map[string]definition
 	declared []any
+	memos    sync.Map // see Memo
 }
 
 type definition struct {
@@ -89,6 +91,21 @@ func (c Call[A, R]) Do(ctx context.Context, s Store, id string, args A) (R, uint
 	return v.(R), index, nil
 }
 
+// Memo returns the one value of type T that all commands of a registry share, which create makes at
+// the first call. It is for caches of code that other packages' commands call, and must not
+// influence any result.
+func Memo[T any](tx Tx, create func() *T) *T {
+	g, ok := tx.(*Group)
+	if !ok || g.memos == nil {
+		return create()
+	}
+	v, ok := g.memos.Load((*T)(nil))
+	if !ok {
+		v, _ = g.memos.LoadOrStore((*T)(nil), create())
+	}
+	return v.(*T)
+}
+
 // Encode serializes a command's arguments or result as JSON. Unlike json.Marshal, it does not escape HTML characters, which
 // would also alter a json.RawMessage: a forwarded command must be evaluated exactly as if it had been sent to the leader
 // directly.
@@ -139,6 +156,7 @@ func (reg *Registry) Evaluate(g *Group, cmd Command) (result any, err error) {
 	if !ok {
 		return nil, fault.New(fault.Unavailable, "The leader is of a version that does not know the command %q.", cmd.Kind).With("service", "version")
 	}
+	g.memos = &reg.memos
 	mark := g.mark()
 	defer func() {
 		if p := recover(); p != nil {

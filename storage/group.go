@@ -3,6 +3,7 @@ package storage
 import (
 	"math"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/btree"
@@ -30,6 +31,7 @@ type Group struct {
 	bytes   int
 	ceiling int // upper bound of bytes during the current command
 	failure error
+	memos   *sync.Map // of the registry that evaluates the current command
 }
 
 type cell struct {

@@ -119,7 +119,8 @@ func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 		return err
 	}
 	var hooks []*stored
-	table := newTable()
+	// The table keeps what it has decoded. A tenant's webhooks may be megabytes, and all writes wait.
+	table := storage.Memo(tx, func() *tenancy.Table[stored] { return new(newTable()) })
 	err := tx.Scan(storage.Prefix(table.Key(tenantID, "")), func(key string, raw []byte) bool {
 		if w, err := table.Decode(key, raw); err == nil { // a damaged webhook must not keep runs from ending
 			hooks = append(hooks, w)

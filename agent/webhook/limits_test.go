@@ -201,6 +201,20 @@ func TestNotify_Limits(t *testing.T) {
 	})
 }
 
+// The store's writer decodes a webhook once, not for each event: all tenants wait for it.
+func TestNotify_DecodesOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		for i := range webhook.MaxWebhooks {
+			s.put("tnt_a", webhook.Webhook{ID: fmt.Sprint("whk_", i), URL: "https://up", Labels: longLabels(16)})
+		}
+		allocations := testing.AllocsPerRun(10, func() { s.do(ends("tnt_a", 1, webhook.Data{})) })
+		if allocations > 16*webhook.MaxWebhooks {
+			t.Errorf("%v allocations for an event, more than there are labels", allocations)
+		}
+	})
+}
+
 // A record that can't be decoded keeps no run from ending, and no other delivery from being sent.
 func TestNotify_Damaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
