@@ -75,7 +75,20 @@ func TestEnd_AtAllLimits(t *testing.T) {
 		"a child": func(t *testing.T, w *world, req run.Request) run.Lease {
 			parent := w.mustLease(t, req)
 			w.mustAppend(t, parent, 1, started())
-			return w.mustChild(t, w.mustCall(t, parent, 2, agentID))
+			work, err := w.runs.Load(t.Context(), parent)
+			if err != nil {
+				t.Fatal(err)
+			}
+			input := strings.Repeat("x", run.MaxInput-20)
+			c := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.helper", Needs: run.NeedsRun, StepID: id.New(id.Step)}
+			c.Input, c.Child = json.RawMessage(`{"text":"`+input+`"}`), &run.Child{RunID: id.New(id.Run), AgentID: agentID, Text: input}
+			if err := w.runs.PrepareChild(t.Context(), &work.Assignment, "00f067aa0ba902b7", c.Child); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := w.runs.Append(t.Context(), run.Append{Lease: parent, After: 2, Open: []run.OpenCall{c}}); err != nil {
+				t.Fatal(err)
+			}
+			return w.mustChild(t, c)
 		},
 	}
 	for name, start := range starts {

@@ -78,7 +78,8 @@ const maxInput = 255 << 10
 
 // request returns the members of a run's request beside its input.
 func (noisy) request() object {
-	return object{"context": object{"labels": longLabels(32)}, "run_options": object{"timeout_ms": 600_000}}
+	options := object{"timeout_ms": 600_000, "max_parallel_calls": 16}
+	return object{"context": object{"labels": longLabels(32)}, "run_options": options}
 }
 
 // putWebhooks puts 50 webhooks of the greatest size that select all of the tenant's runs. Every
