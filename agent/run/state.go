@@ -3,6 +3,7 @@ package run
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -290,27 +291,33 @@ func (st *state) news(r storage.Reader, eventID string, t event.Type, at time.Ti
 	n := &webhook.News{EventID: eventID, Type: string(t), Time: at, Data: webhook.Data{
 		RunID: st.runID, AgentID: st.AgentID, Status: string(st.Status), Labels: map[string]string{}, ConversationID: st.ConversationID,
 	}}
-	rec, err := readRecord(r, st.keys)
-	if err == nil {
-		var req Request
-		if req, err = rec.request(); err == nil && req.Context.Labels != nil {
-			n.Data.Labels = req.Context.Labels
-		}
+	// Only the labels are decoded: the input beside them may be large, and all writes wait. A run
+	// whose record is damaged has none.
+	raw, err := r.Get(st.record())
+	for _, name := range []string{"request", "context", "labels"} {
+		raw = member(raw, name)
 	}
-	if unreadable(err) {
-		err = nil
+	var labels map[string]string
+	if json.Unmarshal(raw, &labels) == nil && labels != nil {
+		n.Data.Labels = labels
 	}
 	return n, err
 }
 
-// revisionOf returns the agent's revision in the payload of run.started, or 0.
-func revisionOf(started []byte) (revision int64) {
-	_ = event.Members(started, func(key, value []byte) error {
-		if string(key) == "agent_revision" {
-			revision, _ = strconv.ParseInt(string(value), 10, 64)
+// member returns the value of a member of a JSON object, or nil.
+func member(object []byte, name string) (found []byte) {
+	_ = event.Members(object, func(key, value []byte) error {
+		if string(key) == name {
+			found = value
 		}
 		return nil
 	})
+	return found
+}
+
+// revisionOf returns the agent's revision in the payload of run.started, or 0.
+func revisionOf(started []byte) int64 {
+	revision, _ := strconv.ParseInt(string(member(started, "agent_revision")), 10, 64)
 	return revision
 }
 
