@@ -28,7 +28,7 @@ func newIdentities(log *zap.Logger) *identities {
 // follow returns a cache that keeps them up to date with store.
 func follow(store storage.Store, log *zap.Logger) *cache.Cache[*identities] {
 	return cache.New(cache.Options[*identities]{
-		Store: store, Prefixes: []string{hashKeys, tenantKeys}, What: "tenants and keys", Logger: log, Empty: newIdentities(log),
+		Store: store, Prefixes: IdentityKeys(), What: "tenants and keys", Logger: log, Empty: newIdentities(log),
 		Read: func(s storage.Snapshot) (*identities, error) { return readIdentities(s, log) },
 		Apply: func(t *identities, changes []storage.Change) *identities {
 			t.mu.Lock()
@@ -43,7 +43,7 @@ func follow(store storage.Store, log *zap.Logger) *cache.Cache[*identities] {
 
 func readIdentities(s storage.Reader, log *zap.Logger) (*identities, error) {
 	read := newIdentities(log)
-	for _, prefix := range []string{hashKeys, tenantKeys} {
+	for _, prefix := range IdentityKeys() {
 		err := s.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
 			read.apply(storage.Change{Key: key, Value: value})
 			return true

@@ -18,8 +18,8 @@ const (
 	dueKeys       = "due/"      // due/{kind}/{unix second}/{tenant_id}/{what}
 )
 
-// CredentialKeys is the prefix under which something changes whenever an API key does.
-const CredentialKeys = hashKeys
+// IdentityKeys returns the prefixes under which something changes whenever an API key or a tenant does.
+func IdentityKeys() []string { return []string{hashKeys, tenantKeys} }
 
 // TenantKey returns the key of a record that belongs to a tenant: tenant/{tenantID}/{part}/{part}….
 func TenantKey(tenantID string, parts ...string) string {

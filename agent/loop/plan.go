@@ -1,12 +1,14 @@
 package loop
 
 import (
+	"errors"
 	"slices"
 
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
@@ -26,6 +28,9 @@ func (w *worker) load() (Action, error) {
 	}
 	w.renew(w.work.Deadline)
 	plan, planErr := w.plan()
+	if errors.Is(planErr, run.ErrGrantClosed) {
+		return Action{Kind: Stop, Release: true}, nil
+	}
 	if planErr != nil && retry.Transient(planErr) {
 		return Action{}, planErr
 	}
@@ -94,7 +99,7 @@ func (w *worker) plan() (*Plan, error) {
 }
 
 // reauthorize looks up the rights of the run's creator after a wait during which the worker kept the
-// run. It returns next, unless the run has to fail.
+// run. If they are gone, the next step fails or releases the run.
 func (w *worker) reauthorize(next OutcomeKind) (Outcome, error) {
 	err := w.persist(func() (err error) {
 		w.work.Auth, err = w.r.o.Runs.Reauthorize(w.r.ctx, &w.work.Assignment)
@@ -102,6 +107,8 @@ func (w *worker) reauthorize(next OutcomeKind) (Outcome, error) {
 	})
 	if fault.Is(err, fault.Forbidden) {
 		w.state.fatal, err = errorOf(err), nil
+	} else if errors.Is(err, run.ErrGrantClosed) {
+		w.state.leaving, err = true, nil
 	}
 	w.state.plan.MayInvoke = w.work.Auth.Has(tenancy.ToolsInvoke)
 	return Outcome{Kind: next}, err

@@ -239,11 +239,13 @@ func (k keys) archiveCall(tx storage.Tx, c *storedCall) error {
 }
 
 // archiveContinued archives the calls that were approved or answered. They are over once the model
-// is called again.
+// is called again. Release 7bed3b09 leaves any number of them, so what doesn't fit stays until then.
 func (st *state) archiveContinued(tx storage.Tx) error {
 	calls, err := st.readCalls(tx)
+	room := MaxPayload
 	for _, c := range calls {
-		if err == nil && !c.open() && (c.Resolved.Decision == Approve || c.answered()) {
+		if err == nil && room > 0 && !c.open() && (c.Resolved.Decision == Approve || c.answered()) {
+			room -= len(c.Input) + len(c.Resolved.Reason) + 1<<10
 			err = st.archiveCall(tx, c)
 		}
 	}

@@ -71,25 +71,15 @@ func (s *Service) ListCalls(ctx context.Context, r storage.Read, tenantID string
 
 // readCalls returns the calls in a span, and the last entry that was looked at if there may be more.
 func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, span storage.Range, limit int) (list []Call, next string, err error) {
-	var entries []string
-	err = v.Scan(span, func(key string, _ []byte) bool {
-		entries = append(entries, strings.Clone(key[len(callList(tenantID)):]))
-		return len(entries) < maxLooked
-	})
+	entries, err := callEntries(v, tenantID, f.RunID, span)
 	if err != nil {
 		return nil, "", err
-	}
-	var tree map[string]bool
-	if f.RunID != "" {
-		if tree, err = (keys{tenantID, f.RunID}).unfinishedBelow(v); err != nil {
-			return nil, "", err
-		}
 	}
 	list = []Call{}
 	size, ends := 0, make(map[string]int64)
 	for i, entry := range entries {
 		part := strings.SplitN(entry, "/", 3)
-		if len(part) != 3 || tree != nil && !tree[part[1]] {
+		if len(part) != 3 {
 			continue
 		}
 		c, err := keys{tenantID, part[1]}.readCall(v, part[2])
@@ -115,6 +105,33 @@ func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, s
 		next = entries[maxLooked-1]
 	}
 	return list, next, nil
+}
+
+// callEntries returns up to maxLooked entries of the list of calls in span. With a runID, it reads
+// only the calls of that run and of those below it.
+func callEntries(r storage.Reader, tenantID, runID string, span storage.Range) (entries []string, err error) {
+	add := func(key string, _ []byte) bool {
+		entries = append(entries, strings.Clone(key[len(callList(tenantID)):]))
+		return len(entries) < maxLooked
+	}
+	if runID == "" {
+		err = r.Scan(span, add)
+		return entries, err
+	}
+	tree, err := keys{tenantID, runID}.unfinishedBelow(r)
+	for _, st := range tree {
+		calls, err := st.openCalls(r)
+		if err != nil && !unreadable(err) {
+			return nil, err
+		}
+		for _, c := range calls {
+			if key := c.listKey(tenantID); c.Elsewhere == "" && key >= span.From {
+				add(key, nil)
+			}
+		}
+	}
+	slices.Sort(entries)
+	return entries[:min(len(entries), maxLooked)], err
 }
 
 // setDeadline sets the call's Deadline. ends has the latest ends of runs that were read already, in Unix milliseconds.

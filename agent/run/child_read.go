@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -139,24 +138,21 @@ func (k keys) childIDs(r storage.Reader, limit int) (ids []string, err error) {
 	return ids, err
 }
 
-// unfinishedBelow returns the ids of the run and of all unfinished runs below it.
-func (k keys) unfinishedBelow(r storage.Reader) (map[string]bool, error) {
-	found := map[string]bool{k.runID: true}
-	for next := []string{k.runID}; len(next) > 0 && len(found) < maxLooked; next = next[1:] {
-		ids, err := keys{k.tenantID, next[0]}.childIDs(r, maxLooked)
+// unfinishedBelow returns the run and the runs below it, as far as they are unfinished.
+func (k keys) unfinishedBelow(r storage.Reader) (found []*state, err error) {
+	for next := []keys{k}; len(next) > 0 && len(found) < maxLooked; next = next[1:] {
+		st, err := readState(r, next[0])
+		if unreadable(err) || err == nil && st.Status.Final() {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
-		for _, runID := range ids {
-			st, err := readState(r, keys{k.tenantID, runID})
-			if err != nil && !unreadable(err) && !fault.Is(err, fault.NotFound) {
-				return nil, err
-			}
-			if err == nil && !st.Status.Final() {
-				found[runID] = true
-				next = append(next, runID)
-			}
+		children, err := st.openChildren(r)
+		if err != nil && !unreadable(err) {
+			return nil, err
 		}
+		found, next = append(found, st), append(next, children...)
 	}
 	return found, nil
 }

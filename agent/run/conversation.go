@@ -63,7 +63,7 @@ type conversation struct {
 	LastRunID string `json:"last_run_id"`
 	// Waiting are the runs that wait for their turn, in their order.
 	Waiting []string `json:"waiting,omitempty"`
-	// Policy is the policy context of the latest run, which covers those of all others. It is nil
+	// Policy has the class and region of the latest run, which cover those of all others. It is nil
 	// if release 7bed3b09 has written the record.
 	Policy *tenancy.PolicyContext `json:"policy_context,omitempty"`
 }
@@ -119,7 +119,13 @@ func (s *Service) checkConversations(ctx context.Context, a *createArgs) error {
 	return feature.Conversations.Check(ctx, s.store, storage.Read{})
 }
 
-// bindTurn adds the policy contexts of a conversation's turns to those of a new one, and reports
+// boundOf returns the part of a turn's policy context that binds later turns. Purpose and consent
+// are statements about one request.
+func boundOf(p tenancy.PolicyContext) tenancy.PolicyContext {
+	return tenancy.PolicyContext{DataClassification: p.DataClassification, Region: p.Region}
+}
+
+// bindTurn adds the classes and regions of a conversation's turns to those of a new one, and reports
 // whether there are any. conversationID is "" for a run without a conversation.
 func (s *Service) bindTurn(ctx context.Context, read storage.Read, tenantID, conversationID string, to *Constraints) (continues bool, err error) {
 	if conversationID == "" {
@@ -137,7 +143,7 @@ func (s *Service) bindTurn(ctx context.Context, read storage.Read, tenantID, con
 		for _, runID := range append(c.Waiting, c.LastRunID) {
 			rec, err := readRecord(r, keys{tenantID, runID})
 			if err == nil {
-				to.Policy, err = to.Policy.Join(rec.Auth.PolicyContext)
+				to.Policy, err = to.Policy.Join(boundOf(rec.Auth.PolicyContext))
 			}
 			if err != nil && !unreadable(err) {
 				return err
@@ -208,7 +214,7 @@ func (t *turn) join(tx storage.Tx, a *createArgs, st *state) error {
 	if t == nil {
 		return nil
 	}
-	st.ConversationID, t.Policy = a.Conversation.ID, &a.PolicyContext
+	st.ConversationID, t.Policy = a.Conversation.ID, new(boundOf(a.PolicyContext))
 	tx.Set(t.runsPrefix(a.TenantID)+st.listEntry(), nil)
 	switch {
 	case t.before == nil:

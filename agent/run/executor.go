@@ -51,10 +51,14 @@ const maxStalled = 5
 
 // released cancels the run if that was requested, gives it up if too many leases ended without progress, and otherwise queues it again,
 // ahead of runs that came later. The freed worker is not given another run.
-func (workers) released(tx storage.Tx, st *state, _, eventID string) (err error) {
+func (workers) released(tx storage.Tx, st *state, _, eventID string) error {
+	g, err := st.grant(tx)
 	switch {
 	case st.CancelMS != 0:
 		return st.endCanceled(tx, eventID)
+	case err == nil && g.closed(): // it gives up its slot, and waits for another
+		st.Stalled = 0
+		return st.wake(tx)
 	case st.Stalled >= maxStalled:
 		return st.endFailed(tx, eventID, fault.New(fault.Internal, "The run was begun %d times and its worker was lost each time before anything was done; it may be what takes the worker down.", st.Stalled))
 	}
@@ -94,6 +98,9 @@ func (workers) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs)
 	}
 	took := time.Duration(st.DeadlineMS-st.CreatedMS) * time.Millisecond
 	failure := fault.New(fault.Timeout, "The run did not end within its %v; give it more time with run_options.timeout_ms.", took).With("timeout_ms", took.Milliseconds())
+	if st.phase() == awaitingSlot {
+		failure.Message += " It was waiting for room under max_concurrent_runs, or for its grant."
+	}
 	last, err := st.lastEvent(tx)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -102,6 +103,8 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 	if err == nil && f.Waited && !f.Ended && (f.Phase == Offered || f.Waits || len(f.Outcomes) > 0) {
 		if f.Auth, err = s.Reauthorize(ctx, &f.Assignment); fault.Is(err, fault.Forbidden) {
 			f.Forbidden, err = fault.Of(err), nil
+		} else if errors.Is(err, ErrGrantClosed) { // a run that only passes through has no wait to be held in
+			f.Forbidden, err = fault.New(fault.Forbidden, "The grant was withdrawn while the run waited."), nil
 		}
 	}
 	return f, err

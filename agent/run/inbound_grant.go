@@ -106,7 +106,7 @@ func (g *grant) list(tx storage.Tx, prefix string, n int64, valid func(*state) b
 
 // admit refuses a new run of the peer if there is no slot for it, or if older runs wait for one.
 func (g *grant) admit(tx storage.Tx, limit *int64) error {
-	if g.SetLimit(limit); limit == nil {
+	if g.Limit = quota.GrantLimit(limit); limit == nil {
 		return nil
 	}
 	room, err := g.hasRoom(tx)

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"time"
 
@@ -12,25 +13,26 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// The leader reviews all unfinished runs when it takes over, and when a key or a peering changes.
+// The leader reviews all unfinished runs when it takes over, and when a key, a tenant or a
+// peering changes.
 // A local run needs no review, because its rights are looked up when it continues. But a run that
 // waits at a peer continues there without asking, and one of a revoked peering should not wait on.
 
 func (s *Service) startReview() *leader.Task {
-	watch := []string{tenancy.CredentialKeys}
+	watch := tenancy.IdentityKeys()
 	if s.peerings != nil {
 		watch = append(watch, s.peerings.Prefix())
 	}
 	return leader.Start(leader.Options{Store: s.store, Name: "run_review", Pass: s.reviewAll, Watch: watch, Logger: s.log})
 }
 
-// reviewAll is one pass of the review. It takes at most a fifth of the time, however often it is woken.
+// reviewAll is one pass of the review. It ends with a pause, because any tenant can wake it at will.
 func (s *Service) reviewAll(ctx context.Context) (time.Duration, error) {
-	began, wait := time.Now(), leader.Idle
+	began, wait, lost := time.Now(), leader.Idle, map[string]bool{}
 	runs, err := s.toReview(ctx)
 	for _, k := range runs {
 		s.review.Try(k.tenantID+"/"+k.runID, func() error {
-			again, err := s.reviewRun(ctx, k)
+			again, err := s.reviewRun(ctx, k, lost)
 			if again {
 				wait = time.Second
 			}
@@ -39,7 +41,7 @@ func (s *Service) reviewAll(ctx context.Context) (time.Duration, error) {
 	}
 	select {
 	case <-ctx.Done():
-	case <-time.After(4 * time.Since(began)):
+	case <-time.After(min(4*time.Since(began), time.Second)):
 	}
 	return wait, err
 }
@@ -69,26 +71,28 @@ func (s *Service) toReview(ctx context.Context) (runs []keys, err error) {
 func (st *state) unscheduled() bool { return st.WatchMS == 0 && st.phase() != awaitingTurn }
 
 // reviewRun acts on a run that has lost its rights or its deadline. again is set for one that has
-// lost its rights, and has to be reviewed until it has ended.
-func (s *Service) reviewRun(ctx context.Context, k keys) (again bool, err error) {
+// lost its rights, and has to be reviewed until it has ended. lost caches that by creator.
+func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (again bool, err error) {
 	var st *state
-	var a Assignment
+	var sent *Assignment
 	args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event)}
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		if st, err = readState(r, k); err != nil || st.Remote == 0 {
-			return err
-		}
-		if args.Revoked, err = s.peeringRevoked(r, st); err == nil && st.Remote.out() && !st.Remote.in() {
-			a, err = st.assignment(r)
+		if st, err = readState(r, k); err == nil && s.peerings != nil {
+			sent, err = s.inspect(r, st, &args)
 		}
 		return err
 	})
-	if again = args.Revoked; err == nil && !again && a.RunID != "" {
-		if _, err = s.Reauthorize(ctx, &a); fault.Is(err, fault.Forbidden) {
-			again, err = true, nil
+	if again = args.Revoked; err == nil && !again && sent != nil {
+		by := &sent.Auth
+		creator := fmt.Sprintln(by.TenantID, by.HomeTenantID, by.Principal.ID, by.Scopes, by.Login, sent.startedRemotely)
+		if _, known := lost[creator]; !known {
+			if _, err = s.Reauthorize(ctx, sent); err == nil || fault.Is(err, fault.Forbidden) {
+				lost[creator], err = err != nil, nil
+			}
 		}
+		again = lost[creator]
 	}
-	if err == nil && (st.unscheduled() || again && st.phase() != active) {
+	if err == nil && (st.unscheduled() || args.Limit != nil || again && st.phase() != active) {
 		_, _, err = s.commands.review.Do(ctx, s.store, "", args)
 	}
 	if unreadable(err) {
@@ -97,23 +101,38 @@ func (s *Service) reviewRun(ctx context.Context, k keys) (again bool, err error)
 	return again, err
 }
 
-// peeringRevoked reports whether the peering by which a run left, or else came, was revoked.
-func (s *Service) peeringRevoked(r storage.Reader, st *state) (bool, error) {
-	switch {
-	case s.peerings == nil:
-		return false, nil
-	case st.Remote.out():
-		f, err := readForwarding(r, st.keys)
-		if err != nil || f.Phase == Held {
-			return false, err
+// inspect compares a run with its peering, and notes the result in a. It returns the assignment of
+// a run that this organisation has created and sent.
+func (s *Service) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignment, error) {
+	if st.Remote.in() {
+		in, err := readInbound(r, st.keys)
+		if err != nil {
+			return nil, err
 		}
-		return s.peerings.Revoked(r, f.Target().PeeringID)
+		g, err := readGrant(r, st.tenantID, &in.Origin)
+		if err != nil {
+			return nil, err
+		}
+		if limit, err := s.peerings.Limit(r, &in.Origin, st.tenantID); err != nil {
+			return nil, err
+		} else if limit != g.Limit {
+			a.Limit = &limit
+		}
+		a.Revoked, err = s.peerings.Revoked(r, in.PeeringID)
+		return nil, err
 	}
-	in, err := readInbound(r, st.keys)
-	if err != nil {
-		return false, err
+	if !st.Remote.out() {
+		return nil, nil
 	}
-	return s.peerings.Revoked(r, in.PeeringID)
+	f, err := readForwarding(r, st.keys)
+	if err != nil || f.Phase == Held { // its relay looks up the rights before it sends the run
+		return nil, err
+	}
+	if a.Revoked, err = s.peerings.Revoked(r, f.Target().PeeringID); err != nil {
+		return nil, err
+	}
+	sent, err := st.assignment(r)
+	return &sent, err
 }
 
 type reviewArgs struct {
@@ -121,12 +140,20 @@ type reviewArgs struct {
 	RunID    string `json:"run_id"`
 	EventID  string `json:"event_id"`
 	Revoked  bool   `json:"revoked"` // its peering
+	// Limit is that of its grant, if a leader of an earlier release has left another one stored.
+	Limit *int64 `json:"limit,omitempty"`
 }
 
 // evalReview ends a waiting run that came by a revoked peering. A forwarded run gets a relay, which
 // ends it and informs the executor.
 func evalReview(tx storage.Tx, a reviewArgs) (none struct{}, err error) {
 	return none, update(tx, keys{a.TenantID, a.RunID}, func(st *state) error {
+		if g, err := st.grant(tx); err != nil {
+			return err
+		} else if g != nil && a.Limit != nil {
+			g.Limit = *a.Limit
+			g.Save(tx)
+		}
 		switch {
 		case st.Status.Final():
 		case st.unscheduled():

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -21,12 +22,18 @@ type Principals interface {
 type Peerings interface {
 	// Prefix returns the store prefix under which they change.
 	Prefix() string
+	// Limit returns how many runs of from may have a slot in a tenant, as quota.GrantUsage has it.
+	Limit(r storage.Reader, from *Origin, tenantID string) (int64, error)
 	// Revoked reports whether a peering has ended for good.
 	Revoked(r storage.Reader, peeringID string) (bool, error)
 	// Renew returns auth with the rights that the grant still gives a run of agentID, or
-	// fault.Forbidden. It leaves auth unchanged while there is no grant: the run then gets no slot.
+	// fault.Forbidden. It leaves auth unchanged while there is no grant, which Limit covers.
 	Renew(r storage.Reader, from *Origin, agentID string, auth tenancy.Auth) (tenancy.Auth, error)
 }
+
+// ErrGrantClosed says that a run may not continue until its grant is given back or its peering is
+// resumed. Its worker has to release it, and it then waits for a slot.
+var ErrGrantClosed = errors.New("run: the grant is withdrawn or suspended")
 
 // startsWithin is how long a run may be queued before that counts as a wait.
 const startsWithin = time.Second
@@ -37,8 +44,8 @@ func (st *state) hasWaited(now time.Time) bool {
 		st.StartedMS == 0 && now.Sub(timeOf(st.CreatedMS)) > startsWithin
 }
 
-// Reauthorize returns the rights that the run's creator still has. The error is fault.Forbidden if
-// the run may not continue.
+// Reauthorize returns the rights that the run's creator still has. The error is fault.Forbidden or
+// ErrGrantClosed if the run may not continue.
 func (s *Service) Reauthorize(ctx context.Context, a *Assignment) (tenancy.Auth, error) {
 	switch {
 	case a.Origin != "" && s.peerings != nil:
@@ -82,6 +89,11 @@ func (s *Service) reauthorizePeer(ctx context.Context, a *Assignment) (auth tena
 		} else if revoked {
 			return errPeeringRevoked()
 		}
+		if g, err := readGrant(r, a.TenantID, &in.Origin); err != nil {
+			return err
+		} else if g.closed() {
+			return ErrGrantClosed
+		}
 		if tenant, err := s.commands.tenants.Tenant(r, a.TenantID); err != nil {
 			return err
 		} else if tenant.Status != tenancy.Active {
@@ -124,13 +136,9 @@ func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetch
 // mayInvoke reports whether a run may still call tools.
 func (s *Service) mayInvoke(ctx context.Context, k keys) (bool, error) {
 	var a Assignment
-	var g *grant
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, err := readState(r, k)
-		if err != nil || !st.hasWaited(time.Now()) {
-			return err
-		}
-		if g, err = st.grant(r); err == nil {
+		if err == nil && st.hasWaited(time.Now()) {
 			a, err = st.assignment(r)
 		}
 		return err
@@ -138,8 +146,8 @@ func (s *Service) mayInvoke(ctx context.Context, k keys) (bool, error) {
 	if err == nil && a.Waited {
 		a.Auth, err = s.Reauthorize(ctx, &a)
 	}
-	if fault.Is(err, fault.Forbidden) || unreadable(err) {
+	if fault.Is(err, fault.Forbidden) || errors.Is(err, ErrGrantClosed) || unreadable(err) {
 		return false, nil
 	}
-	return !a.Waited || a.Auth.Has(tenancy.ToolsInvoke) && !g.closed(), err
+	return !a.Waited || a.Auth.Has(tenancy.ToolsInvoke), err
 }

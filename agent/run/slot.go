@@ -22,7 +22,7 @@ func (st *state) acquireSlot(tx storage.Tx) (admitted bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if !st.Slotless && g.closed() { // it kept its slot, because there was no place to wait
+	if !st.Slotless && g.closed() { // it was queued or leased, or had no place to wait
 		if err := st.yieldSlot(tx, true); err != nil {
 			return false, err
 		}

@@ -16,6 +16,15 @@ var _ run.Peerings = Grants{}
 // Prefix implements run.Peerings.
 func (Grants) Prefix() string { return registry.PeeringKeys }
 
+// Limit implements run.Peerings.
+func (Grants) Limit(r storage.Reader, from *run.Origin, tenantID string) (int64, error) {
+	p, err := registry.GetPeering(r, from.PeeringID)
+	if fault.Is(err, fault.NotFound) {
+		return 0, nil
+	}
+	return p.RunLimit(from.TenantID, tenantID), err
+}
+
 // Revoked implements run.Peerings.
 func (Grants) Revoked(r storage.Reader, peeringID string) (bool, error) {
 	p, err := registry.GetPeering(r, peeringID)

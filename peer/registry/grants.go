@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // Grant is what one side allows the other to do for one tenant. In exports, the other organisation acts here for its TenantID as
@@ -34,6 +35,14 @@ func (g *Grant) MaxRuns() *int64 {
 		return nil
 	}
 	return g.Quotas.MaxConcurrentRuns
+}
+
+// RunLimit returns how many runs of theirTenant may have a slot in ourTenant, as a quota.GrantUsage.Limit.
+func (p *Peering) RunLimit(theirTenant, ourTenant string) int64 {
+	if g, ok := p.Export(theirTenant); ok && g.LocalTenantID == ourTenant && p.State == PeeringActive {
+		return quota.GrantLimit(g.MaxRuns())
+	}
+	return 0
 }
 
 // Export returns the grant for what the other side may do here for its tenant.

@@ -82,10 +82,7 @@ func limitGrants(tx storage.Tx, p *Peering) error {
 		return err
 	}
 	for _, g := range slices.Concat(former.Exports, p.Exports) {
-		limit := new(int64)
-		if now, ok := p.Export(g.TenantID); ok && now.LocalTenantID == g.LocalTenantID && p.State == PeeringActive {
-			limit = now.MaxRuns()
-		}
+		limit := p.RunLimit(g.TenantID, g.LocalTenantID)
 		if err := quota.LimitGrant(tx, g.LocalTenantID, p.ID, g.TenantID, limit); err != nil {
 			return err
 		}

@@ -34,11 +34,12 @@ func ReadGrantUsage(r storage.Reader, tenantID, peeringID, peerTenantID string) 
 	return u, nil
 }
 
-// SetLimit sets the limit; nil means none.
-func (u *GrantUsage) SetLimit(limit *int64) {
-	if u.Limit = -1; limit != nil {
-		u.Limit = *limit
+// GrantLimit returns a grant's max_concurrent_runs, which may be nil, as a GrantUsage.Limit.
+func GrantLimit(maxRuns *int64) int64 {
+	if maxRuns == nil {
+		return -1
 	}
+	return *maxRuns
 }
 
 // Save stores the usage, with the time that release 1402a29 expects.
@@ -47,10 +48,10 @@ func (u *GrantUsage) Save(tx storage.Tx) {
 }
 
 // LimitGrant applies a changed limit to the runs that exist under a grant, if it ever had any.
-func LimitGrant(tx storage.Tx, tenantID, peeringID, peerTenantID string, limit *int64) error {
+func LimitGrant(tx storage.Tx, tenantID, peeringID, peerTenantID string, limit int64) error {
 	u, err := ReadGrantUsage(tx, tenantID, peeringID, peerTenantID)
 	if err == nil && u.stored {
-		u.SetLimit(limit)
+		u.Limit = limit
 		u.Save(tx)
 	}
 	return err
