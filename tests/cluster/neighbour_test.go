@@ -20,8 +20,7 @@ type object = map[string]any
 type notification struct {
 	Timestamp time.Time `json:"timestamp"`
 	Data      struct {
-		RunID  string `json:"run_id"`
-		Status string `json:"status"`
+		RunID string `json:"run_id"`
 	} `json:"data"`
 	arrived time.Time
 }
@@ -177,8 +176,12 @@ func TestNoisyNeighbour(t *testing.T) {
 	late := map[string]time.Duration{}
 	for runID, until := range timers {
 		n := r.await(t, quiet.Client, runID)
-		late["timers"] = max(late["timers"], n.Timestamp.Sub(until))
 		late["webhooks"] = max(late["webhooks"], n.arrived.Sub(n.Timestamp))
+		for _, e := range quiet.Journal(t, runID) {
+			if e.Type == "agentos.run.started" { // a timer has had its effect when a worker goes on
+				late["timers"] = max(late["timers"], timeAt(t, e.Time).Sub(until))
+			}
+		}
 	}
 	for _, runID := range approvals {
 		awaitRun(t, loud.Client, runID, "complete", func(a harness.Answer) bool { return a.Str("run.status") == "completed" })
@@ -214,7 +217,7 @@ func awaitRun(t *testing.T, at *harness.Client, runID, what string, done func(ha
 // firstScheduled returns when the tenant's schedule created its first run from minute on.
 func firstScheduled(t *testing.T, tn *harness.Tenant, minute time.Time) (first time.Time) {
 	t.Helper()
-	if !harness.Poll(time.Until(minute)+2*bound, 200*time.Millisecond, func() bool {
+	if !harness.Poll(2*bound, 200*time.Millisecond, func() bool {
 		runs, _ := tn.Do(t, "GET", "/v1/runs?label=by:schedule", nil).At("runs").([]any)
 		for _, run := range runs { // the newest first
 			if created := timeAt(t, harness.At(run, "created_at")); !created.Before(minute) {
