@@ -240,7 +240,9 @@ func evalLetGo(tx storage.Tx, a letGoArgs) (gone bool, err error) {
 			return err
 		}
 		gone = true
-		st.watch(tx, st.nextLook(tx))
+		if tx.Now().UnixMilli() < st.hardDeadline() { // afterwards, the end of the grace period comes first
+			st.watch(tx, st.nextLook(tx))
+		}
 		_, err := st.release(tx)
 		return err
 	})
