@@ -1,0 +1,33 @@
+package node_test
+
+import (
+	"encoding/json"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// Agents call agents: their own organisation's, and those that routes lead to.
+var _ = register(feature{
+	name: "children",
+	setup: func(*draw) step {
+		return newStep(func(w *world) {
+			for _, host := range w.orgs {
+				config := toJSON(map[string]string{"agent_id": agentOf(host.index)})
+				w.addTool(childTool(host.index), &client.Tool{Kind: "agent", Config: json.RawMessage(config)})
+			}
+		}, "agents may call agents")
+	},
+	directives: []directive{{6, callAgent}},
+})
+
+func childTool(host int) string { return "tool." + orgNames[host] }
+
+func callAgent(d *draw) string {
+	if d.depth == 2 {
+		return d.effectCall(payTool)
+	}
+	d.depth++
+	defer func() { d.depth-- }()
+	host := oneOf(d, 0, d.org()) // routes lead away from the first organisation, so its agent is local everywhere
+	return "/call " + childTool(host) + " " + toJSON(map[string]string{"text": d.program()})
+}

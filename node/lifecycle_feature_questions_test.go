@@ -1,0 +1,37 @@
+package node_test
+
+import (
+	"encoding/json"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// Runs ask people, who answer or don't.
+var _ = register(feature{
+	name: "questions",
+	setup: func(*draw) step {
+		return newStep(func(w *world) { w.addTool("tool.ask", nil) }, "agents may ask")
+	},
+	actions:    []action{{4, answer}},
+	directives: []directive{{5, func(*draw) string { return `/call tool.ask {"question":"Which one?"}` }}},
+})
+
+func answer(d *draw) step {
+	choice := d.choice()
+	return newStep(func(w *world) {
+		r, callID, ok := w.pickCall("answer", choice)
+		if !ok {
+			return
+		}
+		w.log("    %s of %v", callID, r)
+		began, origin := w.tick(), w.orgs[r.request.origin]
+		if w.byID[runKey{origin, r.id}] == nil {
+			origin = r.org // a run below a forwarded one
+		}
+		_, err := origin.admin.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Output: json.RawMessage(`"That one."`)})
+		if w.accepted(err) && origin.index == r.request.origin {
+			r.answered = append(r.answered, began)
+			w.tally["answers"]++
+		}
+	}, "answer a question")
+}

@@ -1,0 +1,68 @@
+package node_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// stockTool is served by tool workers, and its calls must not be repeated.
+const stockTool = "tool.stock"
+
+// Tool workers fetch calls, report their results, and get lost.
+var _ = register(feature{
+	name: "workers",
+	setup: func(d *draw) step {
+		config := fmt.Sprintf(`{"queue":"stock","timeout_ms":%d}`, oneOf(d, 2000, 30_000))
+		return newStep(func(w *world) {
+			w.addTool(stockTool, &client.Tool{Kind: "worker", Config: json.RawMessage(config)})
+		}, "%s has %s", stockTool, config)
+	},
+	actions:    []action{{4, serveCalls}, {1, loseToolWorker}},
+	directives: []directive{{4, func(d *draw) string { return d.effectCall(stockTool) }}},
+})
+
+// toolWorkers has one worker for each organisation.
+type toolWorkers [3]struct {
+	starts  int
+	holding []client.FetchedCall
+}
+
+// serveCalls reports the results of the calls that a worker holds, and fetches more.
+func serveCalls(d *draw) step {
+	org, most, size := d.org(), oneOf(d, 1, 25), 10
+	if d.has("limits") {
+		size = oneOf(d, 10, 10, 100_000)
+	}
+	return newStep(func(w *world) {
+		o, worker := w.orgs[org], &stateOf[toolWorkers](w)[org]
+		result := client.Resolve{Output: json.RawMessage(fmt.Sprintf(`"%0*d"`, size, 0))}
+		worker.holding = slices.DeleteFunc(worker.holding, func(call client.FetchedCall) bool {
+			_, err := o.admin.ResolveCall(w.ctx(), call.RunID, call.ID, result)
+			return w.accepted(err)
+		})
+		fetch := client.Fetch{WorkerID: fmt.Sprint("worker-", worker.starts), Queue: "stock", Max: most}
+		for _, call := range worker.holding {
+			fetch.Holding = append(fetch.Holding, call.ID)
+		}
+		fetched, err := o.admin.FetchCalls(w.ctx(), fetch)
+		if !w.accepted(err) {
+			return
+		}
+		w.catchUp()
+		for _, call := range fetched.Calls {
+			worker.holding = append(worker.holding, call)
+			w.onEffect(o, w.now(), call)
+		}
+	}, "the tool worker of %s reports results of %d bytes, and fetches up to %d calls", orgNames[org], size, most)
+}
+
+func loseToolWorker(d *draw) step {
+	org := d.org()
+	return newStep(func(w *world) {
+		worker := &stateOf[toolWorkers](w)[org]
+		worker.starts, worker.holding = worker.starts+1, nil
+	}, "the tool worker of %s restarts", orgNames[org])
+}

@@ -1,0 +1,80 @@
+package cluster_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// lifecycleBugs are errors that show only where features meet. Each reverts a fix.
+var lifecycleBugs = []struct {
+	name string
+	// violates matches the invariants that may report the bug.
+	violates string
+	edits    []edit
+}{
+	{"deadlines that come together share one command", "deadline|progress|leader task", []edit{{
+		"agent/run/deadline.go", "answer.Outcome = leader.Batch(tx, ",
+		`answer.Outcome = func(n int, do func(int) error) leader.Outcome {
+			for i := range n {
+				_ = do(i)
+			}
+			return leader.Outcome{Tried: n}
+		}(`,
+	}}},
+	{"a turn is not bound like its history", "data class|region", []edit{
+		{"agent/run/create.go", "req.conversationID(), &meta.Constraints)", "req.conversationID(), new(Constraints))"},
+		{"agent/run/conversation.go", "c.Policy != nil && !a.PolicyContext.Covers(*c.Policy)", "false"},
+		{"agent/run/history.go", " || !policy.Covers(t.policy)", ""},
+	}},
+	{"a denial counts only while the tool needs approvals", "denial", []edit{
+		{"agent/loop/outside.go", "needsApproval := c.decided != nil || ", "needsApproval := "},
+	}},
+	{"rights are not looked up after the wait for a turn", "revocation", []edit{
+		{"agent/run/rights.go", "return st.HasWaited || st.HasCalls", "return st.HasCalls"},
+		{"agent/run/rights.go", "st.StartedMS == 0 && now.Sub(", "false && now.Sub("},
+	}},
+	{"the origin does not look up rights after a wait", "revocation", []edit{
+		{"agent/run/forwarding_service.go", "err == nil && f.Waited && !f.Ended", "false && !f.Ended"},
+	}},
+	{"a run of a revoked peering goes on", "revocation|revoked peering", []edit{
+		{"node/start.go", "forward.Grants{},", "nil,"},
+	}},
+	{"each delivery copies the labels of its run", "deadline|progress|leader task|log no errors|understood", []edit{
+		{"agent/webhook/labels.go", "deliveries*len(raw) <= maxCopies", "len(raw) > 0"},
+		{"agent/webhook/commands.go", "storage.Encode(d)", "json.Marshal(d)"},
+	}},
+	{"a grant does not count children", "grant limits", []edit{
+		{"agent/run/inbound_grant.go", "return int64(len(children)) < free, err", "return free > 0 || len(children) > 0, err"},
+	}},
+}
+
+// TestSeededBugs_Lifecycle checks that each edit still applies and, in the long form, that the
+// model-based test of package node finds each bug by itself.
+//
+// Requirements: Q3.
+func TestSeededBugs_Lifecycle(t *testing.T) {
+	root, err := harness.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range lifecycleBugs {
+		t.Run(b.name, func(t *testing.T) {
+			edited := overlay(t, b.edits)
+			if rounds(0, 1) == 0 {
+				return
+			}
+			env := []string{"AGENTOS_TEST_SEED=1", "AGENTOS_LIFECYCLE_TIME=10m", "AGENTOS_LIFECYCLE_SHRINK=0"}
+			out := harness.Command(t, 20*time.Minute, root, env,
+				"go", "test", "-overlay", edited, "-vet=off", "-count=1", "-timeout=0", "-run", "^TestLifecycle$", "./node")
+			report := regexp.MustCompile(`violated: (.*)\n.*\n.*`).FindStringSubmatch(out.Stdout)
+			if report == nil || !regexp.MustCompile(b.violates).MatchString(report[1]) {
+				t.Fatalf("the bug was not found:\n%s%s", out.Stdout, out.Stderr)
+			}
+			t.Log(strings.Join(strings.Fields(report[0]), " "))
+		})
+	}
+}
