@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -184,8 +185,5 @@ func (n *Node) syncMembership(ctx context.Context) error {
 
 // wakeMembership makes maintainMembership check this node's entry in the member list soon.
 func (c *clusterParts) wakeMembership() {
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	retry.Signal(c.changed)
 }

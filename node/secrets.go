@@ -33,10 +33,7 @@ func (s *secretReads) add(a registry.AuditedAction) {
 	if len(s.reads) < maxReads {
 		s.reads = append(s.reads, a)
 	}
-	select {
-	case s.more <- struct{}{}:
-	default:
-	}
+	retry.Signal(s.more)
 }
 
 func (s *secretReads) take() []registry.AuditedAction {

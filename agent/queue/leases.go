@@ -53,7 +53,7 @@ func (w *leaseWatch) Applied(index uint64, changes []storage.Change) {
 }
 
 // Jumped implements storage.Watcher.
-func (w *leaseWatch) Jumped(uint64) { signal(w.s.resync) }
+func (w *leaseWatch) Jumped(uint64) { retry.Signal(w.s.resync) }
 
 // acquired processes a lease that the store shows as of index. It appends to changed the leases whose workers must check their runs. The caller holds s.mu.
 func (s *Sessions) acquired(changed []Lease, index uint64, l Lease, canceled bool) []Lease {
@@ -73,7 +73,7 @@ func (s *Sessions) acquired(changed []Lease, index uint64, l Lease, canceled boo
 		}
 		line := s.queueOf(l)
 		line.pending = append(line.pending, h)
-		signal(line.wake)
+		retry.Signal(line.wake)
 	case canceled && !h.cancel:
 		h.cancel = true
 		changed = append(changed, l)
@@ -228,7 +228,7 @@ func (s *Sessions) reload(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		s.log.Error("leases can't be read", zap.Error(err))
 		if retry.Wait(ctx, nil, s.ttl/20) {
-			signal(s.resync)
+			retry.Signal(s.resync)
 		}
 	}
 }

@@ -82,8 +82,8 @@ func (s *Sessions) begin(ctx context.Context) bool {
 			s.mu.Lock()
 			s.open, s.expired, s.renewed = true, false, sent
 			s.mu.Unlock()
-			signal(s.out.wake)
-			signal(s.relays.wake)
+			retry.Signal(s.out.wake)
+			retry.Signal(s.relays.wake)
 			s.log.Info("session opened", zap.String("session_id", session), zap.Duration("ttl", s.ttl))
 			return true
 		case err == nil, fault.Is(err, fault.Conflict): // the session may have ended before the response arrived

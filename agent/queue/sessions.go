@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -192,7 +193,7 @@ func (s *Sessions) Drain() {
 	s.mu.Lock()
 	s.workers = 0
 	s.mu.Unlock()
-	signal(s.change)
+	retry.Signal(s.change)
 }
 
 // Resume accepts runs again after Drain.
@@ -200,7 +201,7 @@ func (s *Sessions) Resume() {
 	s.mu.Lock()
 	s.workers = s.full
 	s.mu.Unlock()
-	signal(s.change)
+	retry.Signal(s.change)
 }
 
 // Valid returns nil if the caller may act on l now: this node holds the lease at this epoch and has renewed its session within
@@ -217,7 +218,7 @@ func (s *Sessions) Valid(l Lease) error {
 		// A renewal may be in flight and still succeed. But the worker stops now, and nobody would continue its run as long as
 		// this session lives, so the session must be abandoned.
 		s.expired = true
-		signal(s.change)
+		retry.Signal(s.change)
 	}
 	if !s.open || s.expired {
 		return fault.New(fault.Unavailable, "This node has lost touch with its cluster and stops its work.").With("service", "session")
@@ -227,10 +228,3 @@ func (s *Sessions) Valid(l Lease) error {
 
 // validity returns how long after a renewal the node may act on its leases. The rest of the TTL is a margin for clock differences.
 func (s *Sessions) validity() time.Duration { return s.ttl * 2 / 3 }
-
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -93,7 +94,7 @@ func (f *fetches) Applied(_ uint64, changes []storage.Change) {
 		if part[2] == "queue" {
 			f.wakeNext(name)
 		} else if w := f.workers[name]; w != nil && len(c.Value) == 0 { // a call that it can stop
-			notify(w.wake)
+			retry.Signal(w.wake)
 		}
 	}
 }
@@ -103,6 +104,6 @@ func (f *fetches) Jumped(uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, w := range f.workers {
-		notify(w.wake)
+		retry.Signal(w.wake)
 	}
 }

@@ -63,13 +63,6 @@ func (r *reconciler) close() {
 	r.expirer.Close()
 }
 
-func notify(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}
-
 const never = int64(math.MaxInt64)
 
 // listeningMS returns since when a task's node could record what others report, in Unix milliseconds.

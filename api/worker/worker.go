@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // Options configures Serve. Nodes, Queue and Call are required.
@@ -235,7 +236,7 @@ func (w *worker) ended(c *call) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.busy--
-	w.signal()
+	retry.Signal(w.freed)
 	return w.held[c.ID] == c
 }
 
@@ -246,14 +247,7 @@ func (w *worker) drop(c *call) {
 	if w.held[c.ID] == c {
 		delete(w.held, c.ID)
 	}
-	w.signal()
-}
-
-func (w *worker) signal() {
-	select {
-	case w.freed <- struct{}{}:
-	default:
-	}
+	retry.Signal(w.freed)
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 func (a *app) runsWatchCommand() *cobra.Command {
@@ -131,10 +132,7 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 		}
 	}()
 	received = func() {
-		select {
-		case frame <- struct{}{}:
-		default:
-		}
+		retry.Signal(frame)
 	}
 	return received, func() {
 		cancel()

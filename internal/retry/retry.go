@@ -1,4 +1,5 @@
-// Package retry repeats operations that fail only for a moment, such as those of a store that has no leader.
+// Package retry repeats operations that fail only for a moment, such as those of a store that has no leader,
+// and has the waits and wake-ups of background loops.
 //
 // It imports internal/fault.
 package retry
@@ -54,6 +55,15 @@ func Wait(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
+}
+
+// Signal wakes whoever waits on wake, which must have a capacity of 1. It never blocks: signals
+// that have not been received yet count as one.
+func Signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
 }
 
 // Jitter returns a random duration between half and one and a half of d, so that those who failed together don't return together.

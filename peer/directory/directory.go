@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/link"
@@ -128,14 +129,7 @@ func (d *Directory) Subscribe(changed func()) {
 // reread makes run compare all peerings and reports with what the directory has.
 func (d *Directory) reread() {
 	d.stale.Store(true)
-	d.notify()
-}
-
-func (d *Directory) notify() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	retry.Signal(d.wake)
 }
 
 // run adopts changed peerings and reports, and calls the subscribers.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -111,10 +112,7 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 
 // hurry makes the poller poll again as soon as the normal interval allows it.
 func (p *poller) hurry() {
-	select {
-	case p.soon <- struct{}{}:
-	default:
-	}
+	retry.Signal(p.soon)
 }
 
 // pause returns the time until the next attempt: the normal interval or, after failures, an exponentially growing time up to

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -94,7 +95,7 @@ func (d *Directory) refresh(r *relation) {
 	peers, unreachable := r.view()
 	if !reflect.DeepEqual(timeless(r.peers), timeless(peers)) {
 		d.changed = true
-		d.notify()
+		retry.Signal(d.wake)
 	}
 	if !slices.EqualFunc(r.peers, peers, func(a, b registry.Peer) bool { return a.StackID == b.StackID }) {
 		d.index = nil

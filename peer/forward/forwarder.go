@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // Runs is the store of runs, as used by a relay.
@@ -192,7 +193,7 @@ func (f *Forwarder) signal(tenantID, runID string) {
 	r := f.at[tenantID+"/"+runID]
 	f.mu.Unlock()
 	if r != nil {
-		r.signal()
+		retry.Signal(r.wake)
 	}
 }
 

@@ -61,13 +61,6 @@ func newRelay(f *Forwarder, l run.Lease) *relay {
 
 func (r *relay) key() string { return r.lease.TenantID + "/" + r.lease.RunID }
 
-func (r *relay) signal() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
-
 func (r *relay) log() *zap.Logger {
 	return r.f.log.With(zap.String("tenant_id", r.lease.TenantID), zap.String("run_id", r.lease.RunID), zap.Uint64("epoch", r.lease.Epoch))
 }

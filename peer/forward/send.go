@@ -144,7 +144,7 @@ func (r *relay) sendCancel(it *run.Forward) {
 		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusForbidden {
 			r.log().Info("a peer doesn't take a cancellation, and the run ends here", zap.String("organization", target.Organization), zap.Error(err))
 			if err = r.store(func() error { return r.f.o.Runs.GiveUp(r.ctx, r.lease, it.Attempt, nil) }); err == nil || errors.Is(err, errDone) {
-				r.signal()
+				retry.Signal(r.wake)
 				return nil
 			}
 		}

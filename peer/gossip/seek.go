@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 const (
@@ -68,8 +70,5 @@ func (p *Pool) missing() []string {
 
 // Seek makes the pool look for missing members immediately, for example after a seed has become known.
 func (p *Pool) Seek() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	retry.Signal(p.wake)
 }

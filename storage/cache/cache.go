@@ -10,13 +10,14 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/storage"
 )
 
 const (
-	// retry is the delay before reading again from a store that could not be read.
-	retry = 50 * time.Millisecond
+	// retryPause is the delay before reading again from a store that could not be read.
+	retryPause = 50 * time.Millisecond
 	// maxPending bounds the changes buffered during a full read; beyond it, the read starts again.
 	maxPending = 100_000
 )
@@ -93,7 +94,7 @@ func New[T any](o Options[T]) *Cache[T] {
 	for _, prefix := range o.Prefixes {
 		c.stops = append(c.stops, o.Store.Watch(prefix, c))
 	}
-	notify(c.reload)
+	retry.Signal(c.reload)
 	c.done.Go(func() { c.follow(ctx) })
 	c.done.Go(func() { c.syncs.serve(ctx, c.o.What, c.Refresh) })
 	return c
@@ -123,7 +124,7 @@ func (c *Cache[T]) Subscribe(changed func()) {
 	c.subscribers = append(c.subscribers, changed)
 	c.mu.Unlock()
 	if _, complete := c.Get(); complete {
-		notify(c.changed)
+		retry.Signal(c.changed)
 	}
 }
 
@@ -187,7 +188,7 @@ func (c *Cache[T]) publish(value T, index, era uint64) bool {
 func (c *Cache[T]) set(value T) {
 	c.o.Changed(value)
 	c.current.Store(&state[T]{value: value, complete: true})
-	notify(c.changed)
+	retry.Signal(c.changed)
 }
 
 // Applied implements storage.Watcher.
@@ -198,7 +199,7 @@ func (c *Cache[T]) Applied(index uint64, changes []storage.Change) {
 		}
 	}
 	if c.o.Apply == nil {
-		notify(c.reload)
+		retry.Signal(c.reload)
 		return
 	}
 	c.mu.Lock()
@@ -251,7 +252,7 @@ func (c *Cache[T]) invalidate() {
 	if c.o.Apply != nil {
 		c.current.Store(&state[T]{value: c.o.Empty})
 	}
-	notify(c.reload)
+	retry.Signal(c.reload)
 }
 
 // logDamage logs, at most once a minute, that the store can be read but the data can't.
@@ -263,7 +264,7 @@ func (c *Cache[T]) logDamage(err error) {
 
 // follow does the requested full reads and notifies the subscribers until ctx ends.
 func (c *Cache[T]) follow(ctx context.Context) {
-	again := time.NewTimer(retry)
+	again := time.NewTimer(retryPause)
 	again.Stop()
 	defer again.Stop()
 	failing := false
@@ -288,7 +289,7 @@ func (c *Cache[T]) follow(ctx context.Context) {
 				c.o.Logger.Debug("can't be read yet", zap.String("what", c.o.What), zap.Error(err))
 			}
 			failing = true
-			again.Reset(retry)
+			again.Reset(retryPause)
 		}
 	}
 }
@@ -302,12 +303,5 @@ func (c *Cache[T]) callSubscribers(ctx context.Context) {
 			return
 		}
 		changed()
-	}
-}
-
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -6,5 +6,5 @@
 // function applies the changes. Changes that arrive during a read are buffered, and applied to the result according to
 // their index. A lookup takes one atomic load and never waits for the store.
 //
-// It imports storage.
+// It imports storage and internal/….
 package cache

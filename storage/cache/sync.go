@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -35,7 +36,7 @@ func (s *syncs) join(ctx context.Context) error {
 	s.mu.Lock()
 	if s.next == nil {
 		s.next = &syncRead{done: make(chan struct{})}
-		notify(s.requested)
+		retry.Signal(s.requested)
 	}
 	r := s.next
 	s.mu.Unlock()

@@ -127,10 +127,7 @@ func (t *Task) wakeAt(at time.Time) {
 	defer t.mu.Unlock()
 	if at.Before(t.next) {
 		t.next = at
-		select {
-		case t.sooner <- struct{}{}:
-		default:
-		}
+		retry.Signal(t.sooner)
 	}
 }
 

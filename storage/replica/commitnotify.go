@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // commitNotifier tells followers that an entry is committed. Otherwise they would learn it only with the next entry or after raft's
@@ -51,10 +53,7 @@ func (n *commitNotifier) notify(index uint64) {
 		}
 		w.address.Store(server.Address)
 		w.index.Store(index)
-		select {
-		case w.wake <- struct{}{}:
-		default:
-		}
+		retry.Signal(w.wake)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // disk is the file system layer beneath the engines. It learns of every failed write and sync before the engine can retry, and
@@ -75,10 +76,7 @@ func (d *disk) check() {
 
 func (d *disk) wrote(n int) {
 	if d.unchecked.Add(int64(n)) > checkEvery {
-		select {
-		case d.recheck <- struct{}{}:
-		default:
-		}
+		retry.Signal(d.recheck)
 	}
 }
 

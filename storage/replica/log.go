@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
+
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // logStore stores the raft log and raft's stable values, in an engine of its own that syncs every write.
@@ -208,10 +210,7 @@ func (l *logStore) store(entries []*raft.Log) error {
 	l.written += int64(size)
 	if l.written-l.signalled >= l.every {
 		l.signalled = l.written
-		select {
-		case l.grown <- struct{}{}:
-		default:
-		}
+		retry.Signal(l.grown)
 	}
 	if n := len(l.marks); n == 0 || l.written-l.marks[n-1].written > 1<<20 {
 		l.marks = append(l.marks, logMark{l.last, l.written})

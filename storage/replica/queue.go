@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -60,10 +61,7 @@ func (q *queue) submit(p *proposal) bool {
 	first := len(q.proposals) == 1
 	q.mu.Unlock()
 	if first {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		retry.Signal(q.wake)
 	}
 	return true
 }

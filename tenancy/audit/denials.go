@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -161,10 +162,7 @@ func (d *Denials) Refused(r Record) {
 		return
 	}
 	d.take(k, r)
-	select {
-	case d.first <- struct{}{}:
-	default:
-	}
+	retry.Signal(d.first)
 }
 
 // take adds a refusal. The caller holds d.mu.
@@ -255,10 +253,7 @@ func (d *Denials) run() {
 		}
 		d.log.Warn("refusals could not be written to the audit log yet", zap.Error(err))
 		pause = min(2*pause, 30*time.Second)
-		select {
-		case d.first <- struct{}{}:
-		default:
-		}
+		retry.Signal(d.first)
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package program makes the calls of a tool worker (package api/worker) with other people's programs: with one that is started for each
 // call, or with a server that speaks the Model Context Protocol and is started again whenever it dies.
 //
-// It imports api/client, internal/mcp and internal/fault, and no other package of this module.
+// It imports api/client, internal/mcp, internal/fault and internal/retry, and no other package of this module.
 package program

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // Options configures an MCP server. Either Command or URL is required.
@@ -153,10 +154,7 @@ func (s *Server) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	o := mcp.Options{URL: s.o.URL, Headers: s.o.Headers, Version: s.o.Version, Client: &http.Client{CheckRedirect: sameHost}, ToolsChanged: func() {
-		select {
-		case s.stale <- struct{}{}:
-		default:
-		}
+		retry.Signal(s.stale)
 	}}
 	if len(s.o.Command) > 0 {
 		o.Command = newCommand(context.WithoutCancel(ctx), s.o.Command)
