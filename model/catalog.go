@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 const (
@@ -123,11 +124,7 @@ func (c *catalog) listFor(ref string) *listing {
 	case !any, wait > 0 && strings.HasPrefix(ref, tierPrefix): // a placeholder serves the tier meanwhile
 		return l
 	case wait > 0:
-		timer := time.NewTimer(wait)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-c.ctx.Done():
+		if !retry.Wait(c.ctx, nil, wait) {
 			return l
 		}
 	}

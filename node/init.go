@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -183,9 +184,7 @@ func (w *uninitialized) checkAllNodes(ctx context.Context, addrs []string, respo
 				return mayBelong(addr, err)
 			}
 		}
-		select {
-		case <-time.After(again):
-		case <-ctx.Done():
+		if !retry.Wait(ctx, nil, again) {
 			return fault.New(fault.Unavailable, "None of the addresses in --join is that of node %s alone, so there may be a cluster behind them, and %s did not answer there: give the address of each node.", w.req.Member.StackID, strings.Join(missing, ", ")).
 				With("service", "cluster")
 		}
@@ -211,9 +210,7 @@ func (w *uninitialized) checkUninitialized(ctx context.Context, addr string) (wh
 			return "", true, fault.New(fault.Conflict, "Node %s is creating a cluster at the moment.", other.StackID)
 		} // of two nodes that found at the same time, the first by name waits until the other has given up, or has succeeded
 		answered = true
-		select {
-		case <-time.After(again):
-		case <-ctx.Done():
+		if !retry.Wait(ctx, nil, again) {
 			return "", true, err
 		}
 	}

@@ -123,16 +123,8 @@ func (n *Node) recordCluster(ctx context.Context) error {
 // maintainMembership keeps the node's entry in the member list up to date and its certificate fresh, until ctx ends.
 func (n *Node) maintainMembership(ctx context.Context) {
 	const soon, seldom = time.Second, time.Minute
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.cluster.changed:
-		case <-timer.C:
-		}
-		next := seldom
+	for next := time.Duration(0); retry.Wait(ctx, n.cluster.changed, next); {
+		next = seldom
 		if err := n.syncMembership(ctx); err != nil {
 			if ctx.Err() != nil {
 				return
@@ -144,7 +136,7 @@ func (n *Node) maintainMembership(ctx context.Context) {
 			n.log.Warn("the member list couldn't be updated with this node's data yet", zap.Error(err))
 			next = soon
 		}
-		timer.Reset(min(next, max(time.Until(n.cluster.credentials.tls.RenewAt()), 100*time.Millisecond)))
+		next = min(next, max(time.Until(n.cluster.credentials.tls.RenewAt()), 100*time.Millisecond))
 	}
 }
 

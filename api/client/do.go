@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // ErrTooLong means that a response was longer than Options.MaxAnswer.
@@ -168,14 +169,7 @@ func pause(ctx context.Context, try int, floor time.Duration) bool {
 	if end, ok := ctx.Deadline(); floor > maxFloor || ok && time.Until(end) < wait {
 		return false
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return retry.Wait(ctx, nil, wait)
 }
 
 // try makes one attempt.

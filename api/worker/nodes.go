@@ -3,11 +3,11 @@ package worker
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // nodes are the nodes of a cluster, one of which is asked until it fails.
@@ -36,15 +36,9 @@ const (
 
 // pause waits before the next attempt, at least as long as err asks for.
 func pause(ctx context.Context, tries int, err error) {
-	wait := min(firstPause<<min(tries, 10), maxPause)
-	wait = wait/2 + rand.N(wait)
+	wait := retry.Jitter(min(firstPause<<min(tries, 10), maxPause))
 	if coded, ok := errors.AsType[*client.Error](err); ok {
 		wait = max(wait, min(coded.RetryAfter, maxPause))
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	retry.Wait(ctx, nil, wait)
 }

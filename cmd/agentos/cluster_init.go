@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/peer/cluster"
@@ -126,17 +127,12 @@ func (a *app) printInit(made *cluster.InitResponse, file *outFile) error {
 func (a *app) confirmInit(ctx context.Context, secret trust.JoinSecret, addr string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, fmt.Errorf("the cluster is created, but did not respond within %v: see the log of the node at %s", readyPatience, addr))
 	defer cancel()
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	confirmed := func() bool {
 		_, err := cluster.Dial(nil).RequestInit(ctx, addr, secret, cluster.InitRequest{Received: true})
-		if err == nil || fault.Is(err, fault.Conflict) { // an earlier confirmation, whose answer was lost
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return &codedError{code: exitUnreachable, err: context.Cause(ctx), hint: "the printed key is valid as soon as the node is ready"}
-		case <-tick.C:
-		}
+		return err == nil || fault.Is(err, fault.Conflict) // an earlier confirmation, whose answer was lost
 	}
+	if retry.Poll(ctx, 500*time.Millisecond, confirmed) != nil {
+		return &codedError{code: exitUnreachable, err: context.Cause(ctx), hint: "the printed key is valid as soon as the node is ready"}
+	}
+	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/api/worker"
 	"github.com/nexixai/agentos/api/worker/program"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // serveFlags are the flags of tools serve.
@@ -198,10 +199,7 @@ func (a *app) answering(ctx context.Context, nodes []*client.Client, toolID stri
 			return nil, err
 		}
 		a.say("%s; trying again", a.describe(err))
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		retry.Wait(ctx, nil, time.Second)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // ErrGone means that the process has ended, or that its PID now belongs to another process.
@@ -65,14 +67,5 @@ func (i Identity) Wait(ctx context.Context) error {
 
 // await polls alive until it returns false or ctx is done. It is for systems without a notification of the end of a process.
 func await(ctx context.Context, alive func() bool) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for alive() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
+	return retry.Poll(ctx, 20*time.Millisecond, func() bool { return !alive() })
 }

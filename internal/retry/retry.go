@@ -57,6 +57,21 @@ func Wait(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
+// Poll calls done at once and then at each interval, until it returns true. If ctx ends first, Poll
+// returns ctx's error.
+func Poll(ctx context.Context, interval time.Duration, done func() bool) error {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for !done() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
 // Signal wakes whoever waits on wake, which must have a capacity of 1. It never blocks: signals
 // that have not been received yet count as one.
 func Signal(wake chan<- struct{}) {

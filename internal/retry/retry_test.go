@@ -87,3 +87,18 @@ func TestTransient(t *testing.T) {
 		}
 	}
 }
+
+func TestPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, calls := time.Now(), 0
+		err := retry.Poll(t.Context(), time.Second, func() bool { calls++; return calls == 3 })
+		if err != nil || time.Since(began) != 2*time.Second {
+			t.Errorf("Poll returned %v after %v, want nil after 2s", err, time.Since(began))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := retry.Poll(ctx, time.Second, func() bool { return false }); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Poll returned %v, want the context's error", err)
+		}
+	})
+}

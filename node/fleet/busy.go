@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -41,10 +42,8 @@ func (s *smoke) patiently(ctx context.Context, org planOrg, try func() error) er
 			s.checks.p.log("%s; waiting up to %v for a free slot", s.busyWith(ctx, org, err), (busyPatience - s.checks.waited).Round(time.Second))
 		}
 		s.checks.waited += pause
-		select {
-		case <-ctx.Done():
+		if !retry.Wait(ctx, nil, pause) {
 			return err
-		case <-time.After(pause):
 		}
 	}
 }

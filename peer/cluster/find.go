@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -28,21 +29,14 @@ const (
 func (m *Membership) Find(ctx context.Context, join []string) {
 	wait := findMin
 	var seen []string
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for next := time.Duration(0); retry.Wait(ctx, nil, next); {
 		if m.o.Status().Leader != "" {
 			wait, seen = findMin, nil
-			timer.Reset(leaderCheck)
+			next = leaderCheck
 			continue
 		}
 		seen = m.findAt(ctx, slices.Concat(m.resolve(ctx, join), m.voterAddresses(), seen))
-		timer.Reset(wait)
+		next = wait
 		wait = min(2*wait, findMax)
 	}
 }

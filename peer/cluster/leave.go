@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
@@ -60,25 +61,11 @@ func (m *Membership) SetState(ctx context.Context, by tenancy.Actor, stackID str
 func (m *Membership) awaitOwnRemoval(ctx context.Context) (own registry.Member, removed bool) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	_ = poll(ctx, func() bool {
+	_ = retry.Poll(ctx, 20*time.Millisecond, func() bool {
 		own, _ = m.o.Members.Member(m.o.Status().StackID)
 		return own.State == registry.Removed
 	})
 	return own, own.State == registry.Removed
-}
-
-// poll polls until done returns true, or returns the context's error.
-func poll(ctx context.Context, done func() bool) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
-	return nil
 }
 
 // prepareRemoval ensures that the cluster can do without a member before it is removed, because from then on nobody communicates with it.
@@ -108,7 +95,7 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	err := poll(ctx, func() bool {
+	err := retry.Poll(ctx, 20*time.Millisecond, func() bool {
 		now := m.o.Status().Leader
 		return now != "" && now != member.ServerID
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/tenancy"
@@ -109,20 +110,16 @@ func (m *Membership) setGossip(ctx context.Context, by tenancy.Actor, record reg
 func (m *Membership) awaitKeys(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		all := true
+	err := retry.Poll(ctx, 50*time.Millisecond, func() bool {
 		for _, st := range m.probeAll(ctx, requestTimeout) {
-			all = all && st.GossipKeys == name
+			if st.GossipKeys != name {
+				return false
+			}
 		}
-		if all {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fault.New(fault.Unavailable, "Not every member has taken the new gossip keys; ask again to go on from there.").With("service", "gossip").Because(ctx.Err())
-		case <-tick.C:
-		}
+		return true
+	})
+	if err != nil {
+		return fault.New(fault.Unavailable, "Not every member has taken the new gossip keys; ask again to go on from there.").With("service", "gossip").Because(err)
 	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/zaplog"
 )
 
@@ -118,15 +119,8 @@ func (p *Pool) followName(ctx context.Context) {
 	if net.ParseIP(host) != nil {
 		return
 	}
-	timer := time.NewTimer(lookupRetry)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		next := lookupInterval
+	for next := lookupRetry; retry.Wait(ctx, nil, next); {
+		next = lookupInterval
 		ip, err := p.ownIP(ctx)
 		if err == nil {
 			err = p.move(ctx, ip)
@@ -138,7 +132,6 @@ func (p *Pool) followName(ctx context.Context) {
 		if p.current() == nil || p.o.Fast {
 			next = lookupRetry
 		}
-		timer.Reset(next)
 	}
 }
 

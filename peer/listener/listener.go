@@ -23,6 +23,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/zaplog"
 )
 
@@ -191,10 +192,8 @@ func (l *Listener) accept() {
 		if left, tell := l.refusals.Allow("accept"); tell {
 			l.o.Logger.Warn(l.o.Name+" accept failed", zap.Int("left_out", left), zap.Error(err))
 		}
-		select {
-		case <-l.ctx.Done():
+		if !retry.Wait(l.ctx, nil, acceptRetry) {
 			return
-		case <-time.After(acceptRetry):
 		}
 	}
 }

@@ -70,9 +70,7 @@ func (n *commitNotifier) run(id raft.ServerID, w *notifyWorker) {
 			if n.s.emptyAppend(to, n.term, &raft.AppendEntriesRequest{PrevLogEntry: index, PrevLogTerm: n.term, LeaderCommitIndex: index}) {
 				break
 			}
-			select {
-			case <-time.After(wait):
-			case <-n.ctx.Done():
+			if !retry.Wait(n.ctx, nil, wait) {
 				return
 			}
 		}

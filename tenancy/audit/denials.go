@@ -227,19 +227,14 @@ func coarse(k kind, most bool) (kind, Record) {
 func (d *Denials) run() {
 	defer close(d.done)
 	pause := flushEvery
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
 	for {
 		select {
 		case <-d.ctx.Done():
 			return
 		case <-d.first:
 		}
-		timer.Reset(pause)
-		select {
-		case <-d.ctx.Done():
+		if !retry.Wait(d.ctx, nil, pause) {
 			return
-		case <-timer.C:
 		}
 		ctx, cancel := context.WithTimeout(d.ctx, 10*time.Second)
 		err := d.flush(ctx)

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // How often an issuer is asked for its keys.
@@ -61,13 +62,7 @@ func (k *keySet) follow(ctx context.Context) {
 			k.log.Warn("an issuer's keys can't be kept for nodes that start while it is down", zap.Error(err))
 			pause = askAgain
 		}
-		again := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-		case <-again.C:
-		case <-k.wanted:
-		}
-		again.Stop()
+		retry.Wait(ctx, k.wanted, pause)
 	}
 }
 

@@ -109,9 +109,7 @@ func (s *Server) run(ctx context.Context) {
 		err = errors.New(s.said.say(fmt.Sprintf("The server has stopped: %v.", err)))
 		for s.set(nil, err, nil, nil); err != nil; pause = min(2*pause, maxPause) {
 			s.o.Report(err)
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !retry.Wait(ctx, nil, pause) {
 				return
 			}
 			if err = s.connect(ctx); err != nil {

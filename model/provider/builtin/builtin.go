@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/meter"
 )
@@ -74,8 +75,8 @@ func (*Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, 
 		return nil, err
 	}
 	for _, d := range turn.waits {
-		if err := wait(ctx, d); err != nil {
-			return nil, err
+		if !retry.Wait(ctx, nil, d) {
+			return nil, ctx.Err()
 		}
 	}
 	return turn.act(ctx, req, sink)

@@ -188,17 +188,6 @@ func misread(line, wants string, args ...any) error {
 	return fault.Invalid("messages", "The builtin model can't read the directive %q: after its name comes %s.", line, fmt.Sprintf(wants, args...))
 }
 
-func wait(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 func (t *turn) act(ctx context.Context, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	switch t.kind {
 	case "call":
