@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // AnswerTTL is how long the response to a command with an ID is saved, so that a retry gets the same response.
@@ -110,13 +110,7 @@ func Memo[T any](tx Tx, create func() *T) *T {
 // would also alter a json.RawMessage: a forwarded command must be evaluated exactly as if it had been sent to the leader
 // directly.
 func Encode(v any) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
+	return rawjson.Marshal(v)
 }
 
 // DecodeArgs decodes the arguments of a command forwarded by another node.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // MaxOutput is the maximum size of a tool's output, in bytes of JSON; longer output is truncated.
@@ -72,27 +73,7 @@ func Line(raw json.RawMessage) (json.RawMessage, bool) {
 	if !utf8.Valid(raw) { // encoding/json accepts invalid UTF-8 within strings
 		raw = bytes.ToValidUTF8(raw, []byte("\ufffd"))
 	}
-	return raw, nesting(raw) <= maxNesting
-}
-
-// nesting returns the nesting depth of the objects and arrays in valid JSON.
-func nesting(raw []byte) int {
-	depth, most, quoted := 0, 0, false
-	for i := 0; i < len(raw); i++ {
-		switch c := raw[i]; {
-		case quoted && c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '{' || c == '[':
-			depth++
-			most = max(most, depth)
-		case c == '}' || c == ']':
-			depth--
-		}
-	}
-	return most
+	return raw, rawjson.Depth(raw) <= maxNesting
 }
 
 // Cut returns raw in the form that journals store, if that has at most MaxOutput bytes. Otherwise it returns the beginning of the

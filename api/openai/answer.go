@@ -1,10 +1,10 @@
 package openai
 
 import (
-	"bytes"
 	"encoding/json"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	wire "github.com/nexixai/agentos/model/provider/openai"
 )
@@ -276,11 +276,9 @@ func event(data []byte) []byte {
 
 // encode returns v as JSON on one line, without the escapes that only HTML needs. All values passed to it can be encoded.
 func encode(v any) []byte {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
+	raw, err := rawjson.Marshal(v)
+	if err != nil {
 		panic("openai: " + err.Error())
 	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+	return raw
 }

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/internal/textfile"
 )
@@ -216,7 +217,7 @@ func (w *writer) object(n *yaml.Node, t reflect.Type, depth int) error {
 		if name.Kind != yaml.ScalarNode {
 			return fmt.Errorf("line %d has a name that is not text", name.Line)
 		}
-		w.text(name.Value)
+		w.Write(rawjson.Quote(name.Value))
 		w.WriteByte(':')
 		if err := w.value(members[i+1], member(t, name.Value), depth+1); err != nil {
 			return err
@@ -277,7 +278,7 @@ func (w *writer) scalar(n *yaml.Node, t reflect.Type) error {
 	case tag == "!!str" && t != nil && t.Kind() == reflect.Bool && n.Style == 0 && truth(n.Value) != "":
 		w.WriteString(truth(n.Value))
 	case tag == "!!str", tag == "!!timestamp" && t != reflect.TypeFor[time.Time](), t != nil && t.Kind() == reflect.String:
-		w.text(n.Value)
+		w.Write(rawjson.Quote(n.Value))
 	case (tag == "!!int" || tag == "!!float") && json.Valid([]byte(n.Value)):
 		w.WriteString(n.Value)
 	default:
@@ -292,14 +293,6 @@ func (w *writer) scalar(n *yaml.Node, t reflect.Type) error {
 		w.Write(raw)
 	}
 	return nil
-}
-
-// text writes a string without the escapes for HTML.
-func (w *writer) text(s string) {
-	e := json.NewEncoder(w)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(s) // a string can always be encoded
-	w.Truncate(w.Len() - 1)
 }
 
 // truth returns true or false for the other words that YAML 1.1 has for them, or "".

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // maxDepth is the nesting depth up to which JSON is parsed; a value below it is treated as one text.
@@ -186,7 +188,7 @@ func (w *jsonWalk) check(means string, from int, at *step) {
 		return
 	}
 	w.out.WriteString(w.in[w.copied:from])
-	w.out.Write(quote(got))
+	w.out.Write(rawjson.Quote(got))
 	w.copied, w.changed = w.i, true
 }
 
@@ -198,12 +200,4 @@ func (w *jsonWalk) deep(at *step) {
 	_ = dec.Decode(&raw) // known to be valid
 	w.i = from + int(dec.InputOffset())
 	w.check(w.in[from:w.i], from, at)
-}
-
-func quote(s string) []byte {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	_ = enc.Encode(s) // strings always encode
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
@@ -24,35 +25,13 @@ type misfit struct {
 // definition writes a JSON object for people to edit, in the API's order and without some of its members. Hidden characters are written as
 // escapes, so that people see them and the text still means the same.
 func definition(raw json.RawMessage, without []string) string {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+	members, err := rawjson.Members(raw)
+	if err != nil {
 		return pretty(raw)
 	}
-	var out bytes.Buffer
-	out.WriteByte('{')
-	for d.More() {
-		name, err := d.Token()
-		if err != nil {
-			return pretty(raw)
-		}
-		var value json.RawMessage
-		if err := d.Decode(&value); err != nil {
-			return pretty(raw)
-		}
-		if slices.Contains(without, name.(string)) { // names of members are always strings
-			continue
-		}
-		if out.Len() > 1 {
-			out.WriteByte(',')
-		}
-		key, _ := json.Marshal(name)
-		out.Write(key)
-		out.WriteByte(':')
-		out.Write(value)
-	}
-	out.WriteByte('}')
+	members = slices.DeleteFunc(members, func(m rawjson.Member) bool { return slices.Contains(without, m.Name) })
 	var indented bytes.Buffer
-	if err := json.Indent(&indented, out.Bytes(), "", "  "); err != nil {
+	if err := json.Indent(&indented, rawjson.Object(members), "", "  "); err != nil {
 		return pretty(raw)
 	}
 	var b strings.Builder

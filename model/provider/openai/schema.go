@@ -1,9 +1,10 @@
 package openai
 
 import (
-	"bytes"
 	"encoding/json"
 	"slices"
+
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // maxSchemaDepth is how deep schemas are changed; what lies deeper stays as it is.
@@ -13,87 +14,47 @@ const maxSchemaDepth = 64
 // set, additionalProperties is left out where it is false. The members keep their order, because models fill in properties in the order in
 // which they read them.
 func toolSchema(schema json.RawMessage, open bool) json.RawMessage {
-	list, ok := members(schema)
-	if len(schema) > 0 && !ok {
+	list, err := rawjson.Members(schema)
+	if len(schema) > 0 && err != nil {
 		return schema
 	}
-	if !slices.ContainsFunc(list, func(m member) bool { return m.name == "type" }) {
-		list = append([]member{{"type", json.RawMessage(`"object"`)}}, list...)
+	if !slices.ContainsFunc(list, func(m rawjson.Member) bool { return m.Name == "type" }) {
+		list = append([]rawjson.Member{{Name: "type", Value: json.RawMessage(`"object"`)}}, list...)
 	}
-	return adapted(object(list), open, 0)
-}
-
-// member is a member of a JSON object.
-type member struct {
-	name  string
-	value json.RawMessage
-}
-
-// members returns the members of an object in their order, and false if raw is no object.
-func members(raw json.RawMessage) ([]member, bool) {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return nil, false
-	}
-	var list []member
-	for d.More() {
-		name, err := d.Token()
-		if err != nil {
-			return nil, false
-		}
-		m := member{name: name.(string)}
-		if err := d.Decode(&m.value); err != nil {
-			return nil, false
-		}
-		list = append(list, m)
-	}
-	return list, true
-}
-
-// object returns the object with these members.
-func object(list []member) json.RawMessage {
-	b := []byte{'{'}
-	for i, m := range list {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		name, _ := json.Marshal(m.name)
-		b = append(append(append(b, name...), ':'), m.value...)
-	}
-	return append(b, '}')
+	return adapted(rawjson.Object(list), open, 0)
 }
 
 // adapted returns a schema, and those in it, in the form that toolSchema describes.
 func adapted(schema json.RawMessage, open bool, depth int) json.RawMessage {
-	list, ok := members(schema)
-	if !ok || depth > maxSchemaDepth {
+	list, err := rawjson.Members(schema)
+	if err != nil || depth > maxSchemaDepth {
 		return schema
 	}
 	kind, hasProperties := "", false
 	kept := list[:0]
 	for _, m := range list {
-		switch m.name {
+		switch m.Name {
 		case "type":
-			_ = json.Unmarshal(m.value, &kind) // a list of types needs no properties
+			_ = json.Unmarshal(m.Value, &kind) // a list of types needs no properties
 		case "additionalProperties":
-			if open && string(m.value) == "false" {
+			if open && string(m.Value) == "false" {
 				continue
 			}
 		case "properties", "$defs", "definitions":
-			hasProperties = hasProperties || m.name == "properties"
-			if inner, ok := members(m.value); ok {
+			hasProperties = hasProperties || m.Name == "properties"
+			if inner, err := rawjson.Members(m.Value); err == nil {
 				for i := range inner {
-					inner[i].value = adapted(inner[i].value, open, depth+1)
+					inner[i].Value = adapted(inner[i].Value, open, depth+1)
 				}
-				m.value = object(inner)
+				m.Value = rawjson.Object(inner)
 			}
 		case "items":
-			m.value = adapted(m.value, open, depth+1)
+			m.Value = adapted(m.Value, open, depth+1)
 		}
 		kept = append(kept, m)
 	}
 	if kind == "object" && !hasProperties {
-		kept = append(kept, member{"properties", json.RawMessage(`{}`)})
+		kept = append(kept, rawjson.Member{Name: "properties", Value: json.RawMessage(`{}`)})
 	}
-	return object(kept)
+	return rawjson.Object(kept)
 }

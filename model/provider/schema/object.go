@@ -1,66 +1,36 @@
 package schema
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
+
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // object is a JSON object whose members keep their order.
-type object []member
-
-type member struct {
-	name  string
-	value json.RawMessage
-}
-
-var errNoObject = errors.New("schema: not a JSON object")
+type object []rawjson.Member
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *object) UnmarshalJSON(raw []byte) error {
-	dec := json.NewDecoder(bytes.NewReader(raw))
-	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
-		return errNoObject
-	}
-	for dec.More() {
-		name, err := dec.Token()
-		if err != nil {
-			return err
-		}
-		m := member{name: name.(string)}
-		if err := dec.Decode(&m.value); err != nil {
-			return err
-		}
-		*o = append(*o, m)
-	}
-	return nil
+	members, err := rawjson.Members(raw)
+	*o = append(*o, members...)
+	return err
 }
 
 // MarshalJSON implements json.Marshaler.
 func (o object) MarshalJSON() ([]byte, error) {
-	b := []byte("{")
-	for i, m := range o {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(append(append(b, encode(m.name)...), ':'), m.value...)
-	}
-	return append(b, '}'), nil
+	return rawjson.Object(o), nil
 }
 
 // encode returns v as JSON. It is only used for values that can be encoded.
 func encode(v any) json.RawMessage {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	_ = enc.Encode(v)
-	return bytes.TrimSpace(b.Bytes())
+	raw, _ := rawjson.Marshal(v)
+	return raw
 }
 
 func (o object) get(name string) json.RawMessage {
 	for i := range o {
-		if o[i].name == name {
-			return o[i].value
+		if o[i].Name == name {
+			return o[i].Value
 		}
 	}
 	return nil
@@ -76,20 +46,20 @@ func (o object) text(name string) (s string) {
 
 func (o *object) set(name string, value json.RawMessage) {
 	for i := range *o {
-		if (*o)[i].name == name {
-			(*o)[i].value = value
+		if (*o)[i].Name == name {
+			(*o)[i].Value = value
 			return
 		}
 	}
-	*o = append(*o, member{name, value})
+	*o = append(*o, rawjson.Member{Name: name, Value: value})
 }
 
 // take removes a member and returns its value.
 func (o *object) take(name string) json.RawMessage {
 	for i, m := range *o {
-		if m.name == name {
+		if m.Name == name {
 			*o = append((*o)[:i:i], (*o)[i+1:]...)
-			return m.value
+			return m.Value
 		}
 	}
 	return nil

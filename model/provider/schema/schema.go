@@ -14,7 +14,7 @@ func Arguments(raw json.RawMessage) json.RawMessage {
 	}
 	if o.text("type") != "object" {
 		o.take("type")
-		o = append(object{{"type", encode("object")}}, o...)
+		o = append(object{{Name: "type", Value: encode("object")}}, o...)
 	}
 	for _, keyword := range []string{"anyOf", "oneOf", "allOf"} {
 		alternatives := o.take(keyword)
@@ -44,7 +44,7 @@ func (o *object) add(properties json.RawMessage) {
 		return
 	}
 	for _, m := range more {
-		if own.get(m.name) == nil {
+		if own.get(m.Name) == nil {
 			own = append(own, m)
 		}
 	}
@@ -103,21 +103,21 @@ func closed(raw json.RawMessage, depth int) (json.RawMessage, bool) {
 func (o object) inside(depth int) (json.RawMessage, bool) {
 	for i := range o {
 		var ok bool
-		switch m := &o[i]; m.name {
+		switch m := &o[i]; m.Name {
 		case "properties", "$defs", "definitions":
 			var inner object
-			if json.Unmarshal(m.value, &inner) != nil {
+			if json.Unmarshal(m.Value, &inner) != nil {
 				return nil, false
 			}
 			for j := range inner {
-				if inner[j].value, ok = closed(inner[j].value, depth+1); !ok {
+				if inner[j].Value, ok = closed(inner[j].Value, depth+1); !ok {
 					return nil, false
 				}
 			}
-			m.value = encode(inner)
+			m.Value = encode(inner)
 		case "anyOf", "allOf":
 			var list []json.RawMessage
-			if json.Unmarshal(m.value, &list) != nil {
+			if json.Unmarshal(m.Value, &list) != nil {
 				return nil, false
 			}
 			for j := range list {
@@ -125,9 +125,9 @@ func (o object) inside(depth int) (json.RawMessage, bool) {
 					return nil, false
 				}
 			}
-			m.value = encode(list)
+			m.Value = encode(list)
 		case "items":
-			if m.value, ok = closed(m.value, depth+1); !ok {
+			if m.Value, ok = closed(m.Value, depth+1); !ok {
 				return nil, false
 			}
 		}

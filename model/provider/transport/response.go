@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/sse"
 )
 
@@ -142,31 +143,11 @@ func (r *Response) tooLong() error {
 
 // Decode decodes JSON that the server sent, and returns an error that says so if it is none, or nested too deeply.
 func (c *Client) Decode(raw []byte, v any) error {
-	if tooDeep(raw) {
+	if rawjson.Depth(raw) > maxDepth {
 		return c.Odd("an answer that is nested too deeply")
 	}
 	if err := json.Unmarshal(raw, v); err != nil {
 		return c.odd("an answer that is not the JSON it should be", err)
 	}
 	return nil
-}
-
-func tooDeep(raw []byte) bool {
-	depth, text := 0, false
-	for i := 0; i < len(raw); i++ {
-		switch b := raw[i]; {
-		case b == '"':
-			text = !text
-		case text && b == '\\':
-			i++
-		case text:
-		case b == '{' || b == '[':
-			if depth++; depth > maxDepth {
-				return true
-			}
-		case b == '}' || b == ']':
-			depth--
-		}
-	}
-	return false
 }

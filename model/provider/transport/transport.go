@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // DefaultIdleTimeout is how long a server may be silent: models think for minutes before the first word.
@@ -177,11 +179,7 @@ func encode(body any) ([]byte, error) {
 	case json.RawMessage:
 		return body, nil
 	}
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	err := e.Encode(body)
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
+	return rawjson.Marshal(body)
 }
 
 // once returns an answer, or a refusal, or an error.

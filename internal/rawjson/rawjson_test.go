@@ -1,0 +1,36 @@
+package rawjson_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/nexixai/agentos/internal/rawjson"
+)
+
+func TestMarshal(t *testing.T) {
+	got, err := rawjson.Marshal([]any{"<a>", json.RawMessage(`"&"`)})
+	if err != nil || string(got) != `["<a>","&"]` {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestDepth(t *testing.T) {
+	for raw, want := range map[string]int{`1`: 0, `[[],[]]`: 2, `{"a":[{}]}`: 3, `["[\"[","\\",[]]`: 2} {
+		if got := rawjson.Depth([]byte(raw)); got != want {
+			t.Errorf("Depth(%s) = %d, want %d", raw, got, want)
+		}
+	}
+}
+
+func TestMembers(t *testing.T) {
+	const raw = `{"z":1.50,"<":{"b":1,"a":2},"a":null}`
+	members, err := rawjson.Members([]byte(raw))
+	if got := rawjson.Object(members); err != nil || len(members) != 3 || string(got) != raw {
+		t.Errorf("got %s, %v", got, err)
+	}
+	for _, raw := range []string{``, `null`, `[]`, `{"a":`, `{1:2}`} {
+		if _, err := rawjson.Members([]byte(raw)); err == nil {
+			t.Errorf("%q was taken for an object", raw)
+		}
+	}
+}
