@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -66,12 +67,7 @@ func (c *Commands) store(tx storage.Tx, by tenancy.By, a *Agent, details map[str
 }
 
 func setRevision(tx storage.Tx, a *Agent) error {
-	raw, err := json.Marshal(a)
-	if err != nil {
-		return fmt.Errorf("agent: encode revision: %w", err)
-	}
-	tx.Set(revisionKey(a.TenantID, a.ID, a.Revision), raw)
-	return nil
+	return jsonkv.Set(tx, revisionKey(a.TenantID, a.ID, a.Revision), a)
 }
 
 // differ reports whether two definitions of an agent say different things.
@@ -120,16 +116,13 @@ func (c *Commands) evalRevert(tx storage.Tx, r revert) (Agent, error) {
 	if err != nil {
 		return Agent{}, err
 	}
-	raw, err := tx.Get(revisionKey(r.By.TenantID, r.ID, r.Revision))
-	if err != nil {
-		return Agent{}, fmt.Errorf("agent: read revision: %w", err)
-	}
-	if raw == nil {
-		return Agent{}, fault.New(fault.NotFound, "The agent has no revision %d; see GET /v1/agents/%s/revisions for those there are.", r.Revision, r.ID)
-	}
 	var a Agent
-	if err := json.Unmarshal(raw, &a); err != nil {
-		return Agent{}, fmt.Errorf("agent: decode revision: %w", err)
+	found, err := jsonkv.Get(tx, revisionKey(r.By.TenantID, r.ID, r.Revision), &a)
+	if err != nil {
+		return Agent{}, err
+	}
+	if !found {
+		return Agent{}, fault.New(fault.NotFound, "The agent has no revision %d; see GET /v1/agents/%s/revisions for those there are.", r.Revision, r.ID)
 	}
 	a.RunRetentionMS, a.A2A = current.RunRetentionMS, current.A2A
 	_, err = c.store(tx, r.By, &a, map[string]any{"revision": r.Revision})

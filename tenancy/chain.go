@@ -14,6 +14,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // AuditRecord is one action or refusal, and a link of its tenant's hash chain. Package audit is the API for it; the type is
@@ -108,11 +109,9 @@ func AppendAudit(tx storage.Tx, r AuditRecord) (AuditRecord, error) {
 	r.Hash = hex.EncodeToString(sum[:])
 	r.ID = r.idOf(sum)
 
-	raw, err := json.Marshal(r)
-	if err != nil {
-		return r, fmt.Errorf("tenancy: encode audit record: %w", err)
+	if err := jsonkv.Set(tx, ChainKey(r.TenantID, r.Sequence), r); err != nil {
+		return r, err
 	}
-	tx.Set(ChainKey(r.TenantID, r.Sequence), raw)
 	tx.Set(headKey(r.TenantID), append(binary.BigEndian.AppendUint64(nil, r.Sequence), sum[:]...))
 	return r, nil
 }

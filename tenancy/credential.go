@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // SecretPrefix is the prefix of every API key.
@@ -173,16 +174,12 @@ func (k *Key) withinRightsOf(issuer *Auth) error {
 }
 
 func readKey(r storage.Reader, tenantID, keyID string) (*keyRecord, error) {
-	raw, err := r.Get(keyPlace(tenantID, keyID))
+	k, err := jsonkv.Find[keyRecord](r, keyPlace(tenantID, keyID))
 	if err != nil {
-		return nil, fmt.Errorf("tenancy: read key: %w", err)
+		return nil, err
 	}
-	if raw == nil {
+	if k == nil {
 		return nil, fault.New(fault.NotFound, "There is no such key.")
-	}
-	k := new(keyRecord)
-	if err := json.Unmarshal(raw, k); err != nil {
-		return nil, fmt.Errorf("tenancy: decode key: %w", err)
 	}
 	k.complete()
 	return k, nil
@@ -199,11 +196,9 @@ func (k *Key) complete() {
 
 // write stores k and the credential records of its secrets.
 func (k *keyRecord) write(tx storage.Tx) error {
-	raw, err := json.Marshal(k)
-	if err != nil {
-		return fmt.Errorf("tenancy: encode key: %w", err)
+	if err := jsonkv.Set(tx, keyPlace(k.TenantID, k.ID), k); err != nil {
+		return err
 	}
-	tx.Set(keyPlace(k.TenantID, k.ID), raw)
 	for _, s := range k.Secrets {
 		raw, err := json.Marshal(credential{Key: k.Key, Until: s.Until})
 		if err != nil {

@@ -2,14 +2,13 @@ package tenancy
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // DeletionKeys is the prefix of the list of deleted tenants. Its entries stay for ever, so that no tenant gets the id of a former one.
@@ -50,24 +49,11 @@ type UnendedRuns struct {
 }
 
 func readDeletion(r storage.Reader, tenantID string) (*Deletion, error) {
-	raw, err := r.Get(DeletionKeys + tenantID)
-	if err != nil || raw == nil {
-		return nil, err
-	}
-	d := new(Deletion)
-	if err := json.Unmarshal(raw, d); err != nil {
-		return nil, fmt.Errorf("tenancy: decode deletion of %s: %w", tenantID, err)
-	}
-	return d, nil
+	return jsonkv.Find[Deletion](r, DeletionKeys+tenantID)
 }
 
 func (d *Deletion) write(tx storage.Tx) error {
-	raw, err := json.Marshal(d)
-	if err != nil {
-		return fmt.Errorf("tenancy: encode deletion: %w", err)
-	}
-	tx.Set(DeletionKeys+d.TenantID, raw)
-	return nil
+	return jsonkv.Set(tx, DeletionKeys+d.TenantID, d)
 }
 
 // Deleting reports whether the tenant was deleted, or is being deleted, which can't be undone.

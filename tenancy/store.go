@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // GetTenant reads a tenant within a command or a view, or returns fault.NotFound. Commands on a hot path use Commands.Tenant,
@@ -44,10 +45,5 @@ func noTenant() error {
 }
 
 func putTenant(tx storage.Tx, t *Tenant) error {
-	raw, err := json.Marshal(t)
-	if err != nil {
-		return fmt.Errorf("tenancy: encode tenant: %w", err)
-	}
-	tx.Set(tenantKeys+t.ID, raw)
-	return nil
+	return jsonkv.Set(tx, tenantKeys+t.ID, t)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // Table is one kind of record that each tenant has for itself, such as its agents. The records are stored as JSON at
@@ -131,12 +132,7 @@ func (t *Table[T]) Put(tx storage.Tx, by By, v *T, details map[string]any) (crea
 
 // Set stores v as it is, without checks, new dates or an audit record.
 func (t *Table[T]) Set(tx storage.Tx, tenantID string, v *T) error {
-	raw, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("tenancy: encode %s: %w", t.Noun, err)
-	}
-	tx.Set(t.Key(tenantID, t.ID(v)), raw)
-	return nil
+	return jsonkv.Set(tx, t.Key(tenantID, t.ID(v)), v)
 }
 
 // unchanged is By.Unchanged for a record, which is nil if there is none.

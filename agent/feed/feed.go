@@ -8,7 +8,6 @@
 package feed
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -70,14 +70,8 @@ func parseEntry(receiver, key string) (Entry, error) {
 }
 
 func readReceivers(r storage.Reader) (list []registered, err error) {
-	raw, err := r.Get(receiversKey)
-	if err != nil || raw == nil {
-		return nil, err
-	}
-	if err := json.Unmarshal(raw, &list); err != nil {
-		return nil, fmt.Errorf("feed: decode receivers: %w", err)
-	}
-	return list, nil
+	_, err = jsonkv.Get(r, receiversKey, &list)
+	return list, err
 }
 
 func saveReceivers(tx storage.Tx, list []registered) error {
@@ -85,11 +79,7 @@ func saveReceivers(tx storage.Tx, list []registered) error {
 		tx.Delete(receiversKey)
 		return nil
 	}
-	raw, err := storage.Encode(list)
-	if err == nil {
-		tx.Set(receiversKey, raw)
-	}
-	return err
+	return jsonkv.SetVerbatim(tx, receiversKey, list)
 }
 
 // Note has all receivers told of a run's journal up to an event, with which the run ended or began to wait. It belongs to the command that appends

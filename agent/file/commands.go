@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -101,15 +102,7 @@ type upload struct {
 }
 
 func readUpload(r storage.Reader, tenantID, fileID string) (*upload, error) {
-	raw, err := r.Get(uploadKey(tenantID, fileID))
-	if err != nil || raw == nil {
-		return nil, err
-	}
-	u := new(upload)
-	if err := json.Unmarshal(raw, u); err != nil {
-		return nil, fmt.Errorf("file: decode upload: %w", err)
-	}
-	return u, nil
+	return jsonkv.Find[upload](r, uploadKey(tenantID, fileID))
 }
 
 type writeArgs struct {
@@ -245,12 +238,7 @@ func use(tx storage.Tx, tenantID, fileID string) error {
 func (f *stored) keep(tx storage.Tx, d time.Duration) error {
 	kept, table := *f, newTable()
 	kept.expire(tx, tx.Now().Add(d))
-	raw, err := json.Marshal(&kept)
-	if err != nil {
-		return fmt.Errorf("file: encode: %w", err)
-	}
-	tx.Set(table.Key(f.TenantID, f.ID), raw)
-	return nil
+	return jsonkv.Set(tx, table.Key(f.TenantID, f.ID), &kept)
 }
 
 // Keep keeps files that a new run names, until Release. It returns fault.NotFound if one doesn't exist.

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -91,11 +92,7 @@ func readConversation(r storage.Reader, tenantID, conversationID string) (*conve
 }
 
 func (c *conversation) save(tx storage.Tx, tenantID, conversationID string) error {
-	raw, err := storage.Encode(c)
-	if err == nil {
-		tx.Set(conversationKey(tenantID, conversationID), raw)
-	}
-	return err
+	return jsonkv.SetVerbatim(tx, conversationKey(tenantID, conversationID), c)
 }
 
 // unfinished returns the state of the conversation's unfinished run, or nil if there is none.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -89,17 +90,11 @@ func (s *Service) keepOffers(ctx context.Context, tenantID, queue string, offers
 // Offers returns what the server behind a queue offered when its worker last said so, or fault.NotFound if none ever did.
 func (s *Service) Offers(ctx context.Context, read storage.Read, tenantID, queue string) (offers []Offer, err error) {
 	err = storage.Find(ctx, s.store, read, func(r storage.Snapshot) error {
-		raw, err := r.Get(offersKey(tenantID, queue))
-		if err != nil {
-			return err
-		}
-		if raw == nil {
+		found, err := jsonkv.Get(r, offersKey(tenantID, queue), &offers)
+		if err == nil && !found {
 			return fault.New(fault.NotFound, "No worker has told yet what the queue %q offers; start one with agentos tools serve.", queue)
 		}
-		if err := json.Unmarshal(raw, &offers); err != nil {
-			return fmt.Errorf("run: read offers of %s: %w", queue, err)
-		}
-		return nil
+		return err
 	})
 	return offers, err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -150,11 +151,7 @@ func readToolWorker(r storage.Reader, tenantID, workerID string) (*toolWorker, e
 }
 
 func (w *toolWorker) save(tx storage.Tx, tenantID, workerID string) error {
-	raw, err := storage.Encode(w)
-	if err == nil {
-		tx.Set(toolWorkerKey(tenantID, workerID), raw)
-	}
-	return err
+	return jsonkv.SetVerbatim(tx, toolWorkerKey(tenantID, workerID), w)
 }
 
 // check has the leader look after the worker at ms at the latest. w is not saved.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // Phase is the state of a run's forwarding, as recorded at its origin.
@@ -98,12 +99,7 @@ func readForwarding(r storage.Reader, k keys) (*Forwarding, error) {
 }
 
 func (f *Forwarding) save(tx storage.Tx, k keys) error {
-	raw, err := json.Marshal(f)
-	if err != nil {
-		return fmt.Errorf("run: encode forward: %w", err)
-	}
-	tx.Set(k.forward(), raw)
-	return nil
+	return jsonkv.Set(tx, k.forward(), f)
 }
 
 // refuse records why the current target does not take the run, and moves on to the next one that has not permanently refused. It

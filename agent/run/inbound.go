@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -91,12 +92,7 @@ func readInbound(r storage.Reader, k keys) (*inboundRecord, error) {
 }
 
 func (in *inboundRecord) save(tx storage.Tx, k keys) error {
-	raw, err := json.Marshal(in)
-	if err != nil {
-		return fmt.Errorf("run: encode origin: %w", err)
-	}
-	tx.Set(k.origin(), raw)
-	return nil
+	return jsonkv.Set(tx, k.origin(), in)
 }
 
 // Arrival is a run received from another organisation, whose identity has been verified.

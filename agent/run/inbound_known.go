@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // knownRun is what this cluster knows about another organisation's run, stored by the origin's cluster and the run's id: that the
@@ -84,12 +85,7 @@ func (k *knownRun) save(tx storage.Tx, key string) error {
 	if k.absent() {
 		tx.Set(k.due(key), nil)
 	}
-	raw, err := json.Marshal(k)
-	if err != nil {
-		return fmt.Errorf("run: encode: %w", err)
-	}
-	tx.Set(key, raw)
-	return nil
+	return jsonkv.Set(tx, key, k)
 }
 
 // due returns the key under which k, which is stored under key, is listed for deletion.

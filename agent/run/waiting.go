@@ -2,11 +2,10 @@ package run
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // WaitsFor is the kind of thing that a run waits for.
@@ -90,12 +89,7 @@ func evalWait(tx storage.Tx, a waitArgs) (none struct{}, err error) {
 	if st.Sequence != a.Wait.After {
 		return none, nil // a cancel was requested: the worker has something to do
 	}
-	raw, err := json.Marshal(a.Wait)
-	if err != nil {
-		return none, fmt.Errorf("run: encode wait: %w", err)
-	}
-	tx.Set(st.waiting(), raw)
-	return none, nil
+	return none, jsonkv.Set(tx, st.waiting(), a.Wait)
 }
 
 // waitsFor returns what an unfinished run waits for, or nil.
@@ -127,13 +121,9 @@ func (st *state) waitsFor(r storage.Reader, place *Placement) (*Waiting, error) 
 	case st.Place != "" && !st.Remote.out():
 		return &Waiting{For: ForWorker, Region: st.Region}, nil
 	}
-	raw, err := r.Get(st.waiting())
-	if err != nil || raw == nil {
-		return nil, err
-	}
 	var n storedWait
-	if err := json.Unmarshal(raw, &n); err != nil {
-		return nil, fmt.Errorf("run: wait of %s is broken: %w", st.runID, err)
+	if found, err := jsonkv.Get(r, st.waiting(), &n); !found {
+		return nil, err
 	}
 	if n.Epoch != st.Epoch || n.After != st.Sequence || n.For == "" {
 		return nil, nil

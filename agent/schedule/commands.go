@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -155,11 +156,7 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 	s.NextMS, s.QueuedMS = a.NextMS, a.QueuedMS
 	s.due(tx, a.AgainMS)
 	if a.Pause == "" {
-		raw, err := storage.Encode(&s)
-		if err == nil {
-			tx.Set(c.table.Key(a.TenantID, a.ID), raw)
-		}
-		return none, err
+		return none, jsonkv.SetVerbatim(tx, c.table.Key(a.TenantID, a.ID), &s)
 	}
 	s.Status, s.PausedBecause = Paused, a.Pause
 	s.due(tx, 0)

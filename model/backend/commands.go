@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -132,12 +133,8 @@ func (a tierArgs) run(tx storage.Tx) error {
 	}
 	if a.Models == nil {
 		tx.Delete(tierKeys + a.Tier)
-	} else {
-		raw, err := json.Marshal(a.Models)
-		if err != nil {
-			return fmt.Errorf("backend: encode: %w", err)
-		}
-		tx.Set(tierKeys+a.Tier, raw)
+	} else if err := jsonkv.Set(tx, tierKeys+a.Tier, a.Models); err != nil {
+		return err
 	}
 	return a.By.Audit(tx, "tier.put", "tier/"+a.Tier, map[string]any{"models": a.Models})
 }

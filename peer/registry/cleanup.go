@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // deleteOldInvitations deletes invitations that have expired, or can't be read and therefore not accepted. Their peerings stay, in
@@ -13,7 +14,7 @@ import (
 func deleteOldInvitations(tx storage.Tx) error {
 	return deleteAll(tx, invitationKeys, func(key string, raw []byte) bool {
 		var i invitation
-		return decode(key, raw, &i) != nil || !tx.Now().Before(i.ExpiresAt)
+		return jsonkv.Decode(key, raw, &i) != nil || !tx.Now().Before(i.ExpiresAt)
 	})
 }
 

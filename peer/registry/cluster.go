@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -46,7 +47,7 @@ func initCluster(tx storage.Tx, c Cluster) (Cluster, error) {
 		return old, err
 	}
 	c.CreatedAt = tx.Now()
-	return c, put(tx, clusterKey, c)
+	return c, jsonkv.Set(tx, clusterKey, c)
 }
 
 // Reset is what a node knows about its cluster after rebuilding it around itself: from a backup, or from what was left after more
@@ -80,7 +81,7 @@ func resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 			continue
 		}
 		m.State, m.UpdatedAt = Removed, tx.Now()
-		if err := put(tx, memberKeys+m.StackID, m); err != nil {
+		if err := jsonkv.Set(tx, memberKeys+m.StackID, m); err != nil {
 			return Cluster{}, err
 		}
 	}
@@ -89,7 +90,7 @@ func resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 		return Cluster{}, err
 	}
 	self.State, self.JoinedAt, self.UpdatedAt, self.UpgradedAt = Active, tx.Now(), tx.Now(), tx.Now()
-	if err := put(tx, memberKeys+self.StackID, self); err != nil {
+	if err := jsonkv.Set(tx, memberKeys+self.StackID, self); err != nil {
 		return Cluster{}, err
 	}
 	c.ID, c.StoreEpoch = r.ClusterID, r.StoreEpoch

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -46,7 +47,7 @@ type Join struct {
 func joinByToken(tx storage.Tx, j Join) (Cluster, error) {
 	refused := fault.New(fault.Unauthorized, "The join token is unknown, expired or used up: make a new one with 'agentos cluster token create'.")
 	var tok JoinToken
-	if ok, err := get(tx, tokenKeys+j.TokenID, &tok); err != nil {
+	if ok, err := jsonkv.Get(tx, tokenKeys+j.TokenID, &tok); err != nil {
 		return Cluster{}, err
 	} else if !ok || tok.Hash != j.TokenHash || !tx.Now().Before(tok.ExpiresAt) {
 		return Cluster{}, refused
@@ -58,7 +59,7 @@ func joinByToken(tx storage.Tx, j Join) (Cluster, error) {
 		}
 		tok.UsesLeft--
 		tok.UsedBy = append(tok.UsedBy, j.PublicKey)
-		if err := put(tx, tokenKeys+tok.ID, tok); err != nil {
+		if err := jsonkv.Set(tx, tokenKeys+tok.ID, tok); err != nil {
 			return Cluster{}, err
 		}
 	}
@@ -99,7 +100,7 @@ func (j *Join) enter(tx storage.Tx, again bool, details map[string]any) (Cluster
 func putToken(tx storage.Tx, n NewToken) (done JoinToken, err error) {
 	done.ID, err = n.Request.once(tx, n.ID, func() error { return n.JoinToken.put(tx) })
 	if err == nil {
-		_, err = get(tx, tokenKeys+done.ID, &done)
+		_, err = jsonkv.Get(tx, tokenKeys+done.ID, &done)
 	}
 	return done, err
 }

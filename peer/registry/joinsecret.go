@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -53,7 +54,7 @@ type SecretJoin struct {
 func putSecret(tx storage.Tx, n NewSecret) (done JoinSecret, err error) {
 	done.ID, err = n.Request.once(tx, n.ID, func() error { return n.JoinSecret.put(tx) })
 	if err == nil {
-		_, err = get(tx, secretKeys+done.ID, &done)
+		_, err = jsonkv.Get(tx, secretKeys+done.ID, &done)
 	}
 	return done, err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -61,10 +62,10 @@ func addFirstMember(tx storage.Tx, m Member) (Member, error) {
 		return Member{}, err
 	}
 	m.State, m.JoinedAt, m.UpdatedAt, m.UpgradedAt = Active, tx.Now(), tx.Now(), tx.Now()
-	if err := put(tx, versionKey, m.storeVersion()); err != nil {
+	if err := jsonkv.Set(tx, versionKey, m.storeVersion()); err != nil {
 		return Member{}, err
 	}
-	return m, put(tx, memberKeys+m.StackID, m)
+	return m, jsonkv.Set(tx, memberKeys+m.StackID, m)
 }
 
 // updateMember stores what a member reports about itself: addresses, region, versions. Its state and its server id don't change: a new
@@ -85,7 +86,7 @@ func updateMember(tx storage.Tx, m Member) (Member, error) {
 		return old, nil
 	}
 	m.UpdatedAt, m.UpgradedAt = tx.Now(), m.upgraded(old, tx.Now())
-	return m, put(tx, memberKeys+m.StackID, m)
+	return m, jsonkv.Set(tx, memberKeys+m.StackID, m)
 }
 
 // StateChange drains, reactivates or removes a member.

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // MemberCache holds the cluster's members in memory, updated by the store's watch. It is safe for concurrent use.
@@ -82,10 +83,10 @@ func readClusterTables(s storage.Snapshot) (*clusterTables, error) {
 	for _, m := range members {
 		next.byID[m.StackID] = m
 	}
-	if _, err := get(s, clusterKey, &next.cluster); err != nil {
+	if _, err := jsonkv.Get(s, clusterKey, &next.cluster); err != nil {
 		return nil, err
 	}
-	if _, err := get(s, transferKey, &next.transfer); err != nil {
+	if _, err := jsonkv.Get(s, transferKey, &next.transfer); err != nil {
 		return nil, err
 	}
 	if next.version, err = feature.StoreVersion(s); err != nil {

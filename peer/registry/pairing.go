@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -70,7 +71,7 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	if err := deleteOldInvitations(tx); err != nil {
 		return err
 	}
-	if err := put(tx, invitationKeys+n.PeeringID, invitation{Key: n.Key, ExpiresAt: n.ExpiresAt}); err != nil {
+	if err := jsonkv.Set(tx, invitationKeys+n.PeeringID, invitation{Key: n.Key, ExpiresAt: n.ExpiresAt}); err != nil {
 		return err
 	}
 	expires := n.ExpiresAt
@@ -104,7 +105,7 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 		return PeeringResult{}, err
 	}
 	var kept invitation
-	there, err := get(tx, invitationKeys+j.PeeringID, &kept)
+	there, err := jsonkv.Get(tx, invitationKeys+j.PeeringID, &kept)
 	if err != nil {
 		return PeeringResult{}, err
 	}

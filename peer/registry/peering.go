@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -68,7 +69,7 @@ func ListPeerings(r storage.Reader) ([]Peering, error) { return list[Peering](r,
 // if there are no others behind it.
 func PagePeerings(r storage.Reader, after string, limit int) (page []Peering, next string, err error) {
 	return tenancy.Page(r, peeringKeys, after, limit, func(peeringID string, raw []byte) (p Peering, ok bool) {
-		ok = decode(peeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
+		ok = jsonkv.Decode(peeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
 		return p, ok
 	})
 }
@@ -88,7 +89,7 @@ func searchPeerings(r storage.Reader, texts ...string) (found []Peering, err err
 			return true
 		}
 		var p Peering
-		if bad = decode(key, raw, &p); bad == nil {
+		if bad = jsonkv.Decode(key, raw, &p); bad == nil {
 			found = append(found, p)
 		}
 		return bad == nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // PeeringCache holds the relations to other organisations in memory, updated by the store's watch. It is safe for concurrent use.
@@ -118,7 +119,7 @@ func (r *peeringReader) read(s storage.Snapshot) (*peerings, error) {
 		if !ok || !bytes.Equal(one.raw, raw) {
 			former := one.peering
 			one = peeringRecord{raw: bytes.Clone(raw)}
-			if err := decode(key, raw, &one.peering); err != nil {
+			if err := jsonkv.Decode(key, raw, &one.peering); err != nil {
 				r.log.Error("peering can't be read, and stays as it was before", zap.String("key", key), zap.Error(err))
 				one.peering = former
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -65,7 +66,7 @@ func putPeering(tx storage.Tx, p *Peering, by tenancy.By, action string, details
 	if err := limitGrants(tx, p); err != nil {
 		return err
 	}
-	if err := put(tx, peeringKeys+p.ID, p); err != nil {
+	if err := jsonkv.Set(tx, peeringKeys+p.ID, p); err != nil {
 		return err
 	}
 	r := by.Record(action, "peering/"+p.ID, details)

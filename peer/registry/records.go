@@ -1,12 +1,10 @@
 package registry
 
 import (
-	"encoding/json"
-	"fmt"
-
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -23,7 +21,7 @@ const (
 
 // find reads one record. If there is none, the error is fault.NotFound with the given message.
 func find[T any](r storage.Reader, key, missing string, args ...any) (v T, err error) {
-	ok, err := get(r, key, &v)
+	ok, err := jsonkv.Get(r, key, &v)
 	if err == nil && !ok {
 		err = fault.New(fault.NotFound, missing, args...)
 	}
@@ -35,7 +33,7 @@ func list[T any](r storage.Reader, prefix string, damaged func(error)) ([]T, err
 	var out []T
 	err := r.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
 		var v T
-		if err := decode(key, value, &v); err != nil {
+		if err := jsonkv.Decode(key, value, &v); err != nil {
 			damaged(err)
 			return true
 		}
@@ -48,34 +46,9 @@ func list[T any](r storage.Reader, prefix string, damaged func(error)) ([]T, err
 // skip is for lists in which a damaged record must not hide the others, and is named elsewhere or soon replaced.
 func skip(error) {}
 
-func get(r storage.Reader, key string, into any) (bool, error) {
-	b, err := r.Get(key)
-	if err != nil || b == nil {
-		return false, err
-	}
-	err = decode(key, b, into)
-	return err == nil, err
-}
-
-func decode(key string, raw []byte, into any) error {
-	if err := json.Unmarshal(raw, into); err != nil {
-		return fmt.Errorf("registry: %s: %w", key, err)
-	}
-	return nil
-}
-
-func put(tx storage.Tx, key string, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("registry: %s: %w", key, err)
-	}
-	tx.Set(key, b)
-	return nil
-}
-
-// putAudited is put for a change that somebody has made.
+// putAudited is jsonkv.Set for a change that somebody has made.
 func putAudited(tx storage.Tx, key string, v any, by tenancy.By, action, resource string, details map[string]any) error {
-	if err := put(tx, key, v); err != nil {
+	if err := jsonkv.Set(tx, key, v); err != nil {
 		return err
 	}
 	return by.Audit(tx, action, resource, details)

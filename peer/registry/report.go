@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -80,7 +81,7 @@ func putReport(tx storage.Tx, r Report) (changed bool, err error) {
 			tx.Delete(prefix + last.StackID)
 		}
 		r.ReceivedAt, changed = tx.Now(), true
-		if err := put(tx, prefix+r.StackID, r); err != nil {
+		if err := jsonkv.Set(tx, prefix+r.StackID, r); err != nil {
 			return false, err
 		}
 	}
@@ -174,7 +175,7 @@ func (all Reports) set(key string, raw []byte) {
 	peeringID, stackID, _ := strings.Cut(strings.TrimPrefix(key, ReportKeys), "/")
 	list := slices.DeleteFunc(slices.Clone(all[peeringID]), func(r Report) bool { return r.StackID == stackID })
 	var r Report
-	if raw != nil && decode(key, raw, &r) == nil {
+	if raw != nil && jsonkv.Decode(key, raw, &r) == nil {
 		list = append(list, r)
 		slices.SortFunc(list, func(a, b Report) int { return strings.Compare(a.StackID, b.StackID) })
 	}

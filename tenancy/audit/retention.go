@@ -3,7 +3,6 @@ package audit
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -37,14 +37,8 @@ type Period struct {
 }
 
 func readPeriod(r storage.Reader, tenantID string) (ms *int64, err error) {
-	raw, err := r.Get(PeriodKeys + chainName(tenantID))
-	if err == nil && raw != nil {
-		err = json.Unmarshal(raw, &ms)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("audit: read period: %w", err)
-	}
-	return ms, nil
+	_, err = jsonkv.Get(r, PeriodKeys+chainName(tenantID), &ms)
+	return ms, err
 }
 
 type periodArgs struct {
@@ -63,12 +57,8 @@ func evalPeriod(tx storage.Tx, a periodArgs) (struct{}, error) {
 	key := PeriodKeys + chainName(a.TenantID)
 	if a.RetentionMS == nil {
 		tx.Delete(key)
-	} else {
-		raw, err := json.Marshal(a.RetentionMS)
-		if err != nil {
-			return struct{}{}, err
-		}
-		tx.Set(key, raw)
+	} else if err := jsonkv.Set(tx, key, a.RetentionMS); err != nil {
+		return struct{}{}, err
 	}
 	details := map[string]any{"retention_ms": a.RetentionMS}
 	if a.TenantID != "" {

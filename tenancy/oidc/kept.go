@@ -14,6 +14,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 const (
@@ -44,12 +45,7 @@ func (c *Commands) evalKeep(tx storage.Tx, a keepArgs) (none struct{}, err error
 	if _, err := c.table.Get(tx, "", a.ID); err != nil { // it was deleted meanwhile
 		return none, err
 	}
-	raw, err := storage.Encode(kept{Source: a.Source, Keys: a.Keys, ReadAt: tx.Now()})
-	if err != nil {
-		return none, fmt.Errorf("oidc: encode: %w", err)
-	}
-	tx.Set(keptKeys+a.ID, raw)
-	return none, nil
+	return none, jsonkv.SetVerbatim(tx, keptKeys+a.ID, kept{Source: a.Source, Keys: a.Keys, ReadAt: tx.Now()})
 }
 
 // source identifies the place from which the issuer's keys are read.
@@ -71,11 +67,8 @@ func (s *Issuers) keep(ctx context.Context, i *Issuer, keys map[string]jose.JSON
 	defer cancel()
 	var old kept
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
-		stored, err := r.Get(keptKeys + i.ID)
-		if err != nil || stored == nil {
-			return err
-		}
-		return json.Unmarshal(stored, &old)
+		_, err := jsonkv.Get(r, keptKeys+i.ID, &old)
+		return err
 	})
 	if err == nil && old.Source == i.source() && bytes.Equal(old.Keys, raw) && time.Since(old.ReadAt) < refreshEvery/2 {
 		return nil

@@ -1,0 +1,55 @@
+// Package jsonkv reads and writes records that are stored as JSON under one key. Its errors name
+// the key, so it is not for keys that contain a secret.
+//
+// It imports storage.
+package jsonkv
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/nexixai/agentos/storage"
+)
+
+// Get decodes the record at key into v, and reports whether it has done so. If there is no record,
+// v is unchanged.
+func Get(r storage.Reader, key string, v any) (found bool, err error) {
+	raw, err := r.Get(key)
+	if err != nil || raw == nil {
+		return false, err
+	}
+	err = Decode(key, raw, v)
+	return err == nil, err
+}
+
+// Decode decodes a record that was read from key into v.
+func Decode(key string, raw []byte, v any) error {
+	if err := json.Unmarshal(raw, v); err != nil {
+		return fmt.Errorf("decode %s: %w", key, err)
+	}
+	return nil
+}
+
+// Find returns the record at key, or nil if there is none.
+func Find[T any](r storage.Reader, key string) (*T, error) {
+	v := new(T)
+	if found, err := Get(r, key, v); !found {
+		return nil, err
+	}
+	return v, nil
+}
+
+// Set stores v at key as json.Marshal encodes it.
+func Set(tx storage.Tx, key string, v any) error { return set(tx, key, v, json.Marshal) }
+
+// SetVerbatim stores v at key as storage.Encode encodes it, which leaves raw JSON in v unescaped.
+func SetVerbatim(tx storage.Tx, key string, v any) error { return set(tx, key, v, storage.Encode) }
+
+func set(tx storage.Tx, key string, v any, encode func(any) ([]byte, error)) error {
+	raw, err := encode(v)
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", key, err)
+	}
+	tx.Set(key, raw)
+	return nil
+}
