@@ -4,7 +4,8 @@
 // do exactly what a request with that key can, with the same limits and the same records in the audit log. DESIGN.md describes how a
 // page is built.
 //
-// It imports api/client, internal/fault, internal/id, internal/inprocess and internal/signin, and no other package of this module.
+// It imports api/client, internal/fault, internal/id, internal/inprocess, internal/rawjson, internal/signin
+// and internal/strictjson, and no other package of this module.
 package console
 
 import (
