@@ -1,9 +1,6 @@
 package quota
 
 import (
-	"encoding/binary"
-	"fmt"
-
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -23,7 +20,7 @@ func TakeFileBytes(tx storage.Tx, t *tenancy.Tenant, n int64) error {
 			With("quota", maxFileBytes).With("tenant_id", t.ID).With("limit", *most).With("used", used).
 			With("reserved", 0).With("window", nil).With("resets_at", nil)
 	}
-	setFileBytes(tx, t.ID, used+n)
+	writeNumbers(tx, fileBytesKey(t.ID), used+n)
 	return nil
 }
 
@@ -31,7 +28,7 @@ func TakeFileBytes(tx storage.Tx, t *tenancy.Tenant, n int64) error {
 func ReturnFileBytes(tx storage.Tx, tenantID string, n int64) error {
 	used, err := FileBytes(tx, tenantID)
 	if err == nil {
-		setFileBytes(tx, tenantID, max(used-n, 0))
+		writeNumbers(tx, fileBytesKey(tenantID), max(used-n, 0))
 	}
 	return err
 }
@@ -40,16 +37,7 @@ func fileBytesKey(tenantID string) string { return tenancy.TenantKey(tenantID, "
 
 // FileBytes returns how many bytes the tenant's files count, including those that are being uploaded.
 func FileBytes(r storage.Reader, tenantID string) (int64, error) {
-	raw, err := r.Get(fileBytesKey(tenantID))
-	if err != nil || raw == nil {
-		return 0, err
-	}
-	if len(raw) != 8 {
-		return 0, fmt.Errorf("quota: %s has %d bytes", fileBytesKey(tenantID), len(raw))
-	}
-	return int64(binary.BigEndian.Uint64(raw)), nil
-}
-
-func setFileBytes(tx storage.Tx, tenantID string, n int64) {
-	tx.Set(fileBytesKey(tenantID), binary.BigEndian.AppendUint64(nil, uint64(n)))
+	var n int64
+	_, err := readNumbers(r, fileBytesKey(tenantID), &n)
+	return n, err
 }

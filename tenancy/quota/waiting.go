@@ -1,9 +1,6 @@
 package quota
 
 import (
-	"encoding/binary"
-	"fmt"
-
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -79,14 +76,9 @@ func waitingKey(tenantID string) string { return tenancy.TenantKey(tenantID, "qu
 
 // WaitingRuns returns how many of the tenant's runs wait without a slot.
 func WaitingRuns(r storage.Reader, tenantID string) (int64, error) {
-	raw, err := r.Get(waitingKey(tenantID))
-	if err != nil || raw == nil {
-		return 0, err
-	}
-	if len(raw) != 8 {
-		return 0, fmt.Errorf("quota: %s has %d bytes", waitingKey(tenantID), len(raw))
-	}
-	return int64(binary.BigEndian.Uint64(raw)), nil
+	var n int64
+	_, err := readNumbers(r, waitingKey(tenantID), &n)
+	return n, err
 }
 
 func setWaiting(tx storage.Tx, tenantID string, n int64) {
@@ -94,5 +86,5 @@ func setWaiting(tx storage.Tx, tenantID string, n int64) {
 		tx.Delete(waitingKey(tenantID))
 		return
 	}
-	tx.Set(waitingKey(tenantID), binary.BigEndian.AppendUint64(nil, uint64(n)))
+	writeNumbers(tx, waitingKey(tenantID), n)
 }
