@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"os"
@@ -109,14 +110,14 @@ func (o Options) withDefaults() (Options, error) {
 	case o.Registry == nil:
 		return o, fault.Invalid("Registry", "storage: replica.Options.Registry is nil")
 	}
-	o.RequestTimeout = or(o.RequestTimeout, pick(o.Fast, 3*time.Second, 10*time.Second))
-	o.DiskFloorBytes = max(or(o.DiskFloorBytes, 128<<20), 0)
-	o.LogFloorBytes = max(or(o.LogFloorBytes, o.DiskFloorBytes/4), 0)
-	o.SnapshotInterval = or(o.SnapshotInterval, 30*time.Second)
-	o.SnapshotBytes = or(o.SnapshotBytes, 3<<20)
-	o.TrailingBytes = or(o.TrailingBytes, 256<<20)
-	o.CacheBytes = or(o.CacheBytes, 16<<20)
-	o.MemTableBytes = or(o.MemTableBytes, 4<<20)
+	o.RequestTimeout = cmp.Or(o.RequestTimeout, pick(o.Fast, 3*time.Second, 10*time.Second))
+	o.DiskFloorBytes = max(cmp.Or(o.DiskFloorBytes, 128<<20), 0)
+	o.LogFloorBytes = max(cmp.Or(o.LogFloorBytes, o.DiskFloorBytes/4), 0)
+	o.SnapshotInterval = cmp.Or(o.SnapshotInterval, 30*time.Second)
+	o.SnapshotBytes = cmp.Or(o.SnapshotBytes, 3<<20)
+	o.TrailingBytes = cmp.Or(o.TrailingBytes, 256<<20)
+	o.CacheBytes = cmp.Or(o.CacheBytes, 16<<20)
+	o.MemTableBytes = cmp.Or(o.MemTableBytes, 4<<20)
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -130,14 +131,6 @@ func (o Options) withDefaults() (Options, error) {
 		o.FS = vfs.Default
 	}
 	return o, nil
-}
-
-func or[T comparable](v, fallback T) T {
-	var zero T
-	if v == zero {
-		return fallback
-	}
-	return v
 }
 
 func pick[T any](first bool, a, b T) T {
