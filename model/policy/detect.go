@@ -33,7 +33,6 @@ const (
 	kSSN
 	kIP
 	kPhone
-	kAll kind = 1<<iota - 1
 )
 
 // detectors are in the order of typesInOrder.

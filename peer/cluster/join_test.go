@@ -85,7 +85,7 @@ func admit(r *http.Request, acme trusttest.Org, tok trust.JoinToken) (*cluster.J
 		return nil, fault.New(fault.NotFound, "%s %s", r.Method, r.URL.Path)
 	case req.Member.StackID == "stk_boom":
 		return nil, errors.New("a secret of the node")
-	case !got.Matches(tok.Hash()):
+	case got.Hash() != tok.Hash():
 		return nil, fault.New(fault.Unauthorized, "No such token.")
 	}
 	cert, err := acme.CA.Sign(trust.Request{ID: acme.ID(trust.Node, req.Member.StackID), Public: pub, Hosts: req.Hosts}, time.Now())

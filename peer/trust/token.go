@@ -3,7 +3,6 @@ package trust
 import (
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/base64"
 	"encoding/hex"
 	"strings"
@@ -62,9 +61,4 @@ func ParseJoinToken(s string) (JoinToken, error) {
 func (t JoinToken) Hash() string {
 	sum := sha256.Sum256(t.secret[:])
 	return hex.EncodeToString(sum[:])
-}
-
-// Matches reports whether hash is the token's Hash, in constant time.
-func (t JoinToken) Matches(hash string) bool {
-	return subtle.ConstantTimeCompare([]byte(t.Hash()), []byte(hash)) == 1
 }

@@ -189,7 +189,7 @@ func TestJoinToken(t *testing.T) {
 	if err != nil || got != made {
 		t.Fatalf("%v, %v", got, err)
 	}
-	if !got.Matches(made.Hash()) || got.Matches(trust.NewJoinToken(made.CA).Hash()) {
+	if got.Hash() != made.Hash() || got.Hash() == trust.NewJoinToken(made.CA).Hash() {
 		t.Error("a token matches what it should not, or not what it should")
 	}
 	if strings.Contains(text, made.Hash()) {

@@ -9,16 +9,6 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// Checkpoint writes a copy of the state into dir, which must not exist, and returns the log index of the copy. Files are
-// hard-linked where the file system supports it.
-func (s *Store) Checkpoint(dir string) (index uint64, err error) {
-	if s.disk.low.Load() {
-		return 0, errDisk()
-	}
-	at, _, err := s.checkpoint(dir)
-	return at.meta.index, err
-}
-
 // StateHash reads the whole state and returns its hash and index. Two replicas at the same index are equal if their hashes are.
 // Unlike Status.Hash, it covers what is actually on disk.
 func (s *Store) StateHash(ctx context.Context) (hash, index uint64, err error) {
