@@ -30,11 +30,7 @@ func (c *call) listAudit() error {
 	if err != nil {
 		return err
 	}
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	cursor, limit, err := c.page()
+	read, cursor, limit, err := c.page()
 	if err != nil {
 		return err
 	}

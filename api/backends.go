@@ -13,10 +13,7 @@ import (
 )
 
 func (c *call) backends() error {
-	if _, err := c.read(); err != nil {
-		return err
-	}
-	_, limit, err := c.page()
+	_, _, limit, err := c.page()
 	if err != nil {
 		return err
 	}
@@ -153,11 +150,7 @@ func (c *call) tiers(read storage.Read) ([]backend.Tier, error) {
 }
 
 func (c *call) listTiers() error {
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	_, limit, err := c.page()
+	read, _, limit, err := c.page()
 	if err != nil {
 		return err
 	}

@@ -126,16 +126,20 @@ func (c *call) await(index uint64) error {
 	return err
 }
 
-// page returns the cursor and the limit of the query. The limit is 1 to 500; the default is 50.
-func (c *call) page() (cursor string, limit int, err error) {
+// page returns what the query of a list asks for: how to read (see read), the cursor and the limit.
+// The limit is 1 to 500; the default is 50.
+func (c *call) page() (read storage.Read, cursor string, limit int, err error) {
+	if read, err = c.read(); err != nil {
+		return read, "", 0, err
+	}
 	if v := c.query.Get("limit"); v != "" {
 		if limit, err = strconv.Atoi(v); err != nil || limit < 1 || limit > 500 {
-			return "", 0, fault.Invalid("limit", "limit must be a whole number from 1 to 500.")
+			return read, "", 0, fault.Invalid("limit", "limit must be a whole number from 1 to 500.")
 		}
 	} else {
 		limit = 50
 	}
-	return c.query.Get("cursor"), limit, nil
+	return read, c.query.Get("cursor"), limit, nil
 }
 
 // actor returns who requests a change and, for a POST with an idempotency key, the key and the operation that it applies to.

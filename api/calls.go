@@ -8,11 +8,7 @@ import (
 )
 
 func (c *call) listCalls() error {
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	cursor, limit, err := c.page()
+	read, cursor, limit, err := c.page()
 	if err != nil {
 		return err
 	}

@@ -120,11 +120,7 @@ func (c *call) models(r storage.Read) ([]model.Info, error) {
 
 // listModels responds with the API's own format and OpenAI's format in one object.
 func (c *call) listModels() error {
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	_, limit, err := c.page()
+	read, _, limit, err := c.page()
 	if err != nil {
 		return err
 	}

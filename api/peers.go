@@ -25,11 +25,7 @@ var _ Peers = (*directory.Directory)(nil)
 
 // listPeers responds with the known peers, and with the addresses that don't respond.
 func (c *call) listPeers() error {
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	cursor, limit, err := c.page()
+	read, cursor, limit, err := c.page()
 	if err != nil {
 		return err
 	}

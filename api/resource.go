@@ -116,11 +116,7 @@ func getOne[V any](c *call, noun, param string, get func(context.Context, storag
 
 // listSome responds with one page of the tenant's objects.
 func listSome[V any](c *call, plural string, get func(context.Context, storage.Read, string, string, int) ([]V, string, uint64, error)) error {
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	cursor, limit, err := c.page()
+	read, cursor, limit, err := c.page()
 	if err != nil {
 		return err
 	}
@@ -130,11 +126,7 @@ func listSome[V any](c *call, plural string, get func(context.Context, storage.R
 
 // listAll responds with one page of the objects that the cluster has, which are few enough to read them all. name identifies one.
 func listAll[V any](c *call, plural string, get func(context.Context, storage.Read) ([]V, uint64, error), name func(V) string) error {
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	_, limit, err := c.page()
+	read, _, limit, err := c.page()
 	if err != nil {
 		return err
 	}

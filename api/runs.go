@@ -54,11 +54,7 @@ func (c *call) getRun() error {
 }
 
 func (c *call) listRuns() error {
-	read, err := c.read()
-	if err != nil {
-		return err
-	}
-	cursor, limit, err := c.page()
+	read, cursor, limit, err := c.page()
 	if err != nil {
 		return err
 	}
