@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -205,11 +206,7 @@ func (b *builder) begin(sequence uint64, at time.Time) {
 // end ends the part of the run, and what it has not finished.
 func (b *builder) end(at time.Time) {
 	b.giveUpModel(at)
-	ids := make([]string, 0, len(b.tools))
-	for id := range b.tools {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
+	ids := slices.Sorted(maps.Keys(b.tools))
 	for _, id := range ids {
 		b.finish(b.tools[id], at)
 	}

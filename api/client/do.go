@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -193,9 +194,7 @@ func (c *Client) send(ctx context.Context, r Request, body []byte, accept string
 	query := r.Query
 	if c.call.Consistency != "" && r.Method == http.MethodGet {
 		query = url.Values{}
-		for name, values := range r.Query {
-			query[name] = values
-		}
+		maps.Copy(query, r.Query)
 		query.Set("consistency", string(c.call.Consistency))
 	}
 	if len(query) > 0 {

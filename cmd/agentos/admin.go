@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -123,11 +124,7 @@ of a container.`,
 			} else {
 				t := newTable(a.out)
 				t.row("status", r.Status)
-				names := make([]string, 0, len(r.Dependencies))
-				for name := range r.Dependencies {
-					names = append(names, name)
-				}
-				slices.Sort(names)
+				names := slices.Sorted(maps.Keys(r.Dependencies))
 				for _, name := range names {
 					t.row(name, r.Dependencies[name])
 				}

@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -58,12 +59,7 @@ func (e *exceptions) has(found string) bool {
 	if e.texts[found] {
 		return true
 	}
-	for _, p := range e.patterns {
-		if p.MatchString(found) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.patterns, func(p *regexp.Regexp) bool { return p.MatchString(found) })
 }
 
 // excepted says whether the match v at i is left alone. A match whose end hasn't arrived is undecided, up to the length that an exception

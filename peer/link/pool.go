@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -184,9 +185,7 @@ func (p *pool) request(ctx context.Context, r *Request) (*http.Request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("link: %w", err)
 	}
-	for name, values := range r.Header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, r.Header)
 	req.Close = r.Close
 	req.Header.Del("Idempotency-Key")
 	req.Header.Del("X-Idempotency-Key")

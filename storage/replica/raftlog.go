@@ -2,6 +2,7 @@ package replica
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,12 +79,7 @@ func raftKey(text string) string {
 // responds logs that a member responds again if raft had reported a problem with it. names are its server ID and address.
 func (w *raftLines) responds(names ...string) {
 	ended, left := w.repeats.Forget(func(key string) bool {
-		for _, name := range names {
-			if name != "" && strings.Contains(key, name) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(names, func(name string) bool { return name != "" && strings.Contains(key, name) })
 	})
 	if ended > 0 {
 		w.log.Info("a member of the log responds again", zap.String("server_id", names[0]), zap.Int("left_out", left))

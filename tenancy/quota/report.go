@@ -3,6 +3,7 @@ package quota
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -136,11 +137,7 @@ func addRow(sums map[string]*UsageRow, values, groupBy []string, t tally) {
 }
 
 func sorted(sums map[string]*UsageRow) []UsageRow {
-	keys := make([]string, 0, len(sums))
-	for key := range sums {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
+	keys := slices.Sorted(maps.Keys(sums))
 	rows := make([]UsageRow, 0, len(keys))
 	for _, key := range keys {
 		rows = append(rows, *sums[key])

@@ -2,6 +2,7 @@ package quirks
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,12 +53,7 @@ func (f Form) Learn(reason string) (Form, bool) {
 	before := f
 	text := strings.ToLower(reason)
 	has := func(parts ...string) bool {
-		for _, part := range parts {
-			if strings.Contains(text, part) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 	}
 	limit := overModel.FindStringSubmatch(reason)
 	context := overContext.FindStringSubmatch(reason)
