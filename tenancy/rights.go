@@ -1,7 +1,9 @@
 package tenancy
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -35,21 +37,19 @@ func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
 	return auth, nil
 }
 
-// scopesOf returns what the valid keys of a principal grant.
+// scopesOf returns what the valid keys of a principal grant. It runs after every wait, so it decodes
+// only the keys that mention the principal.
 func (d *Directory) scopesOf(ctx context.Context, tenantID, principalID string) (scopes []Scope, err error) {
-	for cursor := ""; ; {
-		keys, next, _, err := d.ListKeys(ctx, storage.Read{}, tenantID, cursor, maxPage)
-		if err != nil {
-			return nil, err
-		}
-		for i := range keys {
-			k := &keys[i]
-			if k.PrincipalID == principalID && (k.ExpiresAt == nil || d.now().Before(*k.ExpiresAt)) {
+	err = d.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		return r.Scan(storage.Prefix(keyPlace(tenantID, "")), func(_ string, raw []byte) bool {
+			var k keyRecord
+			if bytes.Contains(raw, []byte(principalID+`"`)) && json.Unmarshal(raw, &k) == nil &&
+				k.PrincipalID == principalID && (k.ExpiresAt == nil || d.now().Before(*k.ExpiresAt)) {
+				k.complete()
 				scopes = append(scopes, k.Scopes...)
 			}
-		}
-		if cursor = next; cursor == "" {
-			return scopes, nil
-		}
-	}
+			return true
+		})
+	})
+	return scopes, err
 }

@@ -77,7 +77,7 @@ func drafts(entries []Entry) ([]event.Draft, error) {
 // reload reads what others have written to the journal.
 func (w *worker) reload() (Outcome, error) {
 	w.resume()
-	waited := w.state.find((*toolCall).slow) != nil
+	waited := w.state.find(func(c *toolCall) bool { return c.outside != nil }) != nil
 	err := w.persist(func() error {
 		work, err := w.r.o.Runs.LoadNews(w.r.ctx, w.lease, w.state.Last())
 		if err == nil {

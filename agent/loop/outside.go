@@ -76,6 +76,9 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 	if !needsApproval && !resolvedOutside(t) {
 		return nil, nil
 	}
+	if c.decided != nil && c.decided.Decision != run.Approve {
+		return nil, denial(c.decided)
+	}
 	if err := s.plan.CheckInput(t, c.Arguments); err != nil {
 		return nil, err
 	}
@@ -85,9 +88,9 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 	}
 	if needsApproval {
 		open.Digest = digest(t, c.Arguments)
-		if approved, err := s.approved(c, open.Digest); err != nil || !approved {
+		if c.decided == nil || s.plan.Approvals.Given[c.CallID] != open.Digest { // or the tool has changed since
 			open.Needs = run.NeedsApproval
-			return open, err
+			return open, nil
 		}
 	}
 	served, byWorker := tool.ServedBy(t)
@@ -109,17 +112,6 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 		return nil, nil
 	}
 	return open, nil
-}
-
-// approved reports whether a call has the approval that it needs, which covers what digest identifies. The error says why it was denied.
-func (s *State) approved(c *toolCall, digest string) (bool, error) {
-	switch {
-	case c.decided == nil:
-		return false, nil
-	case c.decided.Decision == run.Approve:
-		return s.plan.Approvals.Given[c.CallID] == digest, nil // otherwise the tool has changed since
-	}
-	return false, denial(c.decided)
 }
 
 // denial returns what the model is told of a call that wasn't approved.
@@ -175,9 +167,6 @@ func (s *State) leave(now time.Time, c *toolCall, open run.OpenCall) Action {
 func (c *toolCall) soon() bool {
 	return c.outside != nil && (c.outside.Needs == run.NeedsResult || c.outside.Needs == run.NeedsRun)
 }
-
-// slow reports whether a call waits for a person or a timer.
-func (c *toolCall) slow() bool { return c.outside != nil && !c.soon() }
 
 // withdraw returns the entries that end a call that is left to others, because the run ends.
 func (s *State) withdraw(now time.Time, c *toolCall) []Entry {

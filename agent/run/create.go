@@ -54,6 +54,11 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 			break
 		}
 	}
+	if own, _ := tighten(by.Auth.PolicyContext, req.PolicyContext); fault.Is(err, fault.UnsupportedCapability) && !own.Covers(args.PolicyContext) {
+		explained := *fault.Of(err)
+		explained.Message += " The run has inherited its data class or region from its conversation or schedule."
+		err = &explained
+	}
 	if err != nil {
 		return nil, false, index, err
 	}

@@ -138,16 +138,16 @@ func (s *Service) mayInvoke(ctx context.Context, k keys) (bool, error) {
 	var a Assignment
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, err := readState(r, k)
-		if err == nil && st.hasWaited(time.Now()) {
+		if err == nil {
 			a, err = st.assignment(r)
 		}
 		return err
 	})
-	if err == nil && a.Waited {
+	if err == nil {
 		a.Auth, err = s.Reauthorize(ctx, &a)
 	}
 	if fault.Is(err, fault.Forbidden) || errors.Is(err, ErrGrantClosed) || unreadable(err) {
 		return false, nil
 	}
-	return !a.Waited || a.Auth.Has(tenancy.ToolsInvoke), err
+	return a.Auth.Has(tenancy.ToolsInvoke), err
 }

@@ -68,7 +68,7 @@ func WaitUntil(input json.RawMessage, now time.Time) (time.Time, error) {
 		return now.Add(time.Duration(in.Seconds * float64(time.Second))), nil
 	}
 	until, err := time.Parse(time.RFC3339, in.Until)
-	if err != nil {
+	if year := until.UTC().Year(); err != nil || year < 0 || year > 9999 { // others can't be written in UTC
 		return time.Time{}, fault.Invalid("input", "until must be a time such as 2026-01-31T08:00:00Z, with a time zone.")
 	}
 	return until, nil

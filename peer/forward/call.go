@@ -34,6 +34,8 @@ type refusal struct {
 	notTaken bool
 	// reason is why, if the peer says so by a name, such as TenantDeleted.
 	reason string
+	// scope is the scope that the grant or the token lacks, if that is why.
+	scope string
 }
 
 // TenantDeleted is the reason with which a peer refuses every call for a tenant that it has deleted. Unlike a grant that was withdrawn, a tenant
@@ -43,6 +45,13 @@ const TenantDeleted = "tenant_deleted"
 // sure reports whether the refused request has definitely not been accepted. It says nothing about other requests whose outcome
 // is open.
 func (e *refusal) sure() bool { return e.notTaken || decides(e.code) }
+
+// permanent reports whether repeating a call about a run is pointless. A peering that is suspended
+// (401) and a grant that is withdrawn (403 without a scope) may return.
+func (e *refusal) permanent() bool {
+	withdrawn := e.code == fault.Unauthorized || e.code == fault.Forbidden && e.scope == ""
+	return !e.code.Retryable() && e.code != fault.Internal && !withdrawn
+}
 
 // Error implements error.
 func (e *refusal) Error() string {
@@ -59,6 +68,7 @@ func refusalOf(r *http.Response) *refusal {
 				Attempt  uint64 `json:"refused_attempt"`
 				NotTaken bool   `json:"not_taken"`
 				Reason   string `json:"reason"`
+				Scope    string `json:"scope"`
 			} `json:"details"`
 		} `json:"error"`
 	}
@@ -66,7 +76,10 @@ func refusalOf(r *http.Response) *refusal {
 		return &refusal{status: r.StatusCode, code: fault.Unavailable, message: "the answer was HTTP status " + strconv.Itoa(r.StatusCode)}
 	}
 	e := &body.Error
-	return &refusal{status: r.StatusCode, code: e.Code, message: clip(e.Message), attempt: e.Details.Attempt, notTaken: e.Details.NotTaken, reason: e.Details.Reason}
+	return &refusal{
+		status: r.StatusCode, code: e.Code, message: clip(e.Message),
+		attempt: e.Details.Attempt, notTaken: e.Details.NotTaken, reason: e.Details.Reason, scope: e.Details.Scope,
+	}
 }
 
 // clip limits the length of a message from a peer.

@@ -111,8 +111,13 @@ func (n *Notifier) pass(ctx context.Context) (time.Duration, error) {
 func (n *Notifier) tell(ctx context.Context, peeringID string, runs []run.News) error {
 	unreachable := fault.New(fault.Unavailable, "The origin can't be notified.")
 	peer, ok := reachable(n.o.Peers.ByPeering(peeringID))
-	if !ok {
-		return unreachable
+	if !ok { // nothing is left to do for a revoked peering
+		return n.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+			if p, _ := registry.GetPeering(r, peeringID); p.State == registry.PeeringRevoked {
+				return nil
+			}
+			return unreachable
+		})
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()

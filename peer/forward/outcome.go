@@ -77,7 +77,7 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 		case err == nil:
 			r.log().Info("the outcome of a call was sent to the peer", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
-		case refused && !no.code.Retryable() && no.code != fault.Internal && no.code != fault.Unauthorized:
+		case refused && no.permanent():
 			r.log().Warn("a peer doesn't take the outcome of a call, which waits again", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
 			return r.f.o.Runs.ReopenCall(r.ctx, r.lease, c.ID)
 		default:

@@ -71,7 +71,10 @@ func turnsInherit(t *testing.T, c *couple) {
 		if next.Str("run.policy_context.data_classification") != "restricted" || next.Str("run.policy_context.region") != region {
 			t.Errorf("the next turn is %s", next.Body)
 		}
-		c.here.Want(t, 409, "POST", "/v1/agents/"+c.there.Agent+"/runs", harness.Question("/history", turn))
+		away := c.here.Want(t, 409, "POST", "/v1/agents/"+c.there.Agent+"/runs", harness.Question("/history", turn))
+		if !strings.Contains(away.Str("error.message"), "from its conversation") {
+			t.Errorf("a turn for globex gets %s", away.Body)
+		}
 		elsewhere := c.here.Want(t, 409, "POST", "/v1/agents/"+c.here.Agent+"/runs", harness.Question("x", turn, `"policy_context":{"region":"moon"}`))
 		if elsewhere.Str("error.details.field") != "policy_context.region" {
 			t.Errorf("a turn for another region gets %s", elsewhere.Body)

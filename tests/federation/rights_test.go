@@ -2,7 +2,9 @@ package federation_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -42,6 +44,7 @@ func TestRights(t *testing.T) {
 		{"key before a turn", keyRevokedBeforeTurn},
 		{"grant narrowed", grantNarrowed},
 		{"grant withdrawn", grantWithdrawn},
+		{"answer without a grant", answerWithoutGrant},
 		{"peering revoked", peeringRevoked}, // for good, so it is the last
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, c) })
@@ -112,6 +115,22 @@ func grantWithdrawn(t *testing.T, c *couple) {
 	}
 	c.grant(t, nil)
 	await(t, c.here.Client, id, status("completed"))
+}
+
+func answerWithoutGrant(t *testing.T, shared *couple) {
+	c := shared.another(t, nil) // acme may still believe that the grant is withdrawn
+	c.delegate(t, "tool.ask")
+	id := c.here.Ask(t, c.there.Agent, asking, patient)
+	call := c.waitsForCall(t, id, "answer")
+	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+c.peering+"/exports", harness.JSON(`{"exports":[]}`))
+	c.here.Want(t, 200, "POST", resolvePath(id, call), harness.JSON(`{"resolve":{"output":"4711"}}`))
+	if !harness.Poll(bound, 20*time.Millisecond, func() bool {
+		return strings.Contains(c.acme.Nodes[0].Output(), `"tool_call_id":"`+call+`","error":"the peer answered 403`)
+	}) {
+		t.Fatal("globex doesn't refuse the answer")
+	}
+	c.grant(t, nil)
+	c.alike(t, id, "4711")
 }
 
 func peeringRevoked(t *testing.T, shared *couple) {

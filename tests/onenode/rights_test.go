@@ -138,6 +138,23 @@ func TestRights_RevokedBesideAnotherCall(t *testing.T) {
 	p.wantNone(t)
 }
 
+// A run whose child ends quickly enough to find it still at its worker doesn't continue either.
+func TestRights_RevokedDuringChild(t *testing.T) {
+	t.Parallel()
+	tn := suite.Tenant(t, nil)
+	p := newPayments(t, tn)
+	tn.Want(t, 201, "PUT", "/v1/tools/tool.self", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, tn.Agent))
+	calling(t, tn, "tool.self", "tool.pay", "tool.ask")
+	ann, revoke := tn.Revocable(t, "usr_ann")
+	id := ann.Ask(t, tn.Agent, fmt.Sprintf(`/call tool.self {"text":%q}`, `/call tool.ask {"question":"Well?"}`)+"\n"+pay)
+	awaitEvent(t, tn.Client, id, "tool.call.requested")
+	revoke()
+	child := tn.Want(t, 200, "GET", "/v1/runs/"+id, nil).Str("run.children.0.run_id")
+	tn.Do(t, "POST", "/v1/runs/"+child+":cancel", nil) // it may have failed already
+	wantForbidden(t, tn, id)
+	p.wantNone(t)
+}
+
 // A call that waited for a tool worker isn't handed out once its principal has lost its key.
 func TestRights_RevokedBeforeFetch(t *testing.T) {
 	t.Parallel()
@@ -146,7 +163,7 @@ func TestRights_RevokedBeforeFetch(t *testing.T) {
 	calling(t, tn, "tool.crm")
 	ann, revoke := tn.Revocable(t, "usr_ann")
 	id := ann.Ask(t, tn.Agent, "/call tool.crm {}")
-	awaitCall(t, tn, id)
+	awaitEvent(t, tn.Client, id, "tool.call.requested") // its worker still has the run
 	revoke()
 	worker := tn.Issue(t, "svc_worker", []string{"tenant_worker"}, nil)
 	if a := fetch(t, worker, "crm", "wrk_a", 0); a.At("calls.0") != nil {
@@ -163,6 +180,12 @@ func TestCalls_TimerInThePast(t *testing.T) {
 	for _, until := range []string{"1970-01-01T00:00:00Z", "1970-01-01T01:00:00.0004+01:00", "1969-12-31T23:59:59Z", "0001-01-01T00:00:00Z"} {
 		id := tn.Ask(t, tn.Agent, fmt.Sprintf(`/call tool.wait {"until":%q}`, until))
 		if e := outcomeOf(t, tn.Journal(t, id)); e.Str("status") != "ok" {
+			t.Errorf("%s: %s", until, e.Raw)
+		}
+	}
+	for _, until := range []string{"0000-01-01T00:00:00+14:00", "9999-12-31T23:59:59-14:00"} { // no years of RFC 3339 in UTC
+		id := tn.Ask(t, tn.Agent, fmt.Sprintf(`/call tool.wait {"until":%q}`, until))
+		if e := outcomeOf(t, tn.Journal(t, id)); e.Str("error.code") != "invalid_request" {
 			t.Errorf("%s: %s", until, e.Raw)
 		}
 	}
