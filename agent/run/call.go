@@ -3,7 +3,6 @@ package run
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -155,25 +154,12 @@ func errNoCall() error {
 
 // readCall reads one call of a run, or returns fault.NotFound.
 func (k keys) readCall(r storage.Reader, callID string) (*storedCall, error) {
-	raw, err := r.Get(k.call(callID))
-	if err == nil && raw == nil {
-		raw, err = r.Get(k.endedCall(callID))
+	for _, key := range [...]string{k.call(callID), k.endedCall(callID)} {
+		if c, err := findRecord[storedCall](r, key); err != nil || c != nil {
+			return c, err
+		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("run: read call: %w", err)
-	}
-	if raw == nil {
-		return nil, errNoCall()
-	}
-	return k.decodeCall(raw)
-}
-
-func (k keys) decodeCall(raw []byte) (*storedCall, error) {
-	c := new(storedCall)
-	if err := json.Unmarshal(raw, c); err != nil {
-		return nil, broken("call", k, err)
-	}
-	return c, nil
+	return nil, errNoCall()
 }
 
 // readCalls returns the run's calls that are not archived, in no particular order.
@@ -183,11 +169,13 @@ func (st *state) readCalls(r storage.Reader) (calls []*storedCall, err error) {
 	}
 	var damaged error
 	err = r.Scan(storage.Prefix(st.call("")), func(_ string, raw []byte) bool {
-		var c *storedCall
-		if c, damaged = st.decodeCall(raw); damaged == nil {
-			calls = append(calls, c)
+		c := new(storedCall)
+		if err := json.Unmarshal(raw, c); err != nil {
+			damaged = broken("call", st.keys, err)
+			return false
 		}
-		return damaged == nil
+		calls = append(calls, c)
+		return true
 	})
 	return calls, cmp.Or(err, damaged)
 }

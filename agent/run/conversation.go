@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/nexixai/agentos/feature"
@@ -80,15 +79,7 @@ func (c *conversation) runsPrefix(tenantID string) string {
 
 // readConversation returns nil if there is no such conversation.
 func readConversation(r storage.Reader, tenantID, conversationID string) (*conversation, error) {
-	raw, err := r.Get(conversationKey(tenantID, conversationID))
-	if err != nil || raw == nil {
-		return nil, err
-	}
-	c := new(conversation)
-	if err := json.Unmarshal(raw, c); err != nil {
-		return nil, broken("conversation "+conversationID, keys{tenantID, c.LastRunID}, err)
-	}
-	return c, nil
+	return findRecord[conversation](r, conversationKey(tenantID, conversationID))
 }
 
 func (c *conversation) save(tx storage.Tx, tenantID, conversationID string) error {

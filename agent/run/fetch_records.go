@@ -1,7 +1,6 @@
 package run
 
 import (
-	"encoding/json"
 	"strconv"
 	"strings"
 
@@ -139,15 +138,7 @@ func toolWorkerKey(tenantID, workerID string) string {
 
 // readToolWorker returns nil if a worker has no calls.
 func readToolWorker(r storage.Reader, tenantID, workerID string) (*toolWorker, error) {
-	raw, err := r.Get(toolWorkerKey(tenantID, workerID))
-	if err != nil || raw == nil {
-		return nil, err
-	}
-	w := new(toolWorker)
-	if err := json.Unmarshal(raw, w); err != nil {
-		return nil, broken("tool worker "+workerID, keys{tenantID: tenantID}, err)
-	}
-	return w, nil
+	return findRecord[toolWorker](r, toolWorkerKey(tenantID, workerID))
 }
 
 func (w *toolWorker) save(tx storage.Tx, tenantID, workerID string) error {

@@ -1,8 +1,6 @@
 package run
 
 import (
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -87,15 +85,11 @@ func (f *Forwarding) placement() Placement {
 }
 
 func readForwarding(r storage.Reader, k keys) (*Forwarding, error) {
-	raw, err := r.Get(k.forward())
-	if err != nil {
-		return nil, fmt.Errorf("run: read forward: %w", err)
+	f, err := findRecord[Forwarding](r, k.forward())
+	if err == nil && (f == nil || len(f.Targets) == 0) {
+		return nil, broken("forward", k, nil)
 	}
-	f := new(Forwarding)
-	if err := json.Unmarshal(raw, f); err != nil || len(f.Targets) == 0 {
-		return nil, broken("forward", k, err)
-	}
-	return f, nil
+	return f, err
 }
 
 func (f *Forwarding) save(tx storage.Tx, k keys) error {

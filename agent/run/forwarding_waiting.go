@@ -151,11 +151,10 @@ const lookBack = 256
 // argumentsOf returns the input of a call in the latest answer of the model, or an empty object.
 func (st *state) argumentsOf(r storage.Reader, callID string) (json.RawMessage, error) {
 	for n := st.Sequence; n > 0 && st.Sequence-n < lookBack; n-- {
-		raw, err := r.Get(event.Key(st.tenantID, st.runID, n))
-		if err != nil {
+		v, err := st.readEvent(r, n)
+		if err != nil && !unreadable(err) {
 			return nil, err
 		}
-		v, err := event.ScanOwn(raw)
 		if err != nil || event.Type(v.Type) != event.ModelCompleted {
 			continue
 		}

@@ -98,13 +98,9 @@ func (st *state) transcript(r storage.Reader, limit int) (*transcript, error) {
 	t := &transcript{policy: rec.Auth.PolicyContext, outcomes: make(map[string]string), begun: make(map[string]bool)}
 	t.add(req.Input.ForModel()...)
 	for n := uint64(1); n <= st.Sequence && t.size <= limit; n++ {
-		raw, err := r.Get(event.Key(st.tenantID, st.runID, n))
+		v, err := st.readEvent(r, n)
 		if err != nil {
 			return nil, err
-		}
-		v, err := event.ScanOwn(raw)
-		if err != nil {
-			return nil, broken(fmt.Sprint("event ", n), st.keys, err)
 		}
 		if err := t.fold(&v); err != nil {
 			return nil, broken(fmt.Sprint("event ", n), st.keys, err)

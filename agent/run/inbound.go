@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/internal/fault"
@@ -80,15 +79,11 @@ type final struct {
 }
 
 func readInbound(r storage.Reader, k keys) (*inboundRecord, error) {
-	raw, err := r.Get(k.origin())
-	if err != nil {
-		return nil, fmt.Errorf("run: read origin: %w", err)
+	in, err := findRecord[inboundRecord](r, k.origin())
+	if err == nil && in == nil {
+		err = broken("origin", k, nil)
 	}
-	in := new(inboundRecord)
-	if err := json.Unmarshal(raw, in); err != nil {
-		return nil, broken("origin", k, err)
-	}
-	return in, nil
+	return in, err
 }
 
 func (in *inboundRecord) save(tx storage.Tx, k keys) error {

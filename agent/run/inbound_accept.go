@@ -15,7 +15,7 @@ import (
 // returned as a value, not as an error.
 func (c *Commands) Accept(tx storage.Tx, in Inbound) (InboundResult, error) {
 	key := in.Origin.knownKey(in.Create.RunID)
-	k, err := readKnown(tx, key)
+	k, err := findRecord[knownRun](tx, key)
 	if err != nil {
 		return InboundResult{}, err
 	}
@@ -50,7 +50,7 @@ func errForeignRun() *fault.Error {
 // command must not have written anything of the run before.
 func (c *Commands) Refuse(tx storage.Tx, o *Origin, runID string, attempt uint64, why error) (InboundResult, error) {
 	key := o.knownKey(runID)
-	k, err := readKnown(tx, key)
+	k, err := findRecord[knownRun](tx, key)
 	switch {
 	case err != nil:
 		return InboundResult{}, err
@@ -165,7 +165,7 @@ const maxPrefix = 256
 // recorded and the run will be refused. by is the other organisation's principal.
 func (c *Commands) CancelInbound(tx storage.Tx, o Origin, tenantID, runID, eventID, by, correlationID string) error {
 	key := o.knownKey(runID)
-	k, err := readKnown(tx, key)
+	k, err := findRecord[knownRun](tx, key)
 	if err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ type Concluded struct {
 func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 	done := Concluded{RunID: a.RunID, Superseded: true}
 	key := a.Origin.knownKey(a.RunID)
-	k, err := readKnown(tx, key)
+	k, err := findRecord[knownRun](tx, key)
 	if err != nil {
 		return done, err
 	}

@@ -1,9 +1,7 @@
 package run
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -43,18 +41,6 @@ func (o *Origin) knownKey(runID string) string {
 	return inboundKeys + o.TrustDomain + "/" + o.ClusterID + "/" + runID
 }
 
-func readKnown(r storage.Reader, key string) (*knownRun, error) {
-	raw, err := r.Get(key)
-	if err != nil || raw == nil {
-		return nil, err
-	}
-	k := new(knownRun)
-	if err := json.Unmarshal(raw, k); err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", errBroken, key, err)
-	}
-	return k, nil
-}
-
 // absent reports whether the run isn't here.
 func (k *knownRun) absent() bool { return k != nil && k.TenantID == "" }
 
@@ -68,7 +54,7 @@ func (k *knownRun) save(tx storage.Tx, key string) error {
 			return err
 		}
 	}
-	before, err := readKnown(tx, key)
+	before, err := findRecord[knownRun](tx, key)
 	if err != nil {
 		return err
 	}
@@ -139,7 +125,7 @@ func deleteExpired(tx storage.Tx, limit int) (int, error) {
 	for i := 0; i < len(old) && err == nil; i++ {
 		_, name, _ := strings.Cut(old[i][len(inboundOrder):], "/")
 		tx.Delete(old[i])
-		k, broken := readKnown(tx, inboundKeys+name)
+		k, broken := findRecord[knownRun](tx, inboundKeys+name)
 		if errors.Is(broken, errBroken) {
 			continue // it stays, and must not keep new runs from arriving
 		}

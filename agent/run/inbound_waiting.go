@@ -18,6 +18,9 @@ import (
 // the tenant here and the run, with the last sequence number as the value.
 const originNews = "origin-news/"
 
+// NewsKeys is the prefix of the pending notifications.
+const NewsKeys = originNews
+
 // MaxNews is the maximum number of runs that one call tells an origin of.
 const MaxNews = 256
 
@@ -59,28 +62,6 @@ func (s *Service) waitsAbroad(ctx context.Context) (yes bool, err error) {
 	})
 	return yes, err
 }
-
-// WatchNews calls changed when origins have to be told something, until stop is called. changed must return immediately.
-func (s *Service) WatchNews(changed func()) (stop func()) {
-	return s.store.Watch(originNews, newsWatch(changed))
-}
-
-type newsWatch func()
-
-var _ storage.Watcher = newsWatch(nil)
-
-// Applied implements storage.Watcher.
-func (w newsWatch) Applied(_ uint64, changes []storage.Change) {
-	for i := range changes {
-		if changes[i].Value != nil {
-			w()
-			return
-		}
-	}
-}
-
-// Jumped implements storage.Watcher.
-func (w newsWatch) Jumped(uint64) { w() }
 
 // ListNews returns what origins have to be told, by peering and at most MaxNews for each.
 func (s *Service) ListNews(ctx context.Context) (map[string][]News, error) {

@@ -78,14 +78,6 @@ var (
 
 func deadlineKey(ms int64, tenantID, runID string) string { return deadlines.Key(ms, tenantID, runID) }
 
-func parseDeadline(key string) (ms int64, k keys, err error) {
-	e, ok := deadlines.Parse(key)
-	if !ok {
-		err = fmt.Errorf("run: broken deadline %q", key)
-	}
-	return e.MS, keys{e.TenantID, e.ID}, err
-}
-
 // appendMS appends Unix milliseconds, zero-padded so that keys sort by time until the year 2286.
 func appendMS(b []byte, ms int64) []byte {
 	var digits [20]byte

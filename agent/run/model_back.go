@@ -22,8 +22,8 @@ func wakeForModel(tx storage.Tx) error {
 	var found []keys
 	span := storage.Range{From: deadlineKey(now.UnixMilli(), "", ""), To: deadlineKey(now.Add(wakeAhead).UnixMilli(), "", "")}
 	err := tx.Scan(span, func(key string, why []byte) bool {
-		if _, k, err := parseDeadline(key); err == nil && string(why) == string(ForModel) {
-			found = append(found, k)
+		if e, ok := deadlines.Parse(key); ok && string(why) == string(ForModel) {
+			found = append(found, keys{e.TenantID, e.ID})
 		}
 		looked++
 		return len(found) < wokenAtOnce && looked < wakeLooked

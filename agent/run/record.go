@@ -42,18 +42,16 @@ func encodeRecord(st *state, o *RunOptions, rest json.RawMessage) ([]byte, error
 }
 
 func readRecord(r storage.Reader, k keys) (*record, error) {
-	raw, err := r.Get(k.record())
-	if err != nil {
-		return nil, fmt.Errorf("run: read record: %w", err)
-	}
-	if raw == nil {
+	switch rec, err := findRecord[record](r, k.record()); {
+	case err != nil:
+		return nil, err
+	case rec == nil:
 		return nil, errNoRun()
+	case rec.Options == nil:
+		return nil, broken("record", k, nil)
+	default:
+		return rec, nil
 	}
-	rec := new(record)
-	if err := json.Unmarshal(raw, rec); err != nil || rec.Options == nil {
-		return nil, broken("record", k, err)
-	}
-	return rec, nil
 }
 
 // request returns the request that the run was created with, with defaults filled in.

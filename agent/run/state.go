@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
 // state is the mutable part of a run: the current result of its journal, who may write it, and the few fields of the record that
@@ -172,9 +173,22 @@ func decodeState(k keys, raw []byte) (*state, error) {
 
 var errBroken = errors.New("run: damaged record")
 
-// broken returns the error for a record of a run that can't be decoded. err may be nil if the record lacks something.
+// broken returns the error for a record that can't be decoded. err may be nil if the record lacks something.
 func broken(what string, k keys, err error) error {
 	return fmt.Errorf("%w: %s of %s of %s: %v", errBroken, what, k.runID, k.tenantID, cmp.Or(err, errors.New("it is incomplete")))
+}
+
+// findRecord reads a JSON record, which is nil if there is none. One that can't be decoded is unreadable.
+func findRecord[T any](r storage.Reader, key string) (*T, error) {
+	raw, err := r.Get(key)
+	if err != nil || raw == nil {
+		return nil, err
+	}
+	v := new(T)
+	if err := jsonkv.Decode(key, raw, v); err != nil {
+		return nil, fmt.Errorf("%w: %w", errBroken, err)
+	}
+	return v, nil
 }
 
 // unreadable reports whether err says that there is no such run, or that a record of it can't be read. Nobody can work on such a run, and
@@ -210,13 +224,18 @@ func errFinal(st *state) error {
 
 // lastEvent reads the newest event of the journal.
 func (st *state) lastEvent(r storage.Reader) (event.View, error) {
-	raw, err := r.Get(event.Key(st.tenantID, st.runID, st.Sequence))
+	return st.readEvent(r, st.Sequence)
+}
+
+// readEvent reads one event of the journal. One that is missing or damaged is unreadable.
+func (k keys) readEvent(r storage.Reader, sequence uint64) (event.View, error) {
+	raw, err := r.Get(event.Key(k.tenantID, k.runID, sequence))
 	if err != nil {
-		return event.View{}, fmt.Errorf("run: read last event: %w", err)
+		return event.View{}, fmt.Errorf("run: read event: %w", err)
 	}
 	v, err := event.ScanOwn(raw)
 	if err != nil {
-		return v, broken("last event", st.keys, err)
+		return v, broken(fmt.Sprint("event ", sequence), k, err)
 	}
 	return v, nil
 }

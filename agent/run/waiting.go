@@ -79,12 +79,9 @@ func (s *Service) RecordWait(ctx context.Context, w Wait) error {
 }
 
 func evalWait(tx storage.Tx, a waitArgs) (none struct{}, err error) {
-	st, err := readState(tx, keys{a.Lease.TenantID, a.Lease.RunID})
+	st, err := readLeased(tx, a.Lease)
 	if err != nil {
 		return none, err
-	}
-	if st.Status.Final() || !st.leasedTo(a.Lease) {
-		return none, errFenced()
 	}
 	if st.Sequence != a.Wait.After {
 		return none, nil // a cancel was requested: the worker has something to do

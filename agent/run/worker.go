@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -204,14 +203,9 @@ func (st *state) readOutside(r storage.Reader, w *Work) error {
 func readJournal(r storage.Reader, k keys, after, last uint64) ([]event.Envelope, error) {
 	journal := make([]event.Envelope, last-after)
 	for i := range journal {
-		n := after + uint64(i) + 1
-		raw, err := r.Get(event.Key(k.tenantID, k.runID, n))
+		v, err := k.readEvent(r, after+uint64(i)+1)
 		if err != nil {
 			return nil, err
-		}
-		v, err := event.ScanOwn(raw)
-		if err != nil {
-			return nil, broken(fmt.Sprint("event ", n), k, err)
 		}
 		journal[i] = v.Envelope()
 	}
@@ -368,16 +362,8 @@ func appended(r storage.Reader, a *Append, st *state) (last uint64, err error) {
 		return 0, nil
 	}
 	for i := range a.Events {
-		raw, err := r.Get(event.Key(a.TenantID, a.RunID, a.After+1+uint64(i)))
-		if err != nil || raw == nil {
+		if v, err := st.readEvent(r, a.After+1+uint64(i)); err != nil || string(v.ID) != a.Events[i].ID {
 			return 0, err
-		}
-		v, err := event.ScanOwn(raw)
-		if err != nil {
-			return 0, err
-		}
-		if string(v.ID) != a.Events[i].ID {
-			return 0, nil
 		}
 	}
 	return last, nil
@@ -444,16 +430,14 @@ func evalSettle(tx storage.Tx, a settleArgs) (none struct{}, err error) {
 	if a.Lease == nil {
 		return none, nil
 	}
-	st, err := readState(tx, keys{a.TenantID, a.Lease.RunID})
-	switch {
-	case unreadable(err):
-		return none, nil
-	case err != nil:
-		return none, err
-	case st.Status.Final() || st.Stalled == 0 || st.Epoch < a.Lease.Epoch:
-		return none, nil
+	err = update(tx, keys{a.TenantID, a.Lease.RunID}, func(st *state) error {
+		if !st.Status.Final() && st.Stalled > 0 && st.Epoch >= a.Lease.Epoch {
+			st.Stalled--
+		}
+		return nil
+	})
+	if unreadable(err) {
+		err = nil
 	}
-	st.Stalled--
-	st.save(tx)
-	return none, nil
+	return none, err
 }

@@ -49,8 +49,6 @@ func (e *Executor) Notify(ctx context.Context, peeringID string, runs []run.News
 
 // News provides what the origins of runs have to be told.
 type News interface {
-	// WatchNews calls changed when there is more, until stop is called.
-	WatchNews(changed func()) (stop func())
 	// ListNews returns what there is, by peering.
 	ListNews(ctx context.Context) (map[string][]run.News, error)
 	// DropNews forgets what an origin was told, or can't be told.
@@ -74,19 +72,19 @@ type NotifierOptions struct {
 type Notifier struct {
 	o    NotifierOptions
 	task *leader.Task
-	stop func()
 }
 
 // NewNotifier returns a Notifier and registers its task with the store. It must be called before the store starts.
 func NewNotifier(o NotifierOptions) *Notifier {
 	n := &Notifier{o: o}
-	n.task = leader.Start(leader.Options{Store: o.Store, Name: "peer_notifications", Pass: n.pass, MaxBackoff: concludePause, Logger: o.Logger})
-	n.stop = o.News.WatchNews(n.task.Wake)
+	n.task = leader.Start(leader.Options{
+		Store: o.Store, Name: "peer_notifications", Pass: n.pass, Watch: []string{run.NewsKeys}, MaxBackoff: concludePause, Logger: o.Logger,
+	})
 	return n
 }
 
 // Close stops watching the store. The task ends with the store.
-func (n *Notifier) Close() { n.stop() }
+func (n *Notifier) Close() { n.task.Close() }
 
 // notifyTries is how often an origin is told before it is left to look by itself: for about ten minutes.
 const notifyTries = 17

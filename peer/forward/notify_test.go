@@ -17,14 +17,8 @@ import (
 
 // pending holds pending notifications, and is a wire on which the peering prg_silent never answers.
 type pending struct {
-	mu      sync.Mutex
-	news    map[string][]run.News
-	changed func()
-}
-
-func (p *pending) WatchNews(changed func()) (stop func()) {
-	p.changed = changed
-	return func() {}
+	mu   sync.Mutex
+	news map[string][]run.News
 }
 
 func (p *pending) ListNews(context.Context) (map[string][]run.News, error) {
@@ -54,7 +48,9 @@ func (*pending) Do(ctx context.Context, c forward.Call) (*http.Response, error) 
 func TestNotifier_SilentOrigin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pending{news: map[string][]run.News{"prg_silent": {{RunID: "run_a"}}}}
-		store, reachable := mem.New(mem.Options{Registry: storage.NewRegistry()}), new(peers)
+		reg := storage.NewRegistry()
+		touch := storage.Define(reg, "test.touch", func(tx storage.Tx, key string) (string, error) { tx.Set(key, nil); return key, nil })
+		store, reachable := mem.New(mem.Options{Registry: reg}), new(peers)
 		reachable.set(true)
 		defer forward.NewNotifier(forward.NotifierOptions{Store: store, News: p, Peers: reachable, Wire: p}).Close()
 		store.Start()
@@ -63,7 +59,9 @@ func TestNotifier_SilentOrigin(t *testing.T) {
 		p.mu.Lock()
 		p.news["prg_other"] = []run.News{{RunID: "run_b"}}
 		p.mu.Unlock()
-		p.changed()
+		if _, _, err := touch.Do(t.Context(), store, "", run.NewsKeys+"prg_other"); err != nil {
+			t.Fatal(err)
+		}
 		for _, step := range []struct {
 			after time.Duration
 			left  int
