@@ -41,25 +41,16 @@ func Read(b []byte) Reader { return Reader{rest: b} }
 var errBroken = errors.New("field: broken field")
 
 // Uint reads an unsigned field.
-func (r *Reader) Uint() uint64 {
-	if r.err != nil || len(r.rest) == 0 {
-		return 0
-	}
-	n, size := binary.Uvarint(r.rest)
-	if size <= 0 {
-		r.err = errBroken
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
+func (r *Reader) Uint() uint64 { return varint(r, binary.Uvarint) }
 
 // Int reads a signed field.
-func (r *Reader) Int() int64 {
+func (r *Reader) Int() int64 { return varint(r, binary.Varint) }
+
+func varint[T int64 | uint64](r *Reader, decode func([]byte) (T, int)) T {
 	if r.err != nil || len(r.rest) == 0 {
 		return 0
 	}
-	n, size := binary.Varint(r.rest)
+	n, size := decode(r.rest)
 	if size <= 0 {
 		r.err = errBroken
 		return 0
