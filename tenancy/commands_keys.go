@@ -97,19 +97,24 @@ type Seed struct {
 	Hash   string  `json:"hash"`
 }
 
+// add stores the key, and its tenant unless that exists.
+func (s Seed) add(tx storage.Tx, by By) (Key, error) {
+	_, err := GetTenant(tx, s.Tenant.ID)
+	if fault.Is(err, fault.NotFound) {
+		_, err = addTenant(tx, by, *s.Tenant)
+	}
+	if err != nil {
+		return Key{}, err
+	}
+	return addKey(tx, by, s.Key, s.Hash)
+}
+
 func evalBootstrap(tx storage.Tx, s Seed) (bool, error) {
 	if raw, err := tx.Get(bootstrapKey); err != nil || raw != nil {
 		return false, err
 	}
 	by := By{Principal: NodePrincipal}
-	if _, err := GetTenant(tx, s.Tenant.ID); fault.Is(err, fault.NotFound) {
-		if _, err := addTenant(tx, by, *s.Tenant); err != nil {
-			return false, err
-		}
-	} else if err != nil {
-		return false, err
-	}
-	if _, err := addKey(tx, by, s.Key, s.Hash); err != nil {
+	if _, err := s.add(tx, by); err != nil {
 		return false, err
 	}
 	tx.Set(bootstrapKey, []byte(s.Key.ID))

@@ -34,14 +34,7 @@ func evalRecoverAdmin(tx storage.Tx, c recoverAdmin) (Key, error) {
 	if err := notDeleted(tx, c.Seed.Tenant.ID); err != nil {
 		return Key{}, err
 	}
-	if _, err := GetTenant(tx, c.Seed.Tenant.ID); fault.Is(err, fault.NotFound) {
-		if _, err := addTenant(tx, c.By, *c.Seed.Tenant); err != nil {
-			return Key{}, err
-		}
-	} else if err != nil {
-		return Key{}, err
-	}
-	key, err := addKey(tx, c.By, c.Seed.Key, c.Seed.Hash)
+	key, err := c.Seed.add(tx, c.By)
 	if err != nil {
 		return Key{}, err
 	}
