@@ -2,8 +2,6 @@ package production
 
 import (
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -192,12 +190,8 @@ func (a Answers) settings(id string) string {
 }
 
 func newPrivateKey() (string, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return "", err
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), err
+	_, keyPEM, err := trust.NewKey()
+	return string(keyPEM), err
 }
 
 // apiNames returns the names and addresses by which clients call the API.
