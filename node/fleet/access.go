@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -69,17 +68,11 @@ var ErrNoDeployment = errors.New("there is no deployment")
 
 // ReadAccess reads access.json in dir. It returns a wrapped ErrNoDeployment if the file doesn't exist.
 func ReadAccess(dir string) (*Access, error) {
-	name := filepath.Join(dir, accessName)
-	raw, err := os.ReadFile(name)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w in %s", ErrNoDeployment, dir)
-	}
-	if err != nil {
-		return nil, err
-	}
 	var a Access
-	if err := json.Unmarshal(raw, &a); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w", name, err)
+	if err := readJSON(filepath.Join(dir, accessName), &a); errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("%w in %s", ErrNoDeployment, dir)
+	} else if err != nil {
+		return nil, err
 	}
 	return &a, nil
 }

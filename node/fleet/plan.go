@@ -141,16 +141,11 @@ func (p plan) nodes() []planNode {
 // readPlan reads the plan in dir. It returns nil without an error if the directory holds no deployment.
 func readPlan(dir string) (*plan, error) {
 	name := filepath.Join(dir, planName)
-	raw, err := os.ReadFile(name)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
 	var p plan
-	if err := json.Unmarshal(raw, &p); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w", name, err)
+	if err := readJSON(name, &p); errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
 	if p.Format != planFormat || len(p.Organizations) == 0 {
 		return nil, fmt.Errorf("%s has format %d, and this agentos reads format %d", name, p.Format, planFormat)
@@ -179,6 +174,17 @@ func (f *Fleet) path(parts ...string) string {
 
 func (f *Fleet) dataDir(stackID string) string { return f.path(nodesName, stackID, dataName) }
 func (f *Fleet) logFile(stackID string) string { return f.path(nodesName, stackID, logName) }
+
+func readJSON(name string, v any) error {
+	raw, err := os.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(raw, v); err != nil {
+		return fmt.Errorf("%s is damaged: %w", name, err)
+	}
+	return nil
+}
 
 func writeJSON(name string, v any) error {
 	raw, err := json.MarshalIndent(v, "", "  ")
