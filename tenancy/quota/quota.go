@@ -40,8 +40,7 @@ const (
 // AdmitRun takes one create from the tenant's rate and one run slot, or returns fault.RateLimited with Retry-After set. The slot
 // is held until ReleaseRun.
 func AdmitRun(tx storage.Tx, t *tenancy.Tenant) error {
-	key := tenancy.TenantKey(t.ID, "quota", "runs")
-	s, err := readRuns(tx, key)
+	s, err := readRuns(tx, t.ID)
 	if err != nil {
 		return err
 	}
@@ -53,14 +52,13 @@ func AdmitRun(tx storage.Tx, t *tenancy.Tenant) error {
 		return limited(runCreateQPS, wait, "The tenant creates runs faster than it may; try again later.")
 	}
 	s.slots++
-	s.write(tx, key)
+	s.write(tx)
 	return nil
 }
 
 // ReleaseRun returns one run slot. The command that makes a run final calls it once.
 func ReleaseRun(tx storage.Tx, tenantID string) error {
-	key := tenancy.TenantKey(tenantID, "quota", "runs")
-	s, err := readRuns(tx, key)
+	s, err := readRuns(tx, tenantID)
 	if err != nil {
 		return err
 	}
@@ -68,13 +66,13 @@ func ReleaseRun(tx storage.Tx, tenantID string) error {
 		return nil // never below zero: one run too many would be worse than a counter that is briefly wrong
 	}
 	s.slots--
-	s.write(tx, key)
+	s.write(tx)
 	return nil
 }
 
 // RunSlots returns how many run slots the tenant holds, which equals the number of its runs that are not final.
 func RunSlots(r storage.Reader, tenantID string) (int64, error) {
-	s, err := readRuns(r, tenancy.TenantKey(tenantID, "quota", "runs"))
+	s, err := readRuns(r, tenantID)
 	return s.slots, err
 }
 
@@ -110,20 +108,22 @@ func limited(name string, wait time.Duration, format string, args ...any) *fault
 
 // runs is the state of a tenant's run slots and of its create rate, which is a token bucket.
 type runs struct {
+	key   string
 	slots int64
 	level float64 // tokens in the bucket at mark
 	mark  int64   // Unix nanoseconds; 0 before the first create
 }
 
-func readRuns(r storage.Reader, key string) (s runs, err error) {
+func readRuns(r storage.Reader, tenantID string) (s runs, err error) {
+	s.key = tenancy.TenantKey(tenantID, "quota", "runs")
 	var level int64
-	_, err = readNumbers(r, key, &s.slots, &level, &s.mark)
+	_, err = readNumbers(r, s.key, &s.slots, &level, &s.mark)
 	s.level = math.Float64frombits(uint64(level))
 	return s, err
 }
 
-func (s *runs) write(tx storage.Tx, key string) {
-	writeNumbers(tx, key, s.slots, int64(math.Float64bits(s.level)), s.mark)
+func (s *runs) write(tx storage.Tx) {
+	writeNumbers(tx, s.key, s.slots, int64(math.Float64bits(s.level)), s.mark)
 }
 
 // take takes one token from the bucket, or returns how long to wait for one.

@@ -18,7 +18,7 @@ type Limit struct {
 
 // Status returns the current state of every limit that applies to a run of t. It consumes nothing.
 func Status(r storage.Reader, t *tenancy.Tenant, now time.Time) ([]Limit, error) {
-	slots, err := readRuns(r, tenancy.TenantKey(t.ID, "quota", "runs"))
+	slots, err := readRuns(r, t.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -11,15 +11,14 @@ const maxWaitingRuns = "max_waiting_runs"
 // AdmitWaitingRun takes one create from the tenant's rate and one of its places for runs that wait, or returns fault.RateLimited with
 // Retry-After set.
 func AdmitWaitingRun(tx storage.Tx, t *tenancy.Tenant) error {
-	key := tenancy.TenantKey(t.ID, "quota", "runs")
-	s, err := readRuns(tx, key)
+	s, err := readRuns(tx, t.ID)
 	if err != nil {
 		return err
 	}
 	if wait := s.take(&t.Quotas.Runs, tx.Now()); wait > 0 {
 		return limited(runCreateQPS, wait, "The tenant creates runs faster than it may; try again later.")
 	}
-	s.write(tx, key)
+	s.write(tx)
 	return HoldRun(tx, t, false)
 }
 
@@ -54,11 +53,10 @@ func WakeRun(tx storage.Tx, tenantID string) error {
 	if err := EndWaiting(tx, tenantID); err != nil {
 		return err
 	}
-	key := tenancy.TenantKey(tenantID, "quota", "runs")
-	s, err := readRuns(tx, key)
+	s, err := readRuns(tx, tenantID)
 	if err == nil {
 		s.slots++
-		s.write(tx, key)
+		s.write(tx)
 	}
 	return err
 }
