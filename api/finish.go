@@ -31,9 +31,6 @@ func (c *call) finish(err error) {
 		if code == fault.Internal && c.left(err) {
 			o.Status, o.Code = statusLeft, "" // nothing failed, and nobody reads the response
 		}
-		if c.auth != nil {
-			o.TenantID = c.auth.TenantID
-		}
 		c.s.o.Observe(o)
 	}
 	if ce := c.s.log.Check(zap.DebugLevel, "request"); ce != nil {

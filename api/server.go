@@ -111,22 +111,21 @@ const DefaultBodyMemory = 8 * modelBody
 
 // About is a node's description of itself.
 type About struct {
-	Version, Commit, BuiltAt        string
-	StackID, Organization, Region   string
-	TrustDomain, ClusterID, Mode    string
-	StoreEpoch                      string
-	APIURL, FederationURL, AdminURL string
-	MaxConcurrentRuns               int
-	Capabilities                    map[string]bool
-	Backends                        []string
-	Tiers                           []string
+	Version, Commit, BuiltAt      string
+	StackID, Organization, Region string
+	TrustDomain, ClusterID, Mode  string
+	StoreEpoch                    string
+	APIURL, FederationURL         string
+	MaxConcurrentRuns             int
+	Capabilities                  map[string]bool
+	Backends                      []string
+	Tiers                         []string
 }
 
 // Observation is one answered request, for metrics.
 type Observation struct {
 	Method, Template string
 	Status           int
-	TenantID         string
 	Code             fault.Code // "" for a success
 	Duration         time.Duration
 }

@@ -40,11 +40,10 @@ type Route struct {
 // there is one tree for plain paths and one for each verb, and the verb is cut off before the lookup.
 type router struct {
 	trees map[string]*httprouter.Router // by verb, "" for plain paths
-	paths map[string]map[string]bool    // verb + pattern → methods
 }
 
 func newRouter(routes []Route) (*router, error) {
-	rt := &router{trees: make(map[string]*httprouter.Router), paths: make(map[string]map[string]bool)}
+	rt := &router{trees: make(map[string]*httprouter.Router)}
 	for i := range routes {
 		if err := rt.add(&routes[i]); err != nil {
 			return nil, err
@@ -67,9 +66,8 @@ func (rt *router) add(r *Route) (err error) {
 		rt.trees[verb] = tree
 	}
 	pattern := strings.NewReplacer("{model_id}", "*model_id", "{name}.yaml", ":name", "{", ":", "}", "").Replace(path)
-	tree.Handle(r.Method, pattern, func(w http.ResponseWriter, _ *http.Request, ps httprouter.Params) {
-		m := w.(*match)
-		m.route, m.params = r, ps
+	tree.Handle(r.Method, pattern, func(w http.ResponseWriter, _ *http.Request, _ httprouter.Params) {
+		w.(*match).route = r
 	})
 	return nil
 }
@@ -78,8 +76,7 @@ func (rt *router) add(r *Route) (err error) {
 // it.
 type match struct {
 	http.ResponseWriter
-	route  *Route
-	params httprouter.Params
+	route *Route
 }
 
 // find returns the route of a request, or else the methods that its path allows.

@@ -77,7 +77,7 @@ func (n *Node) about() api.About {
 		Version: n.o.Build.Version, Commit: n.o.Build.GitSHA, BuiltAt: n.o.Build.Timestamp, StackID: who.StackID,
 		Organization: n.o.Organization, Region: n.o.Region, TrustDomain: n.o.TrustDomain, ClusterID: who.ClusterID, Mode: string(n.o.Mode),
 		StoreEpoch: n.cluster.members.Load().Cluster().StoreEpoch, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: "https://" + n.o.FederationAdvertise,
-		AdminURL: scheme + "://" + n.o.AdminListen, MaxConcurrentRuns: n.o.Workers, Backends: n.backendNames(), Tiers: model.Tiers(),
+		MaxConcurrentRuns: n.o.Workers, Backends: n.backendNames(), Tiers: model.Tiers(),
 		Capabilities: features(),
 	}
 }

@@ -75,9 +75,6 @@ func (m *Meter) Replace(t Table) error {
 	return nil
 }
 
-// Table returns the current price list. It is shared and must not be modified.
-func (m *Meter) Table() Table { return *m.table.Load() }
-
 // Cost implements model.Meter.
 func (m *Meter) Cost(backend, name string, u model.Usage) (int64, bool) {
 	p, known := m.price(backend, name)

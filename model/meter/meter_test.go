@@ -136,8 +136,11 @@ func TestMeter_Replace(t *testing.T) {
 	if err := m.Replace(next); err != nil {
 		t.Fatal(err)
 	}
-	if got, known := m.Cost("a", "b", model.Usage{InputTokens: 1, OutputTokens: 1}); got != 3 || !known || m.Table().Default.InputNUSD != 7 {
+	if got, known := m.Cost("a", "b", model.Usage{InputTokens: 1, OutputTokens: 1}); got != 3 || !known {
 		t.Errorf("after the change: %d %v", got, known)
+	}
+	if got, known := m.Cost("a", "unlisted", model.Usage{InputTokens: 1_000_000}); got != 7 || known {
+		t.Errorf("the default price after the change: %d %v", got, known)
 	}
 }
 

@@ -52,7 +52,7 @@ func (s *Store) leaderLoop(leads <-chan bool, duties *duties) {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &leadership{s: s, term: term, id: randomWord(), last: s.position.Load().version, commits: newCommitNotifier(ctx, s, term)}
+	l := &leadership{s: s, id: randomWord(), last: s.position.Load().version, commits: newCommitNotifier(ctx, s, term)}
 	s.updateAddress()
 	s.leading.Store(term)
 	s.queue.setOpen(true)

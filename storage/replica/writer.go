@@ -16,7 +16,6 @@ const groupBytes = 256 << 10
 // term may contain several.
 type leadership struct {
 	s         *Store
-	term      uint64
 	id        uint64  // random: see version
 	last      version // of the last entry applied to the state
 	proposals []*proposal

@@ -21,9 +21,8 @@ const cutForm = "agentos.audit.cut.1"
 
 // Cut is the end of what was deleted at the beginning of a chain.
 type Cut struct {
-	Head               // of the deleted part
-	At       time.Time // when it was deleted
-	SignedBy string    // as Check has returned it
+	Head            // of the deleted part
+	SignedBy string // as Check has returned it
 }
 
 // Check checks the signature of a statement that was signed at the given time, and returns who has signed it.
@@ -75,7 +74,7 @@ func (p *cutProof) look(r Record, check Check) {
 		}
 	}
 	if p.cut.SignedBy, p.wrong = check(statement(r.TenantID, p.cut.Head), d.Signature, r.Time); p.wrong == nil {
-		p.cut.At, p.signed = r.Time, true
+		p.signed = true
 	}
 }
 
