@@ -37,7 +37,7 @@ func (s *Store) open() error {
 	return s.dir.finish()
 }
 
-// make initializes a new directory: the state's identity, CURRENT, the log's owner and, if this server bootstraps a cluster,
+// create initializes a new directory: the state's identity, CURRENT, the log's owner and, if this server bootstraps a cluster,
 // the first configuration.
 func (s *Store) create() error {
 	db, err := pebble.Open(s.dir.path("st", firstState), s.engine("state"))
@@ -45,20 +45,7 @@ func (s *Store) create() error {
 		return err
 	}
 	s.cur = newState(db, s.dir.path("st", firstState))
-	if err := db.Set(identityKey, []byte(identity(s.o.ClusterID)), pebble.NoSync); err != nil {
-		return err
-	}
-	if err := db.Flush(); err != nil {
-		return err
-	}
-	if err := s.dir.writeCurrent(current{name: firstState}); err != nil {
-		return err
-	}
-	s.setPosition(meta{})
-	if err := s.openLog(); err != nil {
-		return err
-	}
-	if err := s.logs.Set(serverKey, []byte(s.owner())); err != nil {
+	if err := s.claim(db, meta{}); err != nil {
 		return err
 	}
 	if !s.o.Bootstrap {
@@ -71,6 +58,24 @@ func (s *Store) create() error {
 		return err
 	}
 	return s.logs.StoreLog(entry)
+}
+
+// claim makes db, which is at position m, the first state of this replica, and opens its log.
+func (s *Store) claim(db *pebble.DB, m meta) error {
+	if err := db.Set(identityKey, []byte(identity(s.o.ClusterID)), pebble.NoSync); err != nil {
+		return err
+	}
+	if err := db.Flush(); err != nil {
+		return err
+	}
+	if err := s.dir.writeCurrent(current{name: firstState, installed: m.index}); err != nil {
+		return err
+	}
+	s.setPosition(m)
+	if err := s.openLog(); err != nil {
+		return err
+	}
+	return s.logs.Set(serverKey, []byte(s.owner()))
 }
 
 // owner identifies whose log this is.

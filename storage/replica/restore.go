@@ -99,20 +99,7 @@ func (s *Store) adoptBackup(path string) error {
 	if s.fsm.m, s.fsm.conf, err = readMeta(db); err != nil {
 		return damaged("the backup", err)
 	}
-	if err := db.Set(identityKey, []byte(identity(s.o.ClusterID)), pebble.NoSync); err != nil {
-		return err
-	}
-	if err := db.Flush(); err != nil {
-		return err
-	}
-	s.setPosition(s.fsm.m)
-	if err := s.dir.writeCurrent(current{name: firstState, installed: s.fsm.m.index}); err != nil {
-		return err
-	}
-	if err := s.openLog(); err != nil {
-		return err
-	}
-	if err := s.logs.Set(serverKey, []byte(s.owner())); err != nil {
+	if err := s.claim(db, s.fsm.m); err != nil {
 		return err
 	}
 	if err := s.logs.SetUint64(currentTermKey, s.fsm.m.term); err != nil {
