@@ -30,16 +30,7 @@ func dataKey(b []byte, key string) []byte {
 // Get implements storage.Reader.
 func (r *reader) Get(key string) ([]byte, error) {
 	r.key = dataKey(r.key, key)
-	v, closer, err := r.src.Get(r.key)
-	if err == pebble.ErrNotFound {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	out := make([]byte, len(v))
-	copy(out, v)
-	return out, closer.Close()
+	return get(r.src, r.key)
 }
 
 // Scan implements storage.Reader.
