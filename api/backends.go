@@ -47,11 +47,7 @@ func (c *call) backends() error {
 }
 
 func (c *call) getBackend() error {
-	name, err := c.ident("name")
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	name, read, err := c.readOne("name")
 	if err != nil {
 		return err
 	}

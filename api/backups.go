@@ -12,11 +12,7 @@ func (c *call) listBackupTargets() error {
 }
 
 func (c *call) getBackupTarget() error {
-	name, err := c.ident("name")
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	name, read, err := c.readOne("name")
 	if err != nil {
 		return err
 	}

@@ -108,6 +108,14 @@ func (c *call) read() (storage.Read, error) {
 	return r, nil
 }
 
+// readOne is read for one object. It also returns the object's id, which is the path parameter param.
+func (c *call) readOne(param string) (objectID string, read storage.Read, err error) {
+	if objectID, err = c.ident(param); err == nil {
+		read, err = c.read()
+	}
+	return objectID, read, err
+}
+
 // indexWait is how long a request waits for this node's copy to reach the requested index.
 const indexWait = 5 * time.Second
 

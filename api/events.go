@@ -12,11 +12,7 @@ import (
 
 // runEvents streams a run's journal.
 func (c *call) runEvents() error {
-	runID, err := c.ident("run_id")
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	runID, read, err := c.readOne("run_id")
 	if err != nil {
 		return err
 	}

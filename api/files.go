@@ -44,11 +44,7 @@ func (c *call) deleteFile() error { return c.deleteOne("file_id", c.s.o.Files.De
 // fileContent sends a file's bytes. Whoever uploaded them may have been anybody, so browsers are told to save them, and neither to guess what
 // they are nor to execute them.
 func (c *call) fileContent() error {
-	name, err := c.ident("file_id")
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	name, read, err := c.readOne("file_id")
 	if err != nil {
 		return err
 	}

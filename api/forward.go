@@ -142,11 +142,7 @@ func (c *call) acceptRun() error {
 
 // owned checks that the calling peer forwarded the run. at is the last event that the peer has, if it says so.
 func (c *call) owned(at *forward.Position) error {
-	runID, err := c.ident("run_id")
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	runID, read, err := c.readOne("run_id")
 	if err != nil {
 		return err
 	}

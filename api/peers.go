@@ -52,11 +52,7 @@ func (c *call) listPeers() error {
 
 // getPeer responds with everything that is known about one peer.
 func (c *call) getPeer() error {
-	stackID, err := c.ident("stack_id")
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	stackID, read, err := c.readOne("stack_id")
 	if err != nil {
 		return err
 	}

@@ -102,11 +102,7 @@ func remove[T, V any](of func(*call) resource[T, V]) func(*call) error {
 
 // getOne responds with one of the tenant's objects, selected by the id in the path.
 func getOne[V any](c *call, noun, param string, get func(context.Context, storage.Read, string, string) (*V, uint64, error)) error {
-	name, err := c.ident(param)
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	name, read, err := c.readOne(param)
 	if err != nil {
 		return err
 	}

@@ -37,11 +37,7 @@ func (c *call) createRun() error {
 }
 
 func (c *call) getRun() error {
-	runID, err := c.ident("run_id")
-	if err != nil {
-		return err
-	}
-	read, err := c.read()
+	runID, read, err := c.readOne("run_id")
 	if err != nil {
 		return err
 	}
@@ -110,14 +106,11 @@ func (c *call) cancelRun() error {
 
 // runReceipt checks that the run exists, and responds that it has no receipt: this version doesn't write any.
 func (c *call) runReceipt() error {
-	if _, err := c.ident("run_id"); err != nil {
-		return err
-	}
-	read, err := c.read()
+	runID, read, err := c.readOne("run_id")
 	if err != nil {
 		return err
 	}
-	if _, _, err := c.s.o.Runs.Get(c.ctx(), read, c.auth.TenantID, c.param("run_id")); err != nil {
+	if _, _, err := c.s.o.Runs.Get(c.ctx(), read, c.auth.TenantID, runID); err != nil {
 		return err
 	}
 	return fault.New(fault.NotFound, "This run has no receipt: this version writes none.")
