@@ -131,10 +131,7 @@ func (d *Directory) UpdateTenant(ctx context.Context, by Actor, tenantID string,
 
 // PutQuotas replaces the quotas of a tenant. Only a platform admin may do so.
 func (d *Directory) PutQuotas(ctx context.Context, by Actor, tenantID string, q Quotas) (*Tenant, uint64, error) {
-	if err := by.Auth.Administers(tenantID); err != nil {
-		return nil, 0, err
-	}
-	if err := by.Auth.platform(); err != nil {
+	if err := by.Auth.platformFor(tenantID); err != nil {
 		return nil, 0, err
 	}
 	if err := q.validate("quota_config."); err != nil {
@@ -153,10 +150,7 @@ func (d *Directory) PutQuotas(ctx context.Context, by Actor, tenantID string, q 
 // SetTenantStatus enables or disables a tenant. Only a platform admin may do so. The keys of a disabled tenant are refused at
 // every node.
 func (d *Directory) SetTenantStatus(ctx context.Context, by Actor, tenantID string, s TenantStatus) (t *Tenant, replayed bool, index uint64, err error) {
-	if err := by.Auth.Administers(tenantID); err != nil {
-		return nil, false, 0, err
-	}
-	if err := by.Auth.platform(); err != nil {
+	if err := by.Auth.platformFor(tenantID); err != nil {
 		return nil, false, 0, err
 	}
 	if s != Active && s != Disabled {

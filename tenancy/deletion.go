@@ -189,10 +189,7 @@ func evalDeleteAgain(tx storage.Tx, all []Deletion) (int, error) {
 
 // DeleteTenant begins to delete a disabled tenant with everything that it has. Only a platform admin may do so, and not with a key of that tenant.
 func (d *Directory) DeleteTenant(ctx context.Context, by Actor, tenantID string) (*Deletion, uint64, error) {
-	if err := by.Auth.Administers(tenantID); err != nil {
-		return nil, 0, err
-	}
-	if err := by.Auth.platform(); err != nil {
+	if err := by.Auth.platformFor(tenantID); err != nil {
 		return nil, 0, err
 	}
 	if by.Auth.HomeTenantID == tenantID {
@@ -226,10 +223,7 @@ func evalExported(tx storage.Tx, c exported) (struct{}, error) {
 
 // RecordExport records that a tenant's data is about to be read as a whole. Only a platform admin may do so.
 func (d *Directory) RecordExport(ctx context.Context, by Actor, tenantID string) (uint64, error) {
-	if err := by.Auth.Administers(tenantID); err != nil {
-		return 0, err
-	}
-	if err := by.Auth.platform(); err != nil {
+	if err := by.Auth.platformFor(tenantID); err != nil {
 		return 0, err
 	}
 	a, err := by.act("tenant.export", tenantID)

@@ -68,6 +68,12 @@ func (a *Auth) Administers(tenantID string) error {
 	return nil
 }
 
+// platformFor is platform for an operation on a tenant. As with Administers, other tenants don't
+// exist for a tenant admin.
+func (a *Auth) platformFor(tenantID string) error {
+	return cmp.Or(a.Administers(tenantID), a.platform())
+}
+
 // platform returns nil if a is a platform admin, and fault.Forbidden otherwise.
 func (a *Auth) platform() error {
 	if a == nil || !a.Has(PlatformAdmin) {
