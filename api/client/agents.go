@@ -125,7 +125,7 @@ func (c *Client) RefreshTool(ctx context.Context, toolID string) (*RefreshedTool
 	if err != nil {
 		return nil, err
 	}
-	return whole[RefreshedTool](ctx, c, path, nil)
+	return whole[RefreshedTool](ctx, c, Request{Method: http.MethodPost, Path: path, Slow: true})
 }
 
 // GetTool returns one tool.

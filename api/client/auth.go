@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"time"
 )
@@ -38,15 +36,7 @@ type Identity struct {
 
 // WhoAmI returns whose credential the client has.
 func (c *Client) WhoAmI(ctx context.Context) (*Identity, error) {
-	a, err := c.Do(ctx, Request{Method: http.MethodGet, Path: "/v1/whoami"})
-	if err != nil {
-		return nil, err
-	}
-	i := new(Identity)
-	if err := json.Unmarshal(a.Body, i); err != nil {
-		return nil, fmt.Errorf("the answer can't be read: %w", err)
-	}
-	return i, nil
+	return whole[Identity](ctx, c, Request{Method: http.MethodGet, Path: "/v1/whoami"})
 }
 
 // SignIn is an issuer with which people can sign in, and how a program asks it to.

@@ -291,6 +291,19 @@ func route(template string, ids ...string) (string, error) {
 	return b.String(), nil
 }
 
+// whole makes a call and decodes a response that isn't wrapped in a named member.
+func whole[T any](ctx context.Context, c *Client, r Request) (*T, error) {
+	a, err := c.Do(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	v := new(T)
+	if err := json.Unmarshal(a.Body, v); err != nil {
+		return nil, fmt.Errorf("%s %s: the answer can't be read: %w", r.Method, r.Path, err)
+	}
+	return v, nil
+}
+
 // request makes a call and decodes the member of the response called noun.
 func request[T any](ctx context.Context, c *Client, r Request, noun string) (*T, error) {
 	a, err := c.Do(ctx, r)

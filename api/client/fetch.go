@@ -57,10 +57,5 @@ type FetchedCall struct {
 func (c *Client) FetchCalls(ctx context.Context, f Fetch) (*Fetched, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(f.WaitMS)*time.Millisecond+DefaultTimeout)
 	defer cancel()
-	a, err := c.Do(ctx, Request{Method: http.MethodPost, Path: "/v1/tools:fetch", Body: map[string]any{"fetch": f}, Slow: true})
-	if err != nil {
-		return nil, err
-	}
-	got := new(Fetched)
-	return got, json.Unmarshal(a.Body, got)
+	return whole[Fetched](ctx, c, Request{Method: http.MethodPost, Path: "/v1/tools:fetch", Body: map[string]any{"fetch": f}, Slow: true})
 }

@@ -113,20 +113,7 @@ const chatPath = "/v1/chat/completions"
 
 // Chat calls a model and returns its complete answer.
 func (c *Client) Chat(ctx context.Context, req ChatRequest) (*ChatAnswer, error) {
-	return whole[ChatAnswer](ctx, c, chatPath, req)
-}
-
-// whole makes a model call in OpenAI's form, whose response isn't wrapped in a named member.
-func whole[T any](ctx context.Context, c *Client, path string, body any) (*T, error) {
-	a, err := c.Do(ctx, Request{Method: http.MethodPost, Path: path, Body: body, Slow: true})
-	if err != nil {
-		return nil, err
-	}
-	v := new(T)
-	if err := json.Unmarshal(a.Body, v); err != nil {
-		return nil, fmt.Errorf("POST %s: the answer can't be read: %w", path, err)
-	}
-	return v, nil
+	return whole[ChatAnswer](ctx, c, Request{Method: http.MethodPost, Path: chatPath, Body: req, Slow: true})
 }
 
 // ChatStream calls a model and yields its answer part by part. It ends without an error only if the answer is complete. If the
@@ -200,7 +187,7 @@ type EmbedAnswer struct {
 
 // Embed returns the embeddings of texts.
 func (c *Client) Embed(ctx context.Context, req EmbedRequest) (*EmbedAnswer, error) {
-	return whole[EmbedAnswer](ctx, c, "/v1/embeddings", req)
+	return whole[EmbedAnswer](ctx, c, Request{Method: http.MethodPost, Path: "/v1/embeddings", Body: req, Slow: true})
 }
 
 // InvokeRequest is a model call in the canonical envelope.

@@ -30,12 +30,7 @@ func (c *Client) HealthFederation(ctx context.Context) (*Health, error) {
 }
 
 func (c *Client) health(ctx context.Context, path string) (*Health, error) {
-	a, err := c.Do(ctx, Request{Method: http.MethodGet, Path: path})
-	if err != nil {
-		return nil, err
-	}
-	h := new(Health)
-	return h, json.Unmarshal(a.Body, h)
+	return whole[Health](ctx, c, Request{Method: http.MethodGet, Path: path})
 }
 
 // Readiness says whether a node can take work, with the state of each dependency.

@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"time"
 )
@@ -59,15 +57,7 @@ func (c *Client) InvitePeer(ctx context.Context, peeringID string, ttl time.Dura
 	if peeringID != "" {
 		body["peering_id"] = peeringID
 	}
-	a, err := c.Do(ctx, Request{Method: http.MethodPost, Path: "/v1/federation/peerings", Body: body})
-	if err != nil {
-		return nil, err
-	}
-	v := new(Invitation)
-	if err := json.Unmarshal(a.Body, v); err != nil {
-		return nil, fmt.Errorf("POST /v1/federation/peerings: %w", err)
-	}
-	return v, nil
+	return whole[Invitation](ctx, c, Request{Method: http.MethodPost, Path: "/v1/federation/peerings", Body: body})
 }
 
 // AcceptPeer accepts another cluster's invitation. If fingerprint isn't "", the inviter's CA certificate must match it.

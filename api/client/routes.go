@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"time"
 )
@@ -100,13 +98,5 @@ func (c *Client) ExplainRoute(ctx context.Context, e RouteExplain) (*RouteExplan
 	if e.Selector != nil {
 		body["target_selector"] = e.Selector
 	}
-	a, err := c.Do(ctx, Request{Method: http.MethodPost, Path: "/v1/federation/routes:explain", Body: body})
-	if err != nil {
-		return nil, err
-	}
-	out := new(RouteExplanation)
-	if err := json.Unmarshal(a.Body, out); err != nil {
-		return nil, fmt.Errorf("POST /v1/federation/routes:explain: %w", err)
-	}
-	return out, nil
+	return whole[RouteExplanation](ctx, c, Request{Method: http.MethodPost, Path: "/v1/federation/routes:explain", Body: body})
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -287,10 +286,5 @@ type RecoveredAdmin struct {
 // RecoverAdmin issues a platform administrator's key after the last one was lost, and can revoke all others. Only the socket in a node's data
 // directory serves it (Options.HTTP).
 func (c *Client) RecoverAdmin(ctx context.Context, revokeOthers bool) (*RecoveredAdmin, error) {
-	a, err := c.Do(ctx, Request{Method: http.MethodPost, Path: "/v1/admin:recover", Body: map[string]any{"revoke_others": revokeOthers}})
-	if err != nil {
-		return nil, err
-	}
-	r := new(RecoveredAdmin)
-	return r, json.Unmarshal(a.Body, r)
+	return whole[RecoveredAdmin](ctx, c, Request{Method: http.MethodPost, Path: "/v1/admin:recover", Body: map[string]any{"revoke_others": revokeOthers}})
 }
