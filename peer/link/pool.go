@@ -163,7 +163,7 @@ func (p *pool) do(ctx context.Context, r *Request, stackID string) (*http.Respon
 		p.transport.CloseIdleConnections()
 	}
 	if resp.StatusCode == http.StatusServiceUnavailable {
-		resp.Body = &closingBody{resp.Body, &s}
+		resp.Body = &closingBody{resp.Body, &s, p.transport}
 	}
 	if most := r.MaxResponse; most >= 0 {
 		if most == 0 {
@@ -274,12 +274,14 @@ func reason(err error) string {
 // serve it; over the same connection it would always reach the same one.
 type closingBody struct {
 	io.ReadCloser
-	s *writeTracker
+	s         *writeTracker
+	transport *http.Transport
 }
 
 func (l *closingBody) Close() error {
 	err := l.ReadCloser.Close()
 	l.s.seal()
+	l.transport.CloseIdleConnections() // it may be in the pool again, where the next call would find it closed
 	return err
 }
 

@@ -23,6 +23,7 @@ func TestLinks_renewedCA(t *testing.T) {
 			select {
 			case <-goOn:
 			case <-r.Context().Done():
+				panic(http.ErrAbortHandler) // an answer to the TLS alert could arrive before the socket is closed
 			}
 		}
 		fmt.Fprint(w, "done")
