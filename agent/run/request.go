@@ -278,57 +278,20 @@ func tighten(own tenancy.PolicyContext, asked *tenancy.PolicyContext) (tenancy.P
 	if asked == nil {
 		return own, nil
 	}
-	if class := asked.DataClassification; class != "" {
-		rank, known := tenancy.ClassRank(class)
-		if !known {
-			return own, fault.Invalid("policy_context.data_classification", "A data classification must be public, internal, confidential or restricted.")
-		}
-		if least, _ := tenancy.ClassRank(own.DataClassification); rank < least {
-			return own, widens("data_classification", own.DataClassification)
-		}
-		own.DataClassification = class
-	}
-	switch {
-	case asked.Region == "" || asked.Region == own.Region:
-	case own.Region != "":
-		return own, widens("region", own.Region)
-	case !id.Valid(asked.Region):
+	unfit := func(text string) bool { return text == "" || len(text) > maxContextText || !printable(text) }
+	switch { // what repeats the credential's is valid
+	case own.Region == "" && asked.Region != "" && !id.Valid(asked.Region):
 		return own, fault.Invalid("policy_context.region", "A region must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
-	default:
-		own.Region = asked.Region
-	}
-	switch {
-	case asked.Purpose == "" || asked.Purpose == own.Purpose:
-	case own.Purpose != "":
-		return own, widens("purpose", own.Purpose)
-	case len(asked.Purpose) > maxContextText || !printable(asked.Purpose):
+	case own.Purpose == "" && asked.Purpose != "" && unfit(asked.Purpose):
 		return own, fault.Invalid("policy_context.purpose", "The text has at most %d bytes and no control characters.", maxContextText)
-	default:
-		own.Purpose = asked.Purpose
-	}
-	return consent(own, asked.ConsentTags)
-}
-
-// consent narrows the consent tags: a request can only remove tags.
-func consent(own tenancy.PolicyContext, asked []string) (tenancy.PolicyContext, error) {
-	if asked == nil {
-		return own, nil
-	}
-	if len(asked) > maxTags {
+	case len(asked.ConsentTags) > maxTags:
 		return own, fault.Invalid("policy_context.consent_tags", "There are at most %d consent tags.", maxTags)
+	case slices.ContainsFunc(asked.ConsentTags, unfit):
+		return own, fault.Invalid("policy_context.consent_tags", "A consent tag has 1 to %d bytes and no control characters.", maxContextText)
 	}
-	for _, tag := range asked {
-		if tag == "" || len(tag) > maxContextText || !printable(tag) {
-			return own, fault.Invalid("policy_context.consent_tags", "A consent tag has 1 to %d bytes and no control characters.", maxContextText)
-		}
-		if own.ConsentTags != nil && !slices.Contains(own.ConsentTags, tag) {
-			return own, widens("consent_tags", fmt.Sprint(own.ConsentTags))
-		}
+	own, err := own.Tighten(*asked, "policy_context")
+	if asked.ConsentTags != nil { // unlike a key, a request may give up all of them
+		own.ConsentTags = slices.Clone(asked.ConsentTags)
 	}
-	own.ConsentTags = slices.Clone(asked)
-	return own, nil
-}
-
-func widens(field, bound string) error {
-	return fault.New(fault.Forbidden, "The credential's policy context has %s %s; a run may only tighten it.", field, bound).With("field", "policy_context."+field)
+	return own, err
 }
