@@ -274,12 +274,3 @@ func (d *Directory) EnsureTenant(ctx context.Context, c TenantCreate) (created b
 	}
 	return d.cmds.ensureTenant.Do(ctx, d.store, "", ensureTenant{Tenant: t})
 }
-
-// EnsureKey creates a key whose secret has the given hash, unless that secret is known. Like EnsureTenant, it is for seeding.
-func (d *Directory) EnsureKey(ctx context.Context, tenantID string, c KeyCreate, hash string) (created bool, index uint64, err error) {
-	key, err := c.key(tenantID, id.New(id.Key))
-	if err != nil {
-		return false, 0, err
-	}
-	return d.cmds.ensureKey.Do(ctx, d.store, "", ensureKey{Key: key, Hash: hash})
-}

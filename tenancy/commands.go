@@ -17,7 +17,6 @@ type Commands struct {
 	bootstrap    storage.Call[Seed, bool]
 	recoverAdmin storage.Call[recoverAdmin, Key]
 	ensureTenant storage.Call[ensureTenant, bool]
-	ensureKey    storage.Call[ensureKey, bool]
 
 	deleteTenant  storage.Call[deleteTenant, *Deletion]
 	removeTenant  storage.Call[string, *Deletion]
@@ -50,7 +49,6 @@ func Define(reg *storage.Registry) *Commands {
 		bootstrap:    storage.Define(reg, "tenancy.bootstrap", evalBootstrap),
 		recoverAdmin: storage.Define(reg, "tenancy.admin.recover", evalRecoverAdmin),
 		ensureTenant: storage.Define(reg, "tenancy.tenant.ensure", evalEnsureTenant),
-		ensureKey:    storage.Define(reg, "tenancy.key.ensure", evalEnsureKey),
 
 		deleteTenant:  storage.Define(reg, "tenancy.tenant.delete", evalDeleteTenant),
 		removeTenant:  storage.Define(reg, "tenancy.tenant.remove", evalRemoveTenant),

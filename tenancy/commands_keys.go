@@ -132,19 +132,3 @@ func evalEnsureTenant(tx storage.Tx, c ensureTenant) (bool, error) {
 	_, err := addTenant(tx, By{Principal: NodePrincipal}, *c.Tenant)
 	return err == nil, err
 }
-
-type ensureKey struct {
-	Key  Key    `json:"key"`
-	Hash string `json:"hash"`
-}
-
-func evalEnsureKey(tx storage.Tx, c ensureKey) (bool, error) {
-	if raw, err := tx.Get(hashKeys + c.Hash); err != nil || raw != nil {
-		return false, err
-	}
-	if _, err := GetTenant(tx, c.Key.TenantID); err != nil {
-		return false, err
-	}
-	_, err := addKey(tx, By{Principal: NodePrincipal}, c.Key, c.Hash)
-	return err == nil, err
-}

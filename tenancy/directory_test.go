@@ -303,7 +303,7 @@ func TestDirectory_ReadAmidChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 		secret, hash := tenancy.NewSecret()
-		if _, _, err := dir.EnsureKey(t.Context(), "tnt_a", tenancy.KeyCreate{PrincipalID: "usr_a"}, hash); err != nil {
+		if _, _, err := dir.Bootstrap(t.Context(), tenancy.TenantCreate{ID: "tnt_a"}, tenancy.KeyCreate{PrincipalID: "usr_a"}, hash); err != nil {
 			t.Fatal(err)
 		}
 		close(hold)
@@ -345,14 +345,6 @@ func TestDirectory_Bootstrap(t *testing.T) {
 	if after := h.store.Status().Applied; after != before {
 		t.Fatalf("doing nothing took %d writes", after-before)
 	}
-	secret, hash := tenancy.NewSecret()
-	for i := range 2 {
-		created, _, err := h.dir.EnsureKey(h.ctx, "tnt_b", tenancy.KeyCreate{PrincipalID: "usr_x"}, hash)
-		if h.ok(err); created != (i == 0) {
-			t.Fatalf("%d: created %v", i, created)
-		}
-	}
-	h.auth(secret)
 	if got := h.actions(""); !slices.Equal(got, []string{"platform.bootstrap"}) {
 		t.Fatalf("platform's chain: %v", got)
 	}
