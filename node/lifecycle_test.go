@@ -19,6 +19,8 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -33,6 +35,11 @@ import (
 //
 // Requirements: N6, A1.
 func TestLifecycle(t *testing.T) {
+	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		// The race detector of Go 1.26 has one context for all timers of a bubble, and crashes if two
+		// threads run timers at once.
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	first, tally := seed.Get(t), map[string]int{}
 	cases, duration := lifecycleBudget(t)
 	for began := time.Now(); tally["cases"] < cases && time.Since(began) <= duration; tally["cases"]++ {

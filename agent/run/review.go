@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
@@ -39,10 +40,7 @@ func (s *Service) reviewAll(ctx context.Context) (time.Duration, error) {
 			return err
 		})
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(min(4*time.Since(began), time.Second)):
-	}
+	retry.Wait(ctx, nil, min(4*time.Since(began), time.Second))
 	return wait, err
 }
 

@@ -47,6 +47,9 @@ func Transient(err error) bool {
 
 // Wait blocks for d, or until wake receives or is closed; wake may be nil. It returns false if ctx has ended.
 func Wait(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
