@@ -139,7 +139,7 @@ func (c *storedCall) dueMS() int64 {
 
 // listKey returns the call's key in the list of calls that wait.
 func (c *storedCall) listKey(tenantID string) string {
-	return callList(tenantID) + string(appendMS(nil, c.RequestedAt.UnixMilli())) + "/" + c.RunID + "/" + c.ID
+	return callList(tenantID) + sortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
 }
 
 func callList(tenantID string) string { return tenancy.TenantKey(tenantID, "run-call", "") }

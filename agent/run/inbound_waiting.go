@@ -14,12 +14,9 @@ import (
 // when the journal goes on. What it is to be told stands in the store until it was, or until that has failed for long: the origin also looks
 // by itself now and then.
 
-// originNews has an entry for each run from another organisation whose journal has gone on while the run waited: the peering, the tenant there,
+// NewsKeys has an entry for each run from another organisation whose journal has gone on while the run waited: the peering, the tenant there,
 // the tenant here and the run, with the last sequence number as the value.
-const originNews = "origin-news/"
-
-// NewsKeys is the prefix of the pending notifications.
-const NewsKeys = originNews
+const NewsKeys = "origin-news/"
 
 // MaxNews is the maximum number of runs that one call tells an origin of.
 const MaxNews = 256
@@ -34,7 +31,7 @@ type News struct {
 }
 
 func (n *News) key(peeringID string) string {
-	return originNews + peeringID + "/" + n.TenantID + "/" + n.local + "/" + n.RunID
+	return NewsKeys + peeringID + "/" + n.TenantID + "/" + n.local + "/" + n.RunID
 }
 
 // notifyOrigin records that the origin of a run that waits has to be told of an event which was just appended.
@@ -53,32 +50,28 @@ func (st *state) notifyOrigin(tx storage.Tx) error {
 
 // waitsAbroad reports whether all members of this cluster know runs that cross organisations and wait.
 func (s *Service) waitsAbroad(ctx context.Context) (yes bool, err error) {
-	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		err := feature.RemoteWaiting.Require(r)
-		if yes = err == nil; fault.Is(err, fault.UnsupportedCapability) {
-			err = nil
-		}
-		return err
-	})
-	return yes, err
+	if err = feature.RemoteWaiting.Check(ctx, s.store, storage.Read{}); fault.Is(err, fault.UnsupportedCapability) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // ListNews returns what origins have to be told, by peering and at most MaxNews for each.
 func (s *Service) ListNews(ctx context.Context) (map[string][]News, error) {
 	all := make(map[string][]News)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		span := storage.Prefix(originNews)
+		span := storage.Prefix(NewsKeys)
 		for {
 			var peeringID string
 			err := r.Scan(span, func(key string, _ []byte) bool {
-				peeringID, _, _ = strings.Cut(strings.Clone(key[len(originNews):]), "/")
+				peeringID, _, _ = strings.Cut(strings.Clone(key[len(NewsKeys):]), "/")
 				return false
 			})
 			if err != nil || peeringID == "" {
 				return err
 			}
-			err = r.Scan(storage.Prefix(originNews+peeringID+"/"), func(key string, value []byte) bool {
-				part := strings.Split(strings.Clone(key[len(originNews):]), "/")
+			err = r.Scan(storage.Prefix(NewsKeys+peeringID+"/"), func(key string, value []byte) bool {
+				part := strings.Split(strings.Clone(key[len(NewsKeys):]), "/")
 				if n, err := strconv.ParseUint(string(value), 10, 64); err == nil && len(part) == 4 {
 					all[peeringID] = append(all[peeringID], News{TenantID: part[1], local: part[2], RunID: part[3], Sequence: n})
 				}
@@ -87,7 +80,7 @@ func (s *Service) ListNews(ctx context.Context) (map[string][]News, error) {
 			if err != nil {
 				return err
 			}
-			span.From = originNews + peeringID + "0" // what comes after the slash
+			span.From = NewsKeys + peeringID + "0" // what comes after the slash
 		}
 	})
 	return all, err

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"strconv"
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -78,15 +77,8 @@ var (
 
 func deadlineKey(ms int64, tenantID, runID string) string { return deadlines.Key(ms, tenantID, runID) }
 
-// appendMS appends Unix milliseconds, zero-padded so that keys sort by time until the year 2286.
-func appendMS(b []byte, ms int64) []byte {
-	var digits [20]byte
-	d := strconv.AppendInt(digits[:0], max(ms, 0), 10)
-	for i := len(d); i < 13; i++ {
-		b = append(b, '0')
-	}
-	return append(b, d...)
-}
+// sortableMS formats Unix milliseconds as a time index does, so that keys sort by time.
+func sortableMS(ms int64) string { return leader.Index{}.Key(ms) }
 
 // readCount reads a counter, which is 0 if there is none.
 func readCount(r storage.Reader, key string) (n int64, err error) {

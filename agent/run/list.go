@@ -76,7 +76,7 @@ func firstEntry(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return string(appendMS(nil, t.Add(time.Millisecond-time.Nanosecond).UnixMilli()))
+	return sortableMS(t.Add(time.Millisecond - time.Nanosecond).UnixMilli())
 }
 
 // index chooses the index to scan, and those that must contain an entry as well.

@@ -192,7 +192,7 @@ const wideGap = 100
 // look examines the next runs. It stops early when there are enough for a command.
 func (s *expirySearch) look(r storage.Reader) error {
 	prefix := listPrefix(s.tenantID)
-	span := storage.Range{From: prefix, To: prefix + string(appendMS(nil, s.nowMS-s.periods.shortest))}
+	span := storage.Range{From: prefix, To: prefix + sortableMS(s.nowMS-s.periods.shortest)}
 	if s.after != "" {
 		span.From = prefix + s.after + "\x00"
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // state is the mutable part of a run: the current result of its journal, who may write it, and the few fields of the record that
@@ -247,8 +248,7 @@ func (st *state) lease() Lease {
 // listEntry returns the run's entry in every index, which begins with its creation time.
 func (st *state) listEntry() string {
 	if st.entry == "" {
-		b := appendMS(make([]byte, 0, 14+len(st.runID)), st.CreatedMS)
-		st.entry = string(append(append(b, '/'), st.runID...))
+		st.entry = leader.Index{}.Key(st.CreatedMS, st.runID)
 	}
 	return st.entry
 }

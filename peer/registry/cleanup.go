@@ -37,7 +37,7 @@ func makeRoom(tx storage.Tx) error {
 		return err
 	}
 	count := 0
-	err := tx.Scan(storage.Prefix(peeringKeys), func(string, []byte) bool { count++; return true })
+	err := tx.Scan(storage.Prefix(PeeringKeys), func(string, []byte) bool { count++; return true })
 	if err != nil || count < maxPeerings {
 		return err
 	}
@@ -61,7 +61,7 @@ func makeRoom(tx storage.Tx) error {
 		return x.Compare(y)
 	})
 	for _, p := range ended[:surplus] {
-		tx.Delete(peeringKeys + p.ID)
+		tx.Delete(PeeringKeys + p.ID)
 		tx.Delete(invitationKeys + p.ID)
 		if err := deleteReports(tx, p.ID); err != nil {
 			return err

@@ -59,17 +59,17 @@ func (p *Peering) Live() bool { return p.State == PeeringActive || p.State == Pe
 
 // GetPeering reads one peering.
 func GetPeering(r storage.Reader, peeringID string) (Peering, error) {
-	return find[Peering](r, peeringKeys+peeringID, "There is no peering %q.", peeringID)
+	return find[Peering](r, PeeringKeys+peeringID, "There is no peering %q.", peeringID)
 }
 
 // ListPeerings lists all peerings, revoked ones too, ordered by id.
-func ListPeerings(r storage.Reader) ([]Peering, error) { return list[Peering](r, peeringKeys, skip) }
+func ListPeerings(r storage.Reader) ([]Peering, error) { return list[Peering](r, PeeringKeys, skip) }
 
 // PagePeerings is like ListPeerings, but returns at most limit peerings whose ids come after after. next is the id of the last one, or ""
 // if there are no others behind it.
 func PagePeerings(r storage.Reader, after string, limit int) (page []Peering, next string, err error) {
-	return tenancy.Page(r, peeringKeys, after, limit, func(peeringID string, raw []byte) (p Peering, ok bool) {
-		ok = jsonkv.Decode(peeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
+	return tenancy.Page(r, PeeringKeys, after, limit, func(peeringID string, raw []byte) (p Peering, ok bool) {
+		ok = jsonkv.Decode(PeeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
 		return p, ok
 	})
 }
@@ -84,7 +84,7 @@ func searchPeerings(r storage.Reader, texts ...string) (found []Peering, err err
 		}
 	}
 	var bad error
-	err = r.Scan(storage.Prefix(peeringKeys), func(key string, raw []byte) bool {
+	err = r.Scan(storage.Prefix(PeeringKeys), func(key string, raw []byte) bool {
 		if !slices.ContainsFunc(quoted, func(text []byte) bool { return bytes.Contains(raw, text) }) {
 			return true
 		}

@@ -114,7 +114,7 @@ func (r *peeringReader) read(s storage.Snapshot) (*peerings, error) {
 	defer r.mu.Unlock()
 	now := make(map[string]peeringRecord, len(r.last))
 	next := &peerings{list: make([]Peering, 0, len(r.last)), byID: make(map[string]Peering, len(r.last)), byDomain: make(map[string]Peering, len(r.last))}
-	err := s.Scan(storage.Prefix(peeringKeys), func(key string, raw []byte) bool {
+	err := s.Scan(storage.Prefix(PeeringKeys), func(key string, raw []byte) bool {
 		one, ok := r.last[key]
 		if !ok || !bytes.Equal(one.raw, raw) {
 			former := one.peering

@@ -19,7 +19,7 @@ import (
 // Keys of the peerings, which belong to no tenant.
 const (
 	peeringTables  = "peerings/"
-	peeringKeys    = "peerings/records/"
+	PeeringKeys    = "peerings/records/" // others may watch it
 	invitationKeys = "peerings/invitations/"
 )
 
@@ -37,7 +37,7 @@ type PeeringCommands struct {
 
 // DefinePeerings adds the commands to reg.
 func DefinePeerings(reg *storage.Registry) *PeeringCommands {
-	tenancy.Platform.Declare(reg, peeringKeys+"{peering}", invitationKeys+"{peering}")
+	tenancy.Platform.Declare(reg, PeeringKeys+"{peering}", invitationKeys+"{peering}")
 	return &PeeringCommands{
 		Invite:       storage.Define(reg, "peering.invite", invite),
 		Join:         storage.Define(reg, "peering.join", joinPeering),
@@ -57,16 +57,13 @@ type PeeringResult struct {
 	Peering Peering `json:"peering"`
 }
 
-// PeeringKeys is the prefix of the peerings' records.
-const PeeringKeys = peeringKeys
-
 // putPeering stores a changed peering and appends the change to the platform's audit chain.
 func putPeering(tx storage.Tx, p *Peering, by tenancy.By, action string, details map[string]any) error {
 	p.UpdatedAt = tx.Now()
 	if err := limitGrants(tx, p); err != nil {
 		return err
 	}
-	if err := jsonkv.Set(tx, peeringKeys+p.ID, p); err != nil {
+	if err := jsonkv.Set(tx, PeeringKeys+p.ID, p); err != nil {
 		return err
 	}
 	r := by.Record(action, "peering/"+p.ID, details)
