@@ -81,14 +81,18 @@ bench: build
 
 # The longest suites come first, so that the short ones fill the gaps.
 FAULTS = ./tests/cluster ./tests/desk ./storage/replica ./tests/faults ./tests/monitoring ./tests/conformance ./tests/federation ./tests/models
+# It measures delays, so it runs before the others and not beside them.
+ALONE = TestNoisyNeighbour
 
 faults: build
 	@$(FRESH_SEED); \
-	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -v -timeout 90m $(FAULTS) $(filter-out $(FAULTS),$(sort $(RANDOMIZED)))
+	export $(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full; \
+	$(GO) test -count=1 -v -run $(ALONE) ./tests/cluster && \
+	$(GO) test -count=1 -v -timeout 90m -skip $(ALONE) $(FAULTS) $(filter-out $(FAULTS),$(sort $(RANDOMIZED)))
 
 soak: build
 	@for round in $$(seq 20); do $(FRESH_SEED); \
-	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
+	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m -skip $(ALONE) ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
 
 clean:
 	rm -rf bin dist
