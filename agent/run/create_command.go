@@ -1,0 +1,282 @@
+package run
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// createArgs is a create request, already validated, hashed and encoded by the caller, so that the writer has little left to do.
+type createArgs struct {
+	TenantID  string `json:"tenant_id"`
+	AgentID   string `json:"agent_id"`
+	RunID     string `json:"run_id"`
+	EventID   string `json:"event_id"`
+	Principal string `json:"principal"`
+	// Key is the store key of the idempotency record, or "" for none. Hash identifies equal requests.
+	Key  string `json:"key"`
+	Hash string `json:"hash"`
+	// Record is the run's record as a JSON object, without what the writer adds (see record).
+	Record json.RawMessage `json:"record"`
+	// Options are the options in the request; Given says which of them were set.
+	Options RunOptions `json:"options"`
+	Given   given      `json:"given"`
+	// Labels are the key prefixes of the indexes by label and by user that the run is added to.
+	Labels        []string              `json:"labels"`
+	PolicyContext tenancy.PolicyContext `json:"policy_context"`
+	Traceparent   string                `json:"traceparent"`
+	CorrelationID string                `json:"correlation_id"`
+	// StackID and Region are those of the node that received the request. Session is set if that node has a free worker.
+	StackID string `json:"stack_id"`
+	Region  string `json:"region"`
+	Session string `json:"session"`
+	// Peer is the trust domain that the run came from, or "" for a run of this organisation.
+	Peer string `json:"peer,omitempty"`
+	// Wanted is the node of this cluster that was requested by name. It gets the run if it has a free worker.
+	Wanted string `json:"wanted,omitempty"`
+	// Forwarding, if set, says that the run goes to another organisation.
+	Forwarding *Forwarding `json:"away,omitempty"`
+	// Conversation is set if the run is a turn of one. CancelID is the id for the event that cancels the turn before, and Continues says that
+	// the run was placed as one that has earlier turns.
+	Conversation *Conversation `json:"conversation,omitempty"`
+	CancelID     string        `json:"cancel_id,omitempty"`
+	Continues    bool          `json:"continues,omitempty"`
+	// HasMessages says that the input is a list of messages, which name Files.
+	HasMessages bool     `json:"has_messages,omitempty"`
+	Files       []string `json:"files,omitempty"`
+	// OfferID is set if the receiving node can send the run immediately. The run is then created and offered in one command, and
+	// OfferID is the id of the offer's event.
+	OfferID string `json:"offer_id,omitempty"`
+}
+
+// created is the result of a create command.
+type created struct {
+	RunID    string `json:"run_id"`
+	Replayed bool   `json:"replayed"`
+	// The following fields are the writer's decisions, set only if the run was created now.
+	CreatedMS  int64      `json:"created_ms"`
+	DeadlineMS int64      `json:"deadline_ms"`
+	Options    RunOptions `json:"options"`
+	StackID    string     `json:"stack_id"`
+	// Waits is set if the run waits for its turn in a conversation.
+	Waits bool `json:"waits,omitempty"`
+}
+
+// evalCreate evaluates a create command: it checks whether the run is allowed, and writes everything that belongs to it.
+func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
+	k := keys{a.TenantID, a.RunID}
+	if raw, err := tx.Get(k.state()); err != nil {
+		return created{}, err
+	} else if raw != nil { // a retry, because the first answer was lost
+		return created{RunID: a.RunID, Replayed: true}, nil
+	}
+	tenant, err := c.tenants.Tenant(tx, a.TenantID)
+	if err != nil {
+		return created{}, err
+	}
+	if tenant.Status != tenancy.Active {
+		return created{}, errDisabled()
+	}
+	if former, err := findByKey(tx, &a); err != nil || former != "" {
+		return created{RunID: former, Replayed: true}, err
+	}
+	options, err := c.admissible(tx, &a)
+	if err != nil {
+		return created{}, err
+	}
+	turn, err := a.findTurn(tx)
+	if err != nil {
+		return created{}, err
+	}
+	admit := quota.AdmitRun
+	if turn != nil && turn.before != nil {
+		admit = quota.AdmitWaitingRun
+	}
+	if err := admit(tx, tenant); err != nil {
+		return created{}, err
+	}
+	st := a.newState(tx, tenant, &options)
+	if err := st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
+		return created{}, err
+	}
+	if a.Key != "" {
+		tx.Set(a.Key, []byte(a.Hash+a.RunID))
+	}
+	if st.HasFiles = len(a.Files) > 0; st.HasFiles {
+		if err := file.Keep(tx, a.TenantID, a.RunID, a.Files); err != nil {
+			return created{}, err
+		}
+	}
+	if err := turn.join(tx, &a, st); err != nil {
+		return created{}, err
+	}
+	if err := a.write(tx, st, &options); err != nil {
+		return created{}, err
+	}
+	done := created{
+		RunID: a.RunID, CreatedMS: st.CreatedMS, DeadlineMS: st.DeadlineMS, Options: options, StackID: st.StackID, Waits: st.phase() == awaitingTurn,
+	}
+	return done, turn.interrupt(tx, &a)
+}
+
+func (a *createArgs) newState(tx storage.Tx, tenant *tenancy.Tenant, o *RunOptions) *state {
+	st := &state{
+		keys: keys{a.TenantID, a.RunID}, AgentID: a.AgentID, Traceparent: a.Traceparent, Region: a.PolicyContext.Region,
+		CreatedMS: tx.Now().UnixMilli(), Weight: weight(tenant.PlanTier),
+	}
+	st.setOptions(o)
+	if a.Forwarding != nil {
+		st.MaxWaitMS = a.Forwarding.maxWaitMS(o)
+	}
+	return st
+}
+
+func (st *state) setOptions(o *RunOptions) {
+	st.MaxSteps, st.DeadlineMS, st.MaxWaitMS = o.MaxSteps, st.CreatedMS+o.TimeoutMS, o.MaxWaitMS
+	st.Priority, _ = queue.ParsePriority(o.Priority)
+}
+
+// write stores a new run, whose journal has been written, and gives it to whoever is to work on it.
+func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions) error {
+	rec, err := encodeRecord(st, o, a.Record)
+	if err != nil {
+		return err
+	}
+	tx.Set(st.record(), rec)
+	entry := st.listEntry()
+	tx.Set(listPrefix(st.tenantID)+entry, nil)
+	tx.Set(agentPrefix(st.tenantID, st.AgentID)+entry, nil)
+	for _, prefix := range a.Labels {
+		tx.Set(prefix+entry, nil)
+	}
+	if err := st.scheduleCheck(tx); err != nil {
+		return err
+	}
+	if err := a.start(tx, st); err != nil {
+		return err
+	}
+	st.save(tx)
+	return recordCreate(tx, a)
+}
+
+// start forwards a new run, or leases or queues it in this cluster, unless it is parked.
+func (a *createArgs) start(tx storage.Tx, st *state) error {
+	switch {
+	case st.phase() != active && a.Forwarding == nil:
+		return nil
+	case st.phase() != active:
+		return a.Forwarding.hold(tx, st)
+	case a.Forwarding != nil:
+		return a.Forwarding.begin(tx, st, a.Session, a.OfferID)
+	}
+	session := a.Session
+	if a.Wanted != "" {
+		wanted, err := queue.CurrentSession(tx, a.Wanted)
+		if err != nil {
+			return err
+		}
+		session = wanted
+	}
+	return leaseOrQueue(tx, st, session)
+}
+
+// findByKey returns the id of the run that was created with the same idempotency key, or "" if there is none. The key's record
+// consists of the request's hash followed by the run's id, and lives as long as the run.
+func findByKey(tx storage.Reader, a *createArgs) (runID string, err error) {
+	if a.Key == "" {
+		return "", nil
+	}
+	raw, err := tx.Get(a.Key)
+	if err != nil || raw == nil {
+		return "", err
+	}
+	if len(raw) <= len(a.Hash) || string(raw[:len(a.Hash)]) != a.Hash {
+		return "", fault.New(fault.Conflict, "The idempotency key was used for a different request; send the same request again, or choose a new key.").With("field", "idempotency_key")
+	}
+	return string(raw[len(a.Hash):]), nil
+}
+
+// admissible checks that the agent exists and that the run can be executed here, and returns the complete options.
+func (c *Commands) admissible(r storage.Reader, a *createArgs) (RunOptions, error) {
+	if a.Forwarding != nil { // the agent belongs to the other organisation, and so do its defaults
+		return a.Given.over(a.Options, agent.RunDefaults{}), nil
+	}
+	ag, err := c.agents.Agent(r, a.TenantID, a.AgentID)
+	if err != nil {
+		return RunOptions{}, err
+	}
+	if ag.Status == agent.Inactive {
+		return RunOptions{}, fault.New(fault.Conflict, "The agent is inactive; set its status to active first.").With("field", "agent_id")
+	}
+	defaults, err := agent.ParseRunDefaults(ag.RunDefaults)
+	if err != nil {
+		return RunOptions{}, err
+	}
+	if err := regional(r, a.PolicyContext.Region, a.Region); err != nil {
+		return RunOptions{}, err
+	}
+	return a.Given.over(a.Options, defaults), nil
+}
+
+// regional refuses a run that is restricted to a region in which this cluster has no node.
+func regional(r storage.Reader, region, asked string) error {
+	if region == "" || region == asked {
+		return nil
+	}
+	found := false
+	err := queue.EachSession(r, func(s *queue.Session) bool {
+		found = s.Region == region
+		return !found
+	})
+	if err == nil && !found {
+		err = fault.New(fault.UnsupportedCapability, "The run may only be run in region %s, and this cluster has no node there.", region).
+			With("missing", []string{"region:" + region}).With("candidates", []string{})
+	}
+	return err
+}
+
+// weight returns a tenant's share of the workers relative to other waiting tenants.
+func weight(planTier string) int {
+	switch planTier {
+	case "enterprise":
+		return 4
+	case "standard":
+		return 2
+	}
+	return 1
+}
+
+// recordCreate writes the audit record of a run's creation: who created it, for which agent, when, under which policy and by
+// which route.
+func recordCreate(tx storage.Tx, a *createArgs) error {
+	details := map[string]any{"agent_id": a.AgentID, "route": "local"}
+	if a.Forwarding != nil {
+		details["route"] = a.Forwarding.RouteID
+		details["organization"] = a.Forwarding.Targets[0].Organization
+	}
+	p := &a.PolicyContext
+	for _, d := range [...]struct{ name, value string }{
+		{"data_classification", p.DataClassification}, {"region", p.Region}, {"purpose", p.Purpose},
+	} {
+		if d.value != "" {
+			details[d.name] = d.value
+		}
+	}
+	if len(p.ConsentTags) > 0 {
+		details["consent_tags"] = slices.Clone(p.ConsentTags)
+	}
+	_, err := audit.Append(tx, audit.Record{
+		TenantID: a.TenantID, Principal: a.Principal, Action: "run.create", Resource: "run/" + a.RunID, Outcome: "ok",
+		CorrelationID: a.CorrelationID, Peer: a.Peer, Details: details,
+	})
+	return err
+}
