@@ -62,6 +62,12 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 		return
 	}
 	_ = retry.Do(r.ctx, func() error {
+		if tries > 0 { // the run may have ended meanwhile, or its creator may have lost its rights
+			if now, err := r.f.o.Runs.LoadForward(r.ctx, r.lease); err != nil || now.Ended || now.Canceled || now.Forbidden != nil {
+				retry.Signal(r.wake)
+				return err
+			}
+		}
 		peer, ok := r.f.node(target, tries)
 		if tries++; !ok || r.valid() != nil {
 			return errNoNode

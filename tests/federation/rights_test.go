@@ -117,20 +117,28 @@ func grantWithdrawn(t *testing.T, c *couple) {
 	await(t, c.here.Client, id, status("completed"))
 }
 
+// answerWithoutGrant answers two runs while the grant is withdrawn. The answers are kept, but not that
+// of a run whose creator loses its key meanwhile.
 func answerWithoutGrant(t *testing.T, shared *couple) {
 	c := shared.another(t, nil) // acme may still believe that the grant is withdrawn
 	c.delegate(t, "tool.ask")
-	id := c.here.Ask(t, c.there.Agent, asking, patient)
-	call := c.waitsForCall(t, id, "answer")
+	ann, revoke := c.here.Revocable(t, "usr_ann")
+	kept, dropped := c.here.Ask(t, c.there.Agent, asking, patient), ann.Ask(t, c.there.Agent, asking+thenEcho, patient)
+	calls := map[string]string{kept: c.waitsForCall(t, kept, "answer"), dropped: c.waitsForCall(t, dropped, "answer")}
 	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+c.peering+"/exports", harness.JSON(`{"exports":[]}`))
-	c.here.Want(t, 200, "POST", resolvePath(id, call), harness.JSON(`{"resolve":{"output":"4711"}}`))
-	if !harness.Poll(bound, 20*time.Millisecond, func() bool {
-		return strings.Contains(c.acme.Nodes[0].Output(), `"tool_call_id":"`+call+`","error":"the peer answered 403`)
-	}) {
-		t.Fatal("globex doesn't refuse the answer")
+	for id, call := range calls {
+		c.here.Want(t, 200, "POST", resolvePath(id, call), harness.JSON(`{"resolve":{"output":"4711"}}`))
+		if !harness.Poll(bound, 20*time.Millisecond, func() bool {
+			return strings.Contains(c.acme.Nodes[0].Output(), `"tool_call_id":"`+call+`","error":"the peer answered 403`)
+		}) {
+			t.Fatal("globex doesn't refuse the answer")
+		}
 	}
+	revoke()
+	wantForbidden(t, c.here.Client, dropped)
 	c.grant(t, nil)
-	c.alike(t, id, "4711")
+	c.alike(t, kept, "4711")
+	c.wantNoEcho(t, dropped)
 }
 
 func peeringRevoked(t *testing.T, shared *couple) {
