@@ -99,9 +99,10 @@ func (p *PeeringCache) Latest(ctx context.Context, domain string) (Peering, bool
 // peeringReader reads the tables. It decodes only the records that have changed since the last time, because one change is usually
 // the reason for reading them all. A peering that can't be read any more stays as it was.
 type peeringReader struct {
-	log  *zap.Logger
-	mu   sync.Mutex
-	last map[string]peeringRecord // by key
+	log   *zap.Logger
+	mu    sync.Mutex
+	last  map[string]peeringRecord // by key
+	index uint64                   // of the state that last is of
 }
 
 type peeringRecord struct {
@@ -135,7 +136,9 @@ func (r *peeringReader) read(s storage.Snapshot) (*peerings, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.last = now
+	if s.Index() >= r.index { // concurrent reads may get here in any order
+		r.last, r.index = now, s.Index()
+	}
 	return next, nil
 }
 
