@@ -24,7 +24,7 @@ func TestAlertMail(t *testing.T) {
 	mails := newMailServer(t)
 	alertmanager, _ := newAlertmanager(t, mails, false)
 	stopped := c.Nodes[1]
-	newPrometheus(t, []string{c.Nodes[0].AdminURL(), stopped.AdminURL(), c.Nodes[2].AdminURL()}, strings.TrimPrefix(alertmanager.Base, "http://"))
+	newPrometheus(t, []string{c.Nodes[0].AdminURL(), stopped.AdminURL(), c.Nodes[2].AdminURL()}, strings.TrimPrefix(alertmanager.Base, "http://"), !full())
 
 	stopped.Signal(t, syscall.SIGTERM)
 	stopped.Wait(t)

@@ -71,7 +71,7 @@ func newAlertmanager(t *testing.T, mails *mailServer, secure bool) (c *harness.C
 }
 
 // newPrometheus starts a Prometheus with the project's configuration and rules, which scrapes the admin listeners of nodes every second.
-func newPrometheus(t *testing.T, nodes []string, alertmanager string) *harness.Client {
+func newPrometheus(t *testing.T, nodes []string, alertmanager string, atOnce bool) *harness.Client {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "rules"), 0o700); err != nil {
@@ -79,7 +79,7 @@ func newPrometheus(t *testing.T, nodes []string, alertmanager string) *harness.C
 	}
 	for _, name := range []string{"rules/alerts.yaml", "rules/recording.yaml"} {
 		text := file(t, "monitoring/"+name)
-		if !full() {
+		if atOnce {
 			text = lasts.ReplaceAllString(text, "${1}for: 1s")
 		}
 		write(t, filepath.Join(dir, name), text)

@@ -47,6 +47,7 @@ func queries(t *testing.T) map[string]string {
 			all[metric] = r.Alert + r.Record
 		}
 		delete(all, `agentos_certificate_expiration_timestamp_seconds{certificate="api"}`) // the API of nodes on loopback has none
+		delete(all, `agentos_leader_task_stalled{task="postgres_records"}`)                // they have no database; see TestReceivers_Alerts
 	}
 	fill := strings.NewReplacer("$job", "agentos", "$tenant", "tnt_demo", "$__rate_interval", "5m")
 	for _, name := range []string{"system", "federation", "tenant"} {
@@ -107,7 +108,7 @@ func TestQueries(t *testing.T) {
 			nodes = append(nodes, n.AdminURL)
 		}
 	}
-	prometheus := newPrometheus(t, nodes, "127.0.0.1:9093")
+	prometheus := newPrometheus(t, nodes, "127.0.0.1:9093", !full())
 	var without []string
 	if !harness.Poll(2*bound, time.Second, func() bool {
 		if out := d.CLI(t, "validate"); out.Code != 0 {

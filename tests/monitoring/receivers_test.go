@@ -27,7 +27,7 @@ func TestReceivers_Alerts(t *testing.T) {
 	tn := harness.NewTenant(t, d.Admin(t), nil)
 	tn.Want(t, 201, "PUT", "/v1/webhooks/whk_hangs", map[string]any{"webhook": map[string]any{"url": "http://" + pit}})
 	tn.Create(t, "/say done", nil)
-	prometheus := newPrometheus(t, []string{d.Node().AdminURL}, "127.0.0.1:9093")
+	prometheus := newPrometheus(t, []string{d.Node().AdminURL}, "127.0.0.1:9093", true)
 
 	want, got := []string{"postgres", "traces", "webhooks"}, []string(nil)
 	if !harness.Poll(2*bound, 500*time.Millisecond, func() bool {
@@ -41,5 +41,11 @@ func TestReceivers_Alerts(t *testing.T) {
 		return slices.Equal(got, want)
 	}) {
 		t.Errorf("alerts name %s, want %s", strings.Join(got, ", "), strings.Join(want, ", "))
+	}
+	if !harness.Poll(bound, 500*time.Millisecond, func() bool {
+		a := prometheus.Want(t, 200, "GET", `/api/v1/query?query=ALERTS%7Balertname="AgentOSLeaderTaskFailing",task="postgres_records"%7D`, nil)
+		return a.At("data.result.0") != nil
+	}) {
+		t.Error("no alert names the task that copies records to the database")
 	}
 }
