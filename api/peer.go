@@ -78,7 +78,7 @@ func (c *call) peerCapabilities() error {
 // offer returns what this node can do for the caller.
 func (c *call) offer(read storage.Read) (*registry.Capabilities, error) {
 	a := &c.s.o.About
-	offer := registry.Capabilities{Supports: a.Capabilities, Contract: Contract(), Limits: a.Limits()}
+	offer := registry.Capabilities{Supports: a.Capabilities(), Contract: Contract(), Limits: a.Limits()}
 	add := c.offerTenant
 	if c.peer != nil {
 		add = c.offerPeer

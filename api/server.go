@@ -117,7 +117,7 @@ type About struct {
 	StoreEpoch                    string
 	APIURL, FederationURL         string
 	MaxConcurrentRuns             int
-	Capabilities                  map[string]bool
+	Capabilities                  func() map[string]bool // they grow with the store version
 	Backends                      []string
 	Tiers                         []string
 }

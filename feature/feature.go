@@ -43,6 +43,18 @@ const (
 	Issuers        Feature = 5
 	Preconditions  Feature = 5 // If-Match and If-None-Match on changes
 	TenantDeletion Feature = 5
+
+	Offers            Feature = 6
+	PartnerMemory     Feature = 6 // memory that is separate for each partner
+	PeerChecks        Feature = 6
+	RemoteFiles       Feature = 6 // files for partners and child agents
+	RemoteSchemas     Feature = 6 // output schemas of forwarded runs
+	RouteRedaction    Feature = 6
+	RunLimits         Feature = 6 // limits on a run tree, and budgets of grants
+	Subcontracting    Feature = 6 // children and waits across several organisations
+	ToolConversations Feature = 6 // agent tools that share history or name an organisation
+	Tunnels           Feature = 6
+	WithheldJournals  Feature = 6
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -78,7 +78,7 @@ func (n *Node) about() api.About {
 		Organization: n.o.Organization, Region: n.o.Region, TrustDomain: n.o.TrustDomain, ClusterID: who.ClusterID, Mode: string(n.o.Mode),
 		StoreEpoch: n.cluster.members.Load().Cluster().StoreEpoch, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: "https://" + n.o.FederationAdvertise,
 		MaxConcurrentRuns: n.o.Workers, Backends: n.backendNames(), Tiers: model.Tiers(),
-		Capabilities: features(),
+		Capabilities: n.features,
 	}
 }
 

@@ -96,7 +96,7 @@ func (n *Node) openPeers(context.Context) error {
 // offer describes what this node supports, for negotiation with peers.
 func (n *Node) offer() negotiation.Offer {
 	a := n.about()
-	return negotiation.Offer{APIVersions: api.APIVersions(), Contract: api.Contract(), Supports: a.Capabilities, Limits: a.Limits()}
+	return negotiation.Offer{APIVersions: api.APIVersions(), Contract: api.Contract(), Supports: n.features(), Limits: a.Limits()}
 }
 
 // ownNodes returns this cluster's members as entries of the list of peers. Their reachability is taken from gossip.

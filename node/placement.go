@@ -1,23 +1,44 @@
 package node
 
 import (
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
-// features returns what this node supports, by the names used in negotiation.
-func features() map[string]bool {
-	return map[string]bool{
-		"events_stream": true, "tenant_isolation": true, "runs_forward": true, "events_ingest": true, "origin_run_ids": true, "final_ack": true, "input_messages": true, "run_waiting": true,
-		"tool_hosting": false,
+// gatedFeatures returns the negotiated features that every member of the cluster must support,
+// because a peer may send its next request to any of them.
+func gatedFeatures() map[string]feature.Feature {
+	return map[string]feature.Feature{}
+}
+
+// features returns what this node supports at the moment, by the names used in negotiation.
+func (n *Node) features() map[string]bool {
+	supports := map[string]bool{
+		"events_ingest":    true,
+		"events_stream":    true,
+		"final_ack":        true,
+		"input_messages":   true,
+		"origin_run_ids":   true,
+		"run_waiting":      true,
+		"runs_forward":     true,
+		"tenant_isolation": true,
+		"tool_hosting":     false,
 	}
+	version := n.cluster.members.Load().StoreVersion()
+	for name, gate := range gatedFeatures() {
+		if gate.In(version) {
+			supports[name] = true
+		}
+	}
+	return supports
 }
 
 // newPlacer returns what decides where runs are executed.
 func (n *Node) newPlacer() *placement.Placer {
 	return placement.New(placement.Options{
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
-		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: features(),
+		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
 	})
 }
 

@@ -118,21 +118,25 @@ func (p *poller) get(ctx context.Context, r link.Request, stackID, tag string, v
 	return get(ctx, p.d.o.Links, link.Target{PeeringID: p.peering.Load().ID, Address: p.address, StackID: stackID}, r, v)
 }
 
-// need returns the features that a peer must have to be used at all, and the optional ones that are requested in addition. No
-// peer can negotiate away the required ones.
-func need() negotiation.Need {
-	return negotiation.Need{
-		Required: []string{"tenant_isolation"},
-		Optional: []string{"runs_forward", "origin_run_ids", "events_stream", "events_ingest", "final_ack", "input_messages", "run_waiting"},
+// need returns the features that a peer must have to be used at all, which no peer can negotiate
+// away. Everything else that we support is requested as optional.
+func need(ours negotiation.Offer) negotiation.Need {
+	n := negotiation.Need{Required: []string{"tenant_isolation"}}
+	for name, supported := range ours.Supports {
+		if supported {
+			n.Optional = append(n.Optional, name)
+		}
 	}
+	return n
 }
 
 // store negotiates, and stores the peer's report if it differs from the stored one.
 func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 	h := registry.Report{PeeringID: p.peering.Load().ID, StackID: p.stackID, Address: p.address, Info: p.info, Capabilities: p.caps}
-	h.Agreement = negotiation.Negotiate(p.d.o.Offer(), negotiation.Offer{
+	ours := p.d.o.Offer()
+	h.Agreement = negotiation.Negotiate(ours, negotiation.Offer{
 		APIVersions: p.info.APIVersions, Contract: p.caps.Contract, Supports: p.caps.Supports, Limits: p.caps.Limits,
-	}, need())
+	}, need(ours))
 	if !p.d.o.FollowsCAs() { // once it does, the report is another one
 		h.Capabilities.CAs = nil
 	}

@@ -124,7 +124,7 @@ func (w *world) open() {
 		Offer: func() negotiation.Offer {
 			return negotiation.Offer{
 				APIVersions: []string{"v1"}, Contract: negotiation.Range{Min: negotiation.Version{Major: 1, Minor: 2}, Max: negotiation.Version{Major: 1, Minor: 2}},
-				Supports: map[string]bool{"runs_forward": true, "origin_run_ids": true, "events_stream": true, "tenant_isolation": true},
+				Supports: map[string]bool{"runs_forward": true, "origin_run_ids": true, "events_stream": true, "tenant_isolation": true, "events_ingest": true},
 			}
 		},
 	})

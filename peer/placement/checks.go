@@ -19,8 +19,9 @@ const finalAck = "final_ack"
 // runWaiting is the feature that lets a run wait for calls at its executor.
 const runWaiting = "run_waiting"
 
-// spare are features that are requested but not needed for a run, so their absence is never the reason for a refusal.
-var spare = [...]string{"events_ingest", finalAck, runWaiting, "input_messages"}
+// vital is what an agreement can't be without. All other features are optional, so that their
+// absence is never the reason why there is no agreement.
+var vital = [...]string{"api_versions", "contract", "tenant_isolation"}
 
 // local evaluates one node of this cluster.
 func (d *decision) local(n *Node) *option {
@@ -29,7 +30,11 @@ func (d *decision) local(n *Node) *option {
 	}
 	d.checkRules(o)
 	o.check("agent", d.in.Here.Agent, "agent:"+d.agentID, "The agent %s is %s here.", d.agentID, hosted(d.in.Here.Agent))
-	d.checkFeatures(o, d.in.Here.Supports, d.required)
+	var supports map[string]bool
+	if len(d.required) > 0 && d.in.Here.Supports != nil {
+		supports = d.in.Here.Supports()
+	}
+	d.checkFeatures(o, supports, d.required)
 	o.check("classification", true, "", "Data of any class may be worked on within the own organisation.")
 	d.checkRegion(o, n.Region)
 	switch {
@@ -217,7 +222,7 @@ func lacks(known []negotiation.Missing, names []string) string {
 	}
 	if names == nil {
 		for _, m := range known {
-			if !slices.Contains(spare[:], m.Name) {
+			if slices.Contains(vital[:], m.Name) || slices.Contains(needed[:], m.Name) {
 				names = append(names, m.Name)
 			}
 		}

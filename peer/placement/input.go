@@ -26,8 +26,8 @@ type Here struct {
 	Agent bool
 	Tier  string
 	Nodes []Node
-	// Supports are the features of this cluster.
-	Supports map[string]bool
+	// Supports returns the features of this cluster; nil means none.
+	Supports func() map[string]bool
 }
 
 // Node is one node of this cluster.

@@ -49,7 +49,7 @@ type Options struct {
 	Peerings Peerings
 	// StackID is this node's id, Organization its organisation's name, and Supports its features.
 	StackID, Organization string
-	Supports              map[string]bool
+	Supports              func() map[string]bool
 }
 
 // Placer decides where runs go, based on what this node knows. It is safe for concurrent use.
