@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -38,6 +39,9 @@ type Inbound struct {
 	RemainingMS int64 `json:"remaining_ms"`
 	// MaxRuns is the grant's limit on concurrent runs; nil means no limit.
 	MaxRuns *int64 `json:"max_runs,omitempty"`
+	// Terms are those that the origin has accepted when the run arrives, and those of the offer,
+	// which are no higher, when Accept is called. They are nil then if the agent isn't offered.
+	Terms *negotiation.Terms `json:"terms,omitempty"`
 	// FinalAck says that the origin will report how the run ended there (Commands.Conclude).
 	FinalAck bool `json:"final_ack,omitempty"`
 	// Waiting says that the run may wait for calls here: its origin knows what that means, and all members of this cluster do.
@@ -64,6 +68,8 @@ type Refused struct {
 type inboundRecord struct {
 	Origin
 	Hash string `json:"hash"`
+	// Terms are those of the offer under which the run was accepted; nil if there was none.
+	Terms *negotiation.Terms `json:"terms,omitempty"`
 	// Superseded says that the run's end here is not its end at the origin.
 	Superseded bool `json:"superseded,omitempty"`
 	// Hops is how many more organisations the run could cross when it arrived.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -72,6 +73,8 @@ type Target struct {
 	Approving bool `json:"calls_approve,omitempty"`
 	// LostAfterMS is how long the peer may be silent before the run is given up; 0 waits until the run's own deadline.
 	LostAfterMS int64 `json:"lost_after_ms,omitempty"`
+	// Terms are the terms that the route has accepted for the peer's offer; nil if there are none.
+	Terms *negotiation.Terms `json:"terms,omitempty"`
 }
 
 // Placed says where a run goes, and why.

@@ -36,6 +36,9 @@ type RouteTarget struct {
 	Organization string `json:"organization,omitempty"`
 	Local        bool   `json:"local,omitempty"`
 	Weight       *int   `json:"weight,omitempty"`
+	// Terms are the accepted terms of the organisation's offer, and Pinned its details; UseOffer sets them.
+	Terms  *Terms        `json:"terms,omitempty"`
+	Pinned *OfferDetails `json:"pinned,omitempty"`
 }
 
 // GetRoute returns one route.

@@ -126,7 +126,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 		Origin: &Sender{
 			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
 			RemainingMS: max(time.Until(it.Deadline).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
-			RunWaiting: it.Target().Waiting, Journal: journal,
+			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
 		},
 	}})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -50,6 +51,8 @@ type Sender struct {
 	FinalAck bool `json:"final_ack,omitempty"`
 	// RunWaiting says that the origin knows runs that wait for calls at their executor.
 	RunWaiting bool `json:"run_waiting,omitempty"`
+	// Terms are the terms that the origin has accepted for the agent's offer.
+	Terms *negotiation.Terms `json:"terms,omitempty"`
 	// Journal is the run's events so far, from the first, as {"event":{…}}.
 	Journal []json.RawMessage `json:"journal"`
 }

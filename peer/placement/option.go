@@ -108,6 +108,9 @@ func (d *decision) weigh(o *option) bool {
 		if better := !led || o.spare && !spare || o.spare == spare && score < o.score; better {
 			o.spare, o.score, o.named = spare, score, t.StackID != ""
 		}
+		if t.Terms != nil && !o.local {
+			o.target.Terms = t.Terms
+		}
 		led = true
 	}
 	return led

@@ -68,6 +68,8 @@ type Target struct {
 	// Weight determines the target's share of the runs, relative to the sum of all weights; nil means 1. A target with weight 0
 	// gets only the runs that no other target can take.
 	Weight *int `json:"weight"`
+	// Terms are the accepted terms of the organisation's offer; nil if none were accepted.
+	Terms *negotiation.Terms `json:"terms,omitempty"`
 }
 
 func (t *Target) weight() int {

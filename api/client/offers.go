@@ -1,0 +1,157 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+)
+
+// Terms are the conditions of an offer, in US dollars. The zero value is a free offer.
+type Terms struct {
+	PerRunUSD           float64 `json:"per_run_usd"`
+	PerMillionInputUSD  float64 `json:"per_million_input_usd"`
+	PerMillionOutputUSD float64 `json:"per_million_output_usd"`
+	// CapUSD is the most that one run is charged.
+	CapUSD float64 `json:"cap_usd"`
+	// Subcontracts says that the seller may pass work on to other organisations.
+	Subcontracts bool `json:"subcontracts"`
+}
+
+// AnnouncedTerms replace the terms of an offer at a later time.
+type AnnouncedTerms struct {
+	Terms Terms     `json:"terms"`
+	From  time.Time `json:"from"`
+}
+
+// Offer shares an agent of this cluster with a tenant of another organisation.
+type Offer struct {
+	ID              string          `json:"offer_id"`
+	TenantID        string          `json:"tenant_id"` // ours
+	AgentID         string          `json:"agent_id"`
+	PeeringID       string          `json:"peering_id"`
+	Organization    string          `json:"organization"`
+	PartnerTenantID string          `json:"partner_tenant_id"`
+	Terms           Terms           `json:"terms"`
+	Announced       *AnnouncedTerms `json:"announced,omitempty"`
+	Journal         string          `json:"journal"` // withheld or full
+	// Granted is false while the peering's grants don't let the partner run the agent.
+	Granted   bool      `json:"granted"`
+	CreatedAt time.Time `json:"created_at"`
+	UpdatedAt time.Time `json:"updated_at"`
+	// Warnings are only returned by AddOffer.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// NewOffer describes an offer for AddOffer.
+type NewOffer struct {
+	// TenantID is the tenant that has the agent or tool; "" means the one that the call acts for.
+	TenantID string `json:"tenant_id,omitempty"`
+	// AgentID is the agent to offer. With ToolID or ModelRef it is created, and AgentID is optional.
+	AgentID  string `json:"agent_id,omitempty"`
+	ToolID   string `json:"tool_id,omitempty"`
+	ModelRef string `json:"model_ref,omitempty"`
+	// Organization is the partner's name or the id of its peering.
+	Organization string `json:"organization"`
+	// PartnerTenantID is the partner's tenant; "" means the one with the same id as ours.
+	PartnerTenantID string `json:"partner_tenant_id,omitempty"`
+	// Terms are nil to keep those of an existing offer; a new one is then free.
+	Terms *Terms `json:"terms,omitempty"`
+	// From announces Terms for a later time. Until then the existing offer keeps its terms.
+	From    time.Time `json:"from,omitzero"`
+	Journal string    `json:"journal,omitempty"` // withheld, the default, or full
+	// ShareMemory confirms that the partner's runs may use memory that other runs use too.
+	ShareMemory bool `json:"share_memory,omitempty"`
+	// KeepGrant confirms that the partner keeps a grant for all agents of the tenant.
+	KeepGrant bool `json:"keep_grant,omitempty"`
+}
+
+// AddOffer stores an offer, or changes the one for this agent and partner, and creates or extends
+// the partner's grant.
+func (c *Client) AddOffer(ctx context.Context, o NewOffer) (*Offer, error) {
+	return change[Offer](ctx, c, http.MethodPost, "offer", "/v1/federation/offers", map[string]NewOffer{"offer": o})
+}
+
+// Offers lists the offers of the tenant, or those of all tenants for a platform administrator.
+func (c *Client) Offers() *List[Offer] {
+	return &List[Offer]{c: c, path: "/v1/federation/offers", plural: "offers"}
+}
+
+// GetOffer returns one of this cluster's offers.
+func (c *Client) GetOffer(ctx context.Context, offerID string) (*Offer, error) {
+	return get[Offer](ctx, c, "offer", "/v1/federation/offers/{offer_id}", offerID)
+}
+
+// RemoveOffer deletes an offer and takes its agent out of the partner's grant.
+func (c *Client) RemoveOffer(ctx context.Context, offerID string) error {
+	return c.remove(ctx, "/v1/federation/offers/{offer_id}", offerID)
+}
+
+// OfferDetails describe an offered agent. They are a partner's text: escape them for display.
+type OfferDetails struct {
+	Kind         string          `json:"kind"` // agent, tool or model
+	Name         string          `json:"name"`
+	Description  string          `json:"description"`
+	InputSchema  json.RawMessage `json:"input_schema,omitempty"`
+	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+}
+
+// CatalogEntry is an offer that another organisation has made to the tenant.
+type CatalogEntry struct {
+	Organization string          `json:"organization"`
+	AgentID      string          `json:"agent_id"`
+	Terms        Terms           `json:"terms"`
+	Announced    *AnnouncedTerms `json:"announced,omitempty"`
+	Journal      string          `json:"journal"` // withheld or full
+	// Digest identifies the details.
+	Digest string `json:"digest"`
+	// Details are nil if the seller did not answer. Lists leave out the schemas.
+	Details *OfferDetails `json:"details,omitempty"`
+	// Stale says that the seller did not answer, so that the entry is as it was at SeenAt.
+	Stale  bool      `json:"stale"`
+	SeenAt time.Time `json:"seen_at"`
+	// State is available, in_use, price_changed or details_changed.
+	State string `json:"state"`
+	// RouteID and Accepted are set unless State is available.
+	RouteID  string `json:"route_id,omitempty"`
+	Accepted *Terms `json:"accepted,omitempty"`
+}
+
+// Catalog lists the offers of all partners to the tenant, by organisation and agent.
+func (c *Client) Catalog() *List[CatalogEntry] {
+	return &List[CatalogEntry]{c: c, path: "/v1/federation/catalog", plural: "entries"}
+}
+
+// GetCatalogEntry returns a partner's offer with its schemas.
+func (c *Client) GetCatalogEntry(ctx context.Context, organization, agentID string) (*CatalogEntry, error) {
+	return get[CatalogEntry](ctx, c, "entry", "/v1/federation/catalog/{organization}/{agent_id}", organization, agentID)
+}
+
+// OfferUse says how UseOffer uses an offer. The zero value accepts it as it is now.
+type OfferUse struct {
+	// AsTool is the id of a tool to create, with which the tenant's agents call the offered one.
+	AsTool string `json:"as_tool,omitempty"`
+	// Also adds the partner to the places of an agent id that the tenant has already.
+	Also bool `json:"also,omitempty"`
+	// Announced also accepts the terms that the seller has announced.
+	Announced bool `json:"announced,omitempty"`
+	// PolicyID is the ruleset that redacts what is sent. NoRedact turns redaction off.
+	PolicyID string `json:"policy_id,omitempty"`
+	NoRedact bool   `json:"no_redact,omitempty"`
+	// ExpectTerms and ExpectDigest refuse an offer that has changed since it was shown to a person.
+	ExpectTerms  *Terms `json:"expect_terms,omitempty"`
+	ExpectDigest string `json:"expect_digest,omitempty"`
+}
+
+// UsedOffer is the result of UseOffer.
+type UsedOffer struct {
+	Entry CatalogEntry `json:"entry"`
+	Route Route        `json:"route"`
+	Tool  *Tool        `json:"tool,omitempty"`
+}
+
+// UseOffer accepts a partner's offer: it writes a route with its terms and pins its details.
+func (c *Client) UseOffer(ctx context.Context, organization, agentID string, u OfferUse) (*UsedOffer, error) {
+	return change[UsedOffer](ctx, c, http.MethodPost, "used", "/v1/federation/catalog/{organization}/{agent_id}:use",
+		map[string]OfferUse{"use": u}, organization, agentID)
+}
