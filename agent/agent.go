@@ -44,6 +44,8 @@ const (
 	RunMemory   = "run"
 	UserMemory  = "user"
 	AgentMemory = "agent"
+	// PartnerMemory gives each tenant of another organisation its own memory. This organisation's runs use the tenant's.
+	PartnerMemory = "partner"
 )
 
 // MarshalJSON implements json.Marshaler. Members without a value are written as empty or null instead of being left out.

@@ -118,6 +118,9 @@ func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absen
 	if err := c.executable(ctx, a.waits() || a.MemoryOwner != "", feature.WaitingRuns); err != nil {
 		return nil, false, 0, err
 	}
+	if err := c.executable(ctx, a.MemoryOwner == PartnerMemory, feature.PartnerMemory); err != nil {
+		return nil, false, 0, err
+	}
 	if err := c.executable(ctx, a.RunRetentionMS != nil, feature.RunRetention); err != nil {
 		return nil, false, 0, err
 	}

@@ -58,8 +58,8 @@ func (a *Agent) normalize() error {
 		return badID("agent_id")
 	case !slices.Contains([]string{"", Tenant, Public}, a.A2A):
 		return fault.Invalid("agent.a2a", "An agent is offered by the Agent2Agent protocol to none, tenant or public.")
-	case !slices.Contains([]string{"", RunMemory, UserMemory, AgentMemory}, a.MemoryOwner):
-		return fault.Invalid("agent.memory_owner", "The owner of an agent's memory must be run, user, agent or tenant.")
+	case !slices.Contains([]string{"", RunMemory, UserMemory, AgentMemory, PartnerMemory}, a.MemoryOwner):
+		return fault.Invalid("agent.memory_owner", "The owner of an agent's memory must be run, user, agent, partner or tenant.")
 	case a.Status != Active && a.Status != Inactive && a.Status != Deprecated:
 		return fault.Invalid("agent.status", "An agent's status must be active, inactive or deprecated.")
 	case !ValidModelRef(a.ModelRef):

@@ -1,22 +1,39 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 func routes(c *call) resource[placement.Route, placement.Route] {
 	o := c.s.o.Routes
 	return resource[placement.Route, placement.Route]{
-		noun: "route", plural: "routes", param: "route_id", get: o.Get, list: o.List, put: o.Put, delete: o.Delete,
+		noun: "route", plural: "routes", param: "route_id", get: o.Get, list: o.List, put: c.putRoute, delete: o.Delete,
 		updated: func(v *placement.Route) time.Time { return v.UpdatedAt },
 		owner:   func(r *placement.Route) (id, tenantID *string) { return &r.ID, &r.TenantID },
 	}
+}
+
+// putRoute stores a route, unless it redacts with a ruleset that doesn't exist.
+func (c *call) putRoute(ctx context.Context, by tenancy.Actor, r placement.Route) (*placement.Route, bool, uint64, error) {
+	if r.Redact != "" {
+		_, _, err := c.s.o.Rulesets.Get(ctx, storage.Read{}, by.Auth.TenantID, r.Redact)
+		if fault.Is(err, fault.NotFound) {
+			err = fault.Invalid("route.redact", "There is no ruleset %.64q; create it, or use %s.", r.Redact, policy.DefaultID)
+		}
+		if err != nil {
+			return nil, false, 0, err
+		}
+	}
+	return c.s.o.Routes.Put(ctx, by, r)
 }
 
 // explainedRun is a run whose placement is to be explained. It has the form of a run request, but the input may be left out.

@@ -33,6 +33,11 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 		return RunNamespace(in.RunID), nil
 	case agent.AgentMemory:
 		return kvNamespace + ".agent." + in.AgentID, nil
+	case agent.PartnerMemory:
+		if in.User.Origin == "" {
+			return kvNamespace, nil
+		}
+		return fmt.Sprintf("%s.partner-%x", kvNamespace, sha256.Sum256([]byte(in.User.Origin))), nil
 	case agent.UserMemory:
 		switch u := in.User; {
 		case u.ID == "":

@@ -24,7 +24,7 @@ type Agent struct {
 	PolicyID     string          `json:"policy_id,omitempty"`
 	// OutputSchema is the JSON Schema of the answers of its runs.
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
-	// MemoryOwner says whose memory the built-in tools use: run, user, agent or tenant (the default).
+	// MemoryOwner says whose memory the built-in tools use: run, user, agent, partner or tenant (the default).
 	MemoryOwner string `json:"memory_owner,omitempty"`
 	// RunRetentionMS is how long its runs are kept after they have ended, in milliseconds; nil means as long as the tenant's.
 	RunRetentionMS *int64 `json:"run_retention_ms,omitempty"`

@@ -37,6 +37,8 @@ type Grant struct {
 	// Agents restricts the agents that may be run; nil means no restriction, an empty list allows none.
 	Agents                []string `json:"agents,omitzero"`
 	MaxDataClassification string   `json:"max_data_classification,omitempty"`
+	// Journal says what the caller sees of its runs: "full" (the default), or "withheld" for results only.
+	Journal string `json:"journal,omitempty"`
 }
 
 // GrantQuotas limit what the other side may use under one grant; nil means unlimited, 0 means none.

@@ -16,6 +16,8 @@ type Route struct {
 	OnLost      string        `json:"on_lost,omitempty"` // fail
 	CreatedAt   time.Time     `json:"created_at,omitzero"`
 	UpdatedAt   time.Time     `json:"updated_at,omitzero"`
+	// Redact is the id of the ruleset that redacts what is sent to another organisation, or "" for none.
+	Redact string `json:"redact,omitempty"`
 }
 
 // RouteMatch says which runs a route applies to; a field that is left out matches every run. RequiredCapabilities are what each

@@ -15,6 +15,7 @@ type grantFlags struct {
 	maxRuns                 int64
 	maxClass, file          string
 	none                    bool
+	journal                 string
 }
 
 func (a *app) peeringExportsCommand() *cobra.Command {
@@ -53,6 +54,7 @@ when both have the same name. Grants that differ from each other come from a fil
 	flags.StringSliceVar(&f.agents, "agents", nil, "agents that may be run, and no others; every one when left out")
 	flags.Int64Var(&f.maxRuns, "max-runs", 0, "most runs at once; only the tenant's own limit when left out")
 	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification that may come: public, internal, confidential or restricted")
+	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
 	flags.StringVar(&f.file, "file", "", "take the grants from this JSON or YAML file; - for standard input")
 	flags.BoolVar(&f.none, "none", false, "grant nothing any more")
 	return cmd
@@ -71,7 +73,7 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 	}
 	flags := cmd.Flags()
 	if f.file != "" || f.none {
-		for _, name := range []string{"scopes", "agents", "max-runs", "max-class"} {
+		for _, name := range []string{"scopes", "agents", "max-runs", "max-class", "journal"} {
 			if flags.Changed(name) {
 				return nil, usage("--%s goes with --tenant", name)
 			}
@@ -104,7 +106,7 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 		if theirs == "" || ours == "" {
 			return nil, usage("--tenant is %q, which is not THEIRS=OURS", pair)
 		}
-		g := client.Grant{TenantID: theirs, LocalTenantID: ours, Scopes: f.scopes, MaxDataClassification: f.maxClass}
+		g := client.Grant{TenantID: theirs, LocalTenantID: ours, Scopes: f.scopes, MaxDataClassification: f.maxClass, Journal: f.journal}
 		if flags.Changed("agents") {
 			g.Agents = append([]string{}, f.agents...)
 		}

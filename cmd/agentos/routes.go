@@ -101,6 +101,7 @@ func lostAfter(ms int64) string {
 // routeFlags are the flags of routes put.
 type routeFlags struct {
 	file, agent, tier, region, class string
+	redact                           string
 	labels, capabilities, to         []string
 	lostAfter                        time.Duration
 }
@@ -145,6 +146,7 @@ takes only what no other can.`,
 	flags.StringVar(&f.region, "region", "", "match runs that are bound to this region")
 	flags.StringVar(&f.class, "class", "", "match runs with data of this class")
 	flags.StringArrayVar(&f.capabilities, "capability", nil, "capability that every target must have; may be repeated")
+	flags.StringVar(&f.redact, "redact", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	return cmd
 }
@@ -153,7 +155,7 @@ takes only what no other can.`,
 func (a *app) routeOf(cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	var v client.Route
 	if f.file != "" {
-		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after"} {
+		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "redact"} {
 			if cmd.Flags().Changed(name) {
 				return v, usage("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
 			}
@@ -173,6 +175,7 @@ func (a *app) routeOf(cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 		AgentID: f.agent, Labels: labels, ModelTier: f.tier, Region: f.region, DataClassification: f.class, RequiredCapabilities: f.capabilities,
 	}
 	v.LostAfterMS = f.lostAfter.Milliseconds()
+	v.Redact = f.redact
 	for _, text := range f.to {
 		t, err := targetFlag(text)
 		if err != nil {

@@ -166,6 +166,11 @@ func (s *Service) List(ctx context.Context, r storage.Read, cursor string, limit
 
 // SetExports replaces what the other side may do here. A nil list means the same as an empty one: nothing.
 func (s *Service) SetExports(ctx context.Context, by tenancy.Actor, peeringID string, exports []registry.Grant) (*registry.Peering, uint64, error) {
+	// Checked here too, because a leader of an earlier release would drop the setting.
+	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return registry.CheckJournals(r, exports) })
+	if err != nil {
+		return nil, 0, err
+	}
 	p, index, err := s.o.Commands.SetExports.Do(ctx, s.o.Store, "", registry.PeeringChange{PeeringID: peeringID, Grants: exports, By: by.ForPlatform()})
 	if err != nil {
 		return nil, 0, err

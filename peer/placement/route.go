@@ -39,6 +39,8 @@ type Route struct {
 	TenantID string   `json:"tenant_id"`
 	Match    Match    `json:"match"`
 	Targets  []Target `json:"targets"`
+	// Redact is the id of the ruleset that redacts what is sent to another organisation, or "" for none.
+	Redact string `json:"redact,omitempty"`
 	// LostAfterMS is how long a peer may be silent before a run there is given up; 0 waits until the run's own deadline.
 	LostAfterMS int64     `json:"lost_after_ms"`
 	OnLost      string    `json:"on_lost"` // fail
@@ -129,6 +131,8 @@ func (r *Route) normalize() error {
 	switch {
 	case !id.Valid(r.ID):
 		return fault.Invalid("route_id", "A route id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+	case r.Redact != "" && !id.Valid(r.Redact):
+		return fault.Invalid("route.redact", "redact is the id of a ruleset, such as pol_default.")
 	case r.OnLost == OnLostReplace:
 		return fault.Invalid("route.on_lost", "on_lost \"replace\" is not supported yet; use \"fail\".")
 	case r.OnLost != OnLostFail:

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
@@ -119,6 +120,11 @@ func (r *Routes) Put(ctx context.Context, by tenancy.Actor, route Route) (_ *Rou
 	route.Match.RequiredCapabilities = append([]string(nil), route.Match.RequiredCapabilities...)
 	if err := route.normalize(); err != nil {
 		return nil, false, 0, err
+	}
+	if route.Redact != "" { // checked here, because a leader of an earlier release would drop the field
+		if err := feature.RouteRedaction.Check(ctx, r.store, storage.Read{}); err != nil {
+			return nil, false, 0, err
+		}
 	}
 	done, index, err := r.commands.put.Do(ctx, r.store, id.New(id.Command), putRoute{By: by.ForTenant(), Route: route})
 	if err == nil {

@@ -22,6 +22,8 @@ type Grant struct {
 	Agents []string `json:"agents,omitzero"`
 	// MaxDataClassification is the highest class of data that may be sent; "" means no limit.
 	MaxDataClassification string `json:"max_data_classification,omitempty"`
+	// Journal is JournalFull or JournalWithheld; "" means JournalFull.
+	Journal string `json:"journal,omitempty"`
 }
 
 // GrantQuotas limit what the other side uses under one grant, within the tenant's own quotas.

@@ -2157,6 +2157,7 @@ components:
         quotas: {$ref: "#/components/schemas/GrantQuotas"}
         agents: {type: array, items: {type: string}, description: The agents that may be run; absent sets no bound.}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        journal: {type: string, description: "`full` or `withheld`: what the caller sees of its runs. Absent means `full`."}
     GrantQuotas:
       type: object
       properties:
@@ -2197,6 +2198,11 @@ components:
           description: The agents that may be run; left out it sets no bound, empty it allows none.
           items: {$ref: "../common.yaml#/components/schemas/Name"}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        journal:
+          type: string
+          enum: [full, withheld]
+          default: full
+          description: With `withheld`, the caller gets the result of its runs, but not the host's tool calls, intermediate answers, models or costs.
     Peering:
       type: object
       required: [peering_id, organization, trust_domain, state, fingerprints, exports, imports, addresses, gossip, created_at, updated_at]
@@ -2393,6 +2399,7 @@ components:
           maximum: 86400000
           description: How long a peer may be silent before a run there is given up; 0 waits for the run's own deadline.
         on_lost: {type: string, enum: [fail, replace]}
+        redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
     RoutePutRequest:
@@ -2420,6 +2427,7 @@ components:
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "`replace` is refused in this version: no two clusters may run one run."}
+            redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}

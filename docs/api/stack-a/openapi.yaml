@@ -6020,7 +6020,7 @@ components:
               nullable: true
               additionalProperties: true
               description: JSON Schema that the answers of its runs have to fit, at most 64 KiB.
-            memory_owner: {type: string, enum: [run, user, agent, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
               type: string
@@ -6058,7 +6058,7 @@ components:
         run_defaults: {$ref: "#/components/schemas/RunDefaults"}
         policy_id: {type: string, nullable: true}
         output_schema: {type: object, additionalProperties: true}
-        memory_owner: {type: string, enum: [run, user, agent], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
+        memory_owner: {type: string, enum: [run, user, agent, partner], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
