@@ -41,6 +41,11 @@ type Call struct {
 	Until *time.Time `json:"until,omitempty"`
 	// Deadline is when any outcome comes too late: at Until, or when the run ends at the latest. Only lists have it.
 	Deadline *time.Time `json:"deadline,omitempty"`
+	// RequestedBy says for whom the call is made. Only lists have it.
+	RequestedBy *Requester `json:"requested_by,omitempty"`
+	// First is set, in the list of one run's calls, on an approval or a question if no call of that
+	// kind has had its outcome in that run or below it.
+	First bool `json:"first,omitempty"`
 	// ChildRunID is the run that has to end first, if the call needs one.
 	ChildRunID string `json:"child_run_id,omitempty"`
 	// Resolved is nil while the call waits.

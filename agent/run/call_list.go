@@ -57,8 +57,10 @@ func (s *Service) ListCalls(ctx context.Context, r storage.Read, tenantID string
 	}
 	err = s.store.View(ctx, r, func(v storage.Snapshot) (err error) {
 		index = v.Index()
-		list, next, err = s.readCalls(v, tenantID, f, span, limit)
-		return err
+		if list, next, err = s.readCalls(v, tenantID, f, span, limit); err != nil {
+			return err
+		}
+		return describeCalls(v, tenantID, f.RunID, list)
 	})
 	if err != nil {
 		return nil, "", index, err

@@ -15,6 +15,7 @@ type ChildRun struct {
 	Status       Status     `json:"status"`
 	Organization string     `json:"organization"` // that executes it
 	Usage        Usage      `json:"usage"`        // its own
+	Waiting      *Waiting   `json:"waiting,omitempty"`
 	Children     []ChildRun `json:"children"`
 }
 
@@ -116,6 +117,7 @@ func (k keys) children(r storage.Reader, n *int) ([]ChildRun, error) {
 			return nil, err
 		}
 		c := ChildRun{ID: runID, AgentID: one.AgentID, Status: one.Status, Organization: one.Placement.Organization, Usage: one.Usage}
+		c.Waiting = one.Waiting
 		if c.Children, err = at.children(r, n); err != nil {
 			return nil, err
 		}

@@ -24,6 +24,18 @@ type OpenCall struct {
 	ChildRunID string `json:"child_run_id"`
 	// Resolved is the outcome; nil while the call waits.
 	Resolved *Resolution `json:"resolved"`
+	// RequestedBy says for whom the call is made. Only lists have it.
+	RequestedBy *Requester `json:"requested_by"`
+	// First is set, in a list filtered by run, on an approval or a question if no call of that kind
+	// has had its outcome in that run or below it. So it can't have replaced another one.
+	First bool `json:"first"`
+}
+
+// Requester is whoever created a call's run, or the topmost run above it.
+type Requester struct {
+	Organization string `json:"organization"` // the peer that forwarded the run, or the node's own
+	PrincipalID  string `json:"principal_id"`
+	UserID       string `json:"user_id"` // from the run's context, as its creator states it; may be ""
 }
 
 // Resolution is the outcome that somebody gave a call.

@@ -141,6 +141,7 @@ type ChildRun struct {
 	Status       string     `json:"status"`
 	Organization string     `json:"organization"` // that executes it
 	Usage        Spent      `json:"usage"`        // its own
+	Waiting      *Waiting   `json:"waiting"`      // as in Run
 	Children     []ChildRun `json:"children"`
 }
 

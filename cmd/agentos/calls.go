@@ -18,15 +18,16 @@ func (a *app) callsCommand() *cobra.Command {
 	soon := false // a run ends soon that nobody has told to wait
 	list := listing[client.OpenCall]{
 		role: roleUser, plural: "calls", from: func(c *client.Client) *client.List[client.OpenCall] { return c.Calls(f) },
-		heads:  []string{"run", "call", "tool", "needs", "asked", "until", "input"},
-		narrow: narrow{leave: []string{"asked"}, below: []string{"tool", "until", "input"}, lines: 3},
+		heads:  []string{"run", "call", "tool", "needs", "asked", "until", "organisation", "user", "input"},
+		narrow: narrow{leave: []string{"asked"}, below: []string{"tool", "until", "organisation", "user", "input"}, lines: 3},
 		row: func(t *table, v client.OpenCall) {
 			until := v.Deadline
 			if until == nil { // the node is of an earlier release
 				until = v.Until
 			}
 			soon = soon || v.Until == nil && until != nil && time.Until(*until) < 10*time.Minute
-			t.row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, readableJSON(string(v.Input)))
+			organization, user := requester(&v)
+			t.row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, organization, user, readableJSON(string(v.Input)))
 		},
 		end: func() {
 			if soon {
@@ -42,7 +43,7 @@ func (a *app) callsCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
 			Use: "calls", Short: "See which tool calls wait, approve or deny them, and answer questions",
-			Example: "  agentos calls list\n  agentos calls approve run_01J... tcall_01J...",
+			Example: "  agentos calls list\n  agentos calls approve run_01J...",
 		},
 		list,
 		a.decideCommand("approve", "Let a tool call be made that needs an approval"),
@@ -54,12 +55,18 @@ func (a *app) callsCommand() *cobra.Command {
 func (a *app) decideCommand(decision, short string) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use: decision + " RUN CALL", Short: short, Example: "  agentos calls " + decision + " run_01J... tcall_01J... --reason 'Checked with the customer.'",
-		Args: exactly(2, "a run id and the id of one of its calls"),
+		Use: decision + " RUN [CALL]", Short: short, Long: short + ".\n\n" + callIDHelp,
+		Example: "  agentos calls " + decision + " run_01J...\n" +
+			"  agentos calls " + decision + " run_01J... tcall_01J... --reason 'Checked with the customer.'",
+		Args: optionalCall(1, "a run id, and optionally the id of one of its calls"),
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-			v, err := c.ResolveCall(cmd.Context(), args[0], args[1], client.Resolve{Decision: decision, Reason: reason})
+			runID, callID, err := findCall(cmd.Context(), c, args, "approval", "agentos calls "+decision+" %s %s")
+			if err != nil {
+				return err
+			}
+			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Decision: decision, Reason: reason})
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.output" {
-				return &codedError{code: exitUsage, err: errors.New("the call needs an answer, and no decision"), hint: "agentos calls answer " + args[0] + " " + args[1] + " 'ANSWER'"}
+				return &codedError{code: exitUsage, err: errors.New("the call needs an answer, and no decision"), hint: "agentos calls answer " + runID + " " + callID + " 'ANSWER'"}
 			}
 			if err != nil {
 				return err
@@ -74,15 +81,21 @@ func (a *app) decideCommand(decision, short string) *cobra.Command {
 func (a *app) answerCommand() *cobra.Command {
 	var raw bool
 	cmd := &cobra.Command{
-		Use: "answer RUN CALL ANSWER", Short: "Answer the question of a run",
+		Use: "answer RUN [CALL] ANSWER", Short: "Answer the question of a run",
 		Long: `Answer the question that a run asks with tool.ask. The answer is a text or, with --json, any JSON; a question with a
-schema wants JSON that fits it.`,
-		Example: "  agentos calls answer run_01J... tcall_01J... 'Order 4711'\n  agentos calls answer run_01J... tcall_01J... --json '{\"order\": 4711}'",
-		Args:    exactly(3, "a run id, the id of one of its calls, and the answer"),
+schema wants JSON that fits it.
+
+` + callIDHelp,
+		Example: "  agentos calls answer run_01J... 'Order 4711'\n  agentos calls answer run_01J... tcall_01J... --json '{\"order\": 4711}'",
+		Args:    optionalCall(2, "a run id, optionally the id of one of its calls, and the answer"),
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-			output := json.RawMessage(args[2])
+			ids, answer := args[:len(args)-1], args[len(args)-1]
+			if len(ids) == 1 && looksLikeCallID(answer) {
+				return usage("%s needs the answer after the id of the call", cmd.CommandPath())
+			}
+			output := json.RawMessage(answer)
 			if !raw {
-				text, err := json.Marshal(args[2])
+				text, err := json.Marshal(answer)
 				if err != nil {
 					return err
 				}
@@ -90,9 +103,13 @@ schema wants JSON that fits it.`,
 			} else if !json.Valid(output) {
 				return usage("with --json, the answer has to be JSON; a text needs its quotes")
 			}
-			v, err := c.ResolveCall(cmd.Context(), args[0], args[1], client.Resolve{Output: output})
+			runID, callID, err := findCall(cmd.Context(), c, ids, "answer", "agentos calls answer %s %s 'ANSWER'")
+			if err != nil {
+				return err
+			}
+			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.decision" {
-				return &codedError{code: exitUsage, err: errors.New("the call needs an approval, and no answer"), hint: "agentos calls approve " + args[0] + " " + args[1]}
+				return &codedError{code: exitUsage, err: errors.New("the call needs an approval, and no answer"), hint: "agentos calls approve " + runID + " " + callID}
 			}
 			if err != nil {
 				return err

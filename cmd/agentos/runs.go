@@ -45,14 +45,6 @@ func (a *app) runsCommand() *cobra.Command {
 	)
 }
 
-// stateOf returns the status of a run as --status selects it: while it waits for something, it isn't running.
-func stateOf(r *client.Run) string {
-	if r.Status == "running" && r.Waiting != nil {
-		return "waiting"
-	}
-	return r.Status
-}
-
 // took returns how long a run took, or "" if it hasn't ended.
 func took(r *client.Run) string {
 	if r.CompletedAt == nil {
@@ -68,7 +60,11 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 		if r.AgentRevision > 0 {
 			t.row("agent revision", r.AgentRevision)
 		}
-		t.row("status", r.Status)
+		if r.Waiting != nil && r.Waiting.For == "peer" { // it may well be running there
+			t.row("status", r.Status)
+		} else {
+			t.row("status", r.State())
+		}
 		t.row("node", r.Placement.StackID)
 		t.row("organisation", r.Placement.Organization)
 		if r.Placement.RouteID != "" {
@@ -82,6 +78,9 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 			if no := r.Placement.LastRefusal; no != nil {
 				t.row("refused last", fmt.Sprintf("by %s: %s", no.Organization, no.Message))
 			}
+		}
+		for _, need := range childNeeds(r.Children) {
+			t.row("waits for", a.here(need))
 		}
 		if late := r.Placement.LateResult; late != nil {
 			t.row("too late", fmt.Sprintf("%s had it %s at %s", r.Placement.Organization, late.Status, cell(late.CompletedAt)))
@@ -114,7 +113,7 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 func childRows(t *table, below []client.ChildRun, indent string) {
 	for i := range below {
 		c := &below[i]
-		t.row("agent called", fmt.Sprintf("%s%s at %s: %s, %d tokens, %s", indent, c.AgentID, c.Organization, c.Status, c.Usage.TotalTokens, c.ID))
+		t.row("agent called", fmt.Sprintf("%s%s at %s: %s, %d tokens, %s", indent, c.AgentID, c.Organization, c.State(), c.Usage.TotalTokens, c.ID))
 		childRows(t, c.Children, indent+"  ")
 	}
 }
@@ -166,7 +165,7 @@ func (a *app) runsListCommand() *cobra.Command {
 			if r.Error != nil && t.screen > 0 { // programs compare the code
 				result = whole(outcome(&r) + ": " + inCommands(r.Error.Message))
 			}
-			t.row(r.ID, r.AgentID, stateOf(&r), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+			t.row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
 		},
 	}
 	cmd := list.command(a, &cobra.Command{

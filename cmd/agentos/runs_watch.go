@@ -125,6 +125,9 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 			if r.Waiting != nil {
 				now = "it waits for " + waitsFor(r)
 			}
+			if needs := childNeeds(r.Children); len(needs) > 0 {
+				now = "it waits for " + strings.Join(needs, ", and ")
+			}
 			if now != reported {
 				a.say("%s", cmp.Or(now, "it goes on"))
 			}

@@ -16,7 +16,7 @@ func hostile() *answers {
 		"error":{"code":"EVIL","message":"EVIL"},"placement":{"organization":"EVIL","stack_id":"EVIL","forwarded_from":"EVIL"},"waiting":{"for":"call","calls":[{"tool_id":"EVIL","needs":"EVIL"}]},
 		"children":[{"run_id":"EVIL","agent_id":"EVIL","status":"EVIL","organization":"EVIL"}]}`
 	const event = "event: agentos.event\nid: 1\ndata: {\"event\":{\"sequence\":1,\"time\":\"2026-11-25T04:19:53Z\",\"type\":\"EVIL\",\"run_id\":\"EVIL\",\"payload\":{\"EVIL\":\"EVIL\"}}}\n\n"
-	const call = `{"tool_call_id":"EVIL","run_id":"EVIL","agent_id":"EVIL","tool_id":"EVIL","needs":"answer","input":{"question":"EVIL","schema":{"EVIL":"EVIL"}}}`
+	const call = `{"tool_call_id":"EVIL","run_id":"EVIL","agent_id":"EVIL","tool_id":"EVIL","needs":"answer","requested_by":{"organization":"EVIL","principal_id":"EVIL","user_id":"EVIL"},"input":{"question":"EVIL","schema":{"EVIL":"EVIL"}}}`
 	const agent = `{"agent_id":"EVIL","name":"EVIL","description":"EVIL","status":"EVIL","model_ref":"EVIL","instructions":"EVIL","tool_ids":["EVIL"],"EVIL":"EVIL","hosted_by":[{"organization":"EVIL"}]}`
 	const tool = `{"tool_id":"EVIL","name":"EVIL","kind":"EVIL","description":"EVIL","config":{"EVIL":"EVIL"}}`
 	const model = `{"model_id":"EVIL","capabilities":["EVIL"],"tiers":["EVIL"]}`

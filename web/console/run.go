@@ -38,7 +38,7 @@ type runHead struct {
 	State     string
 	Took      time.Duration
 	Elsewhere string
-	Gist      string // what it waits for, beyond calls
+	Waits     []string // what it waits for, beyond the calls that are resolved here
 	Calls     []callCard
 	Token     string
 	// Once is the idempotency key of the button that runs it again, so that two clicks create one run.
@@ -102,21 +102,38 @@ func (q *request) runHead(ctx context.Context, runID string) (*runHead, error) {
 	}
 	l := q.runLine(r)
 	h := &runHead{Run: r, rights: q.rights(), State: l.State, Took: l.Took, Elsewhere: l.Elsewhere, Token: q.token(), Once: id.New(id.Idempotency)}
-	if r.Waiting == nil {
+	if r.Waiting != nil && r.Waiting.For != "call" {
+		h.Waits = append(h.Waits, waitsFor(r.Waiting))
+	}
+	if r.Final() || len(r.Children) == 0 && (r.Waiting == nil || r.Waiting.For != "call") {
 		return h, nil
 	}
-	if r.Waiting.For != "call" {
-		h.Gist = waitsFor(r.Waiting)
-		return h, nil
-	}
-	page, err := q.api.Calls(client.CallFilter{RunID: runID}).Page(ctx, "", 0)
+	h.Waits = append(h.Waits, waitsAtPeers([]client.ChildRun{{AgentID: r.AgentID, Waiting: r.Waiting, Children: r.Children}})...)
+	page, err := q.api.Calls(client.CallFilter{RunID: runID}).Page(ctx, "", client.MaxLimit)
 	if err != nil {
 		return nil, err
 	}
 	for i := range page.Items {
-		h.Calls = append(h.Calls, q.callCard(&page.Items[i], runID))
+		if c := &page.Items[i]; c.Needs != "run" { // the tree of runs shows those
+			h.Calls = append(h.Calls, q.callCard(c, runID))
+		}
 	}
 	return h, nil
+}
+
+// waitsAtPeers describes the calls of a tree of runs that another organisation has to resolve.
+func waitsAtPeers(runs []client.ChildRun) (waits []string) {
+	for _, r := range runs {
+		if r.Waiting != nil {
+			for _, c := range r.Waiting.Calls {
+				if c.Peer != "" {
+					waits = append(waits, fmt.Sprintf("%s of %s %s at %s.", c.ToolID, r.AgentID, need(c.Needs), c.Peer))
+				}
+			}
+		}
+		waits = append(waits, waitsAtPeers(r.Children)...)
+	}
+	return waits
 }
 
 // Reading a journal that still grows ends when nothing has come for settled, which is far more than between two events that exist already.

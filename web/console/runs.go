@@ -212,7 +212,7 @@ func moment(name, text string, now time.Time) (time.Time, error) {
 }
 
 func (q *request) runLine(r *client.Run) runLine {
-	l := runLine{Run: r, State: stateOf(r), Took: tookOf(r, time.Now())}
+	l := runLine{Run: r, State: r.State(), Took: tookOf(r, time.Now())}
 	if org := r.Placement.Organization; org != q.c.o.Organization {
 		l.Elsewhere = org
 	}
@@ -225,14 +225,6 @@ func (q *request) runLine(r *client.Run) runLine {
 		l.Gist = waitsFor(r.Waiting)
 	}
 	return l
-}
-
-// stateOf returns the status of a run as people say it: while it waits for something, it isn't running.
-func stateOf(r *client.Run) string {
-	if r.Status == "running" && r.Waiting != nil {
-		return "waiting"
-	}
-	return r.Status
 }
 
 // tookOf returns how long a run has taken, so far if it hasn't ended.

@@ -5106,6 +5106,7 @@ components:
         status: {$ref: "#/components/schemas/RunStatus"}
         organization: {type: string, description: Which executes it.}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        waiting: {$ref: "#/components/schemas/Waiting"}
         children: {type: array, items: {$ref: "#/components/schemas/ChildRun"}}
     InputMessage:
       type: object
@@ -5156,6 +5157,15 @@ components:
         requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
         until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "In lists: when any outcome comes too late, since the call or its run has ended."}
+        requested_by:
+          type: object
+          description: "In lists: who created the run, or the topmost run above it."
+          required: [organization, principal_id]
+          properties:
+            organization: {type: string, description: "The peer that forwarded the run, or this organisation."}
+            principal_id: {type: string, description: "Of a peer's run: with `@` and the peer's trust domain."}
+            user_id: {type: string, description: "From the run's `context`, as its creator states it."}
+        first: {type: boolean, description: "In lists with `run_id`: no other approval, or no other question, has had its outcome in that run or below it."}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         resolved:
           type: object

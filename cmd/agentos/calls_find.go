@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// callIDHelp explains when the commands that resolve a call need its id.
+const callIDHelp = `CALL can be left out if only one such call waits in the run and the runs below
+it, and none has waited there before. A later call may have replaced the one
+that you saw, so the command then shows it and asks for its id.`
+
+// optionalCall accepts n arguments, or one more: the id of the call.
+func optionalCall(n int, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		return exactly(min(max(len(args), n), n+1), what)(cmd, args)
+	}
+}
+
+// findCall returns the run and the call that args name, RUN or RUN CALL. needs is approval or
+// answer; command is the command line of the hints, with a %s for the run and one for the call.
+func findCall(ctx context.Context, c *conn, args []string, needs, command string) (runID, callID string, err error) {
+	if len(args) == 2 {
+		return args[0], args[1], nil
+	}
+	if _, err := c.GetRun(ctx, args[0]); err != nil { // the list of an unknown run is merely empty
+		return "", "", err
+	}
+	const shown = 10
+	page, err := c.Calls(client.CallFilter{RunID: args[0], Needs: needs}).Page(ctx, "", shown)
+	if err != nil {
+		return "", "", err
+	}
+	var problem string
+	switch calls := page.Items; {
+	case len(calls) == 0:
+		return "", "", &codedError{
+			code: exitNotFound, err: fmt.Errorf("no call of this run waits for an %s that is given here", needs),
+			hint: "agentos runs get " + args[0],
+		}
+	case len(calls) > 1 || page.Next != "":
+		problem = "several calls wait for an " + needs + "; name one"
+	case !calls[0].First:
+		problem = "the call that waits may have replaced the one that you saw; check it, and name it"
+	default:
+		return calls[0].RunID, calls[0].ID, nil
+	}
+	for _, v := range page.Items {
+		problem += fmt.Sprintf("\n%s %s\n  "+command,
+			plain(v.ToolID), cut(plain(readableJSON(string(v.Input))), 200), plain(v.RunID), plain(v.ID))
+	}
+	return "", "", &codedError{code: exitUsage, err: errors.New(problem), hint: "agentos calls list --run " + args[0]}
+}
+
+// requester returns the organisation and the user for whom a call is made. Both are "" if the node
+// doesn't report them.
+func requester(c *client.OpenCall) (organization, user string) {
+	by := c.RequestedBy
+	switch {
+	case by == nil:
+		return "", ""
+	case by.UserID == "" || by.UserID == by.PrincipalID:
+		return by.Organization, by.PrincipalID
+	}
+	return by.Organization, by.PrincipalID + " for " + by.UserID
+}
+
+// childNeeds lists the approvals and answers that runs below a run wait for, with their commands.
+func childNeeds(children []client.ChildRun) (needs []string) {
+	for i := range children {
+		child := &children[i]
+		for _, c := range child.CallsForPeople() {
+			text := need(c) + " for " + plain(c.ToolID) + " of " + plain(child.AgentID)
+			switch ids := plain(child.ID) + " " + plain(c.ID); {
+			case c.Peer != "":
+				text += ", given at " + plain(c.Peer)
+			case c.Needs == "approval":
+				text += "; agentos calls approve " + ids
+			default:
+				text += "; agentos calls answer " + ids + " 'ANSWER'"
+			}
+			needs = append(needs, text)
+		}
+		needs = append(needs, childNeeds(child.Children)...)
+	}
+	return needs
+}
+
+// looksLikeCallID reports whether an argument is probably the id of a call, and no answer.
+func looksLikeCallID(arg string) bool {
+	return strings.HasPrefix(arg, "tcall_") && !strings.ContainsAny(arg, " \n")
+}
