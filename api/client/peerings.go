@@ -26,6 +26,8 @@ type Peering struct {
 	UpdatedAt time.Time `json:"updated_at"`
 	// InvitationExpiresAt is nil once the invitation has been accepted or withdrawn.
 	InvitationExpiresAt *time.Time `json:"invitation_expires_at"`
+	// Budgets says how much of the exports' budgets is in use. Only GetPeering sets it.
+	Budgets []GrantBudgetStatus `json:"budgets,omitempty"`
 }
 
 // Grant is what one side lets the other do for one tenant.
@@ -44,6 +46,22 @@ type Grant struct {
 // GrantQuotas limit what the other side may use under one grant; nil means unlimited, 0 means none.
 type GrantQuotas struct {
 	MaxConcurrentRuns *int64 `json:"max_concurrent_runs,omitempty"`
+	// Budget limits what all runs may cost per window. MaxRunCostUSD limits what one run may cost; with
+	// a budget, nil means the offer's cap or a hundredth of the budget.
+	Budget        *GrantBudget `json:"budget,omitempty"`
+	MaxRunCostUSD *float64     `json:"max_run_cost_usd,omitempty"`
+}
+
+// GrantBudget is an amount per calendar window, in UTC.
+type GrantBudget struct {
+	MaxCostUSD float64 `json:"max_cost_usd"`
+	Window     string  `json:"window"` // minute, hour, day or month
+}
+
+// GrantBudgetStatus is the budget of one exported grant in its current window.
+type GrantBudgetStatus struct {
+	TenantID string `json:"tenant_id"` // theirs
+	Budget
 }
 
 // Invitation lets one other cluster pair with this one. Token is only returned on creation.

@@ -188,6 +188,7 @@ func peeringRows(t *table, p *client.Peering) {
 		t.row("invitation expires", p.InvitationExpiresAt)
 	}
 	grantRows(t, "they may", "their %[1]s acts as our %[2]s: ", p.Exports)
+	budgetRows(t, p.Budgets)
 	grantRows(t, "we may", "our %[2]s acts as their %[1]s: ", p.Imports)
 }
 
@@ -222,6 +223,7 @@ func grantTerms(g *client.Grant) string {
 	if g.Quotas != nil && g.Quotas.MaxConcurrentRuns != nil {
 		parts = append(parts, fmt.Sprintf("max-runs=%d", *g.Quotas.MaxConcurrentRuns))
 	}
+	parts = append(parts, budgetTerms(g.Quotas)...)
 	if g.MaxDataClassification != "" {
 		parts = append(parts, "max-class="+g.MaxDataClassification)
 	}

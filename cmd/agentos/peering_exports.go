@@ -16,6 +16,7 @@ type grantFlags struct {
 	maxClass, file          string
 	none                    bool
 	journal                 string
+	cost                    budgetFlags
 }
 
 func (a *app) peeringExportsCommand() *cobra.Command {
@@ -53,6 +54,7 @@ when both have the same name. Grants that differ from each other come from a fil
 	flags.StringSliceVar(&f.scopes, "scopes", fleet.GrantScopes(), "what it may do")
 	flags.StringSliceVar(&f.agents, "agents", nil, "agents that may be run, and no others; every one when left out")
 	flags.Int64Var(&f.maxRuns, "max-runs", 0, "most runs at once; only the tenant's own limit when left out")
+	f.cost.add(flags)
 	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification that may come: public, internal, confidential or restricted")
 	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
 	flags.StringVar(&f.file, "file", "", "take the grants from this JSON or YAML file; - for standard input")
@@ -73,7 +75,7 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 	}
 	flags := cmd.Flags()
 	if f.file != "" || f.none {
-		for _, name := range []string{"scopes", "agents", "max-runs", "max-class", "journal"} {
+		for _, name := range []string{"scopes", "agents", "max-runs", "budget", "max-run-cost", "max-class", "journal"} {
 			if flags.Changed(name) {
 				return nil, usage("--%s goes with --tenant", name)
 			}
@@ -112,6 +114,9 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 		}
 		if flags.Changed("max-runs") {
 			g.Quotas = &client.GrantQuotas{MaxConcurrentRuns: &f.maxRuns}
+		}
+		if err := f.cost.apply(&g); err != nil {
+			return nil, err
 		}
 		grants[i] = g
 	}

@@ -1,6 +1,7 @@
 package pairing
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"time"
@@ -141,6 +142,9 @@ func withoutBundle(p registry.Peering) *registry.Peering {
 func (s *Service) Get(ctx context.Context, r storage.Read, peeringID string) (p *registry.Peering, index uint64, err error) {
 	err = storage.Find(ctx, s.o.Store, r, func(snap storage.Snapshot) error {
 		one, err := registry.GetPeering(snap, peeringID)
+		if err == nil {
+			err = one.ReadBudgets(snap, time.Now())
+		}
 		p, index = withoutBundle(one), snap.Index()
 		return err
 	})
@@ -166,8 +170,10 @@ func (s *Service) List(ctx context.Context, r storage.Read, cursor string, limit
 
 // SetExports replaces what the other side may do here. A nil list means the same as an empty one: nothing.
 func (s *Service) SetExports(ctx context.Context, by tenancy.Actor, peeringID string, exports []registry.Grant) (*registry.Peering, uint64, error) {
-	// Checked here too, because a leader of an earlier release would drop the setting.
-	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return registry.CheckJournals(r, exports) })
+	// Checked here too, because a leader of an earlier release would drop the settings.
+	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		return cmp.Or(registry.CheckJournals(r, exports), registry.RequireBudgets(r, exports))
+	})
 	if err != nil {
 		return nil, 0, err
 	}

@@ -29,6 +29,9 @@ type Grant struct {
 // GrantQuotas limit what the other side uses under one grant, within the tenant's own quotas.
 type GrantQuotas struct {
 	MaxConcurrentRuns *int64 `json:"max_concurrent_runs,omitempty"`
+	// Budget limits what all runs may cost per window, and MaxRunCostUSD what one run may cost.
+	Budget        *quota.GrantBudget `json:"budget,omitempty"`
+	MaxRunCostUSD *float64           `json:"max_run_cost_usd,omitempty"`
 }
 
 // MaxRuns returns the grant's limit on concurrent runs, or nil if it has none.
@@ -223,6 +226,9 @@ func (g *Grant) validate(field string, i int) error {
 	}
 	if slices.ContainsFunc(g.Agents, func(a string) bool { return !id.Valid(a) }) {
 		return fault.Invalid(at("agents"), "An agent id is 1 to %d of [A-Za-z0-9._-].", id.MaxLen)
+	}
+	if err := g.validateBudget(at); err != nil {
+		return err
 	}
 	if _, ok := tenancy.ClassRank(g.MaxDataClassification); !ok {
 		return fault.Invalid(at("max_data_classification"), "A data classification is public, internal, confidential or restricted.")

@@ -163,6 +163,9 @@ func setExports(tx storage.Tx, c PeeringChange) (Peering, error) {
 	if err := CheckJournals(tx, c.Grants); err != nil {
 		return Peering{}, err
 	}
+	if err := RequireBudgets(tx, c.Grants); err != nil {
+		return Peering{}, err
+	}
 	for i := range c.Grants {
 		_, err := tenancy.GetTenant(tx, c.Grants[i].LocalTenantID)
 		if fault.Is(err, fault.NotFound) {

@@ -96,7 +96,8 @@ func DeclareKinds(reg *storage.Registry) {
 	const t = "tenant/{tenant}/"
 	tenancy.DeclareExported(reg, "usage", t+"usage/day/{day}/{principal}/{agent}/{model}/{operation}", exportRow)
 	tenancy.Derived.Declare(reg, t+"budget/{window}/{label}", t+"reservation/{id}",
-		t+"quota/runs", t+"quota/waiting", t+"quota/tools", t+"quota/models", t+"quota/files")
+		t+"quota/runs", t+"quota/waiting", t+"quota/tools", t+"quota/models", t+"quota/files",
+		t+"quota/grant-budget/{peering}/{origin tenant}")
 }
 
 func exportRow(e tenancy.Entry) (any, error) {

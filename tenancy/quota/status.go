@@ -85,7 +85,7 @@ func createLimit(s runs, q *tenancy.RunQuotas, now time.Time) Limit {
 
 // Budget is one budget of a tenant in the current window. Spent doesn't include Reserved.
 type Budget struct {
-	Level    string    `json:"level"`  // "tenant"
+	Level    string    `json:"level"`  // tenant or grant
 	Unit     string    `json:"unit"`   // tokens or usd
 	Window   string    `json:"window"` // minute, hour, day or month
 	Limit    float64   `json:"limit"`

@@ -2162,6 +2162,31 @@ components:
       type: object
       properties:
         max_concurrent_runs: {type: integer, format: int64, minimum: 0}
+        budget:
+          type: object
+          description: What all runs under the grant may cost per calendar window, in UTC.
+          required: [max_cost_usd, window]
+          properties:
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+            window: {type: string, enum: [minute, hour, day, month]}
+        max_run_cost_usd:
+          type: number
+          minimum: 0
+          maximum: 1000000
+          description: What one run may cost. With a budget, the default is the offer's cap, or else a hundredth of the budget.
+    GrantBudgetStatus:
+      type: object
+      description: The budget of an exported grant in its current window. `spent` doesn't include `reserved`.
+      required: [tenant_id, level, unit, window, limit, spent, reserved, resets_at]
+      properties:
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        level: {type: string, enum: [grant]}
+        unit: {type: string, enum: [usd]}
+        window: {type: string, enum: [minute, hour, day, month]}
+        limit: {type: number, minimum: 0}
+        spent: {type: number, minimum: 0}
+        reserved: {type: number, minimum: 0}
+        resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
     GrantGiven:
       type: object
       description: >-
@@ -2222,6 +2247,7 @@ components:
             theirs: {type: string}
         exports: {type: array, description: What the other side may do here., items: {$ref: "#/components/schemas/Grant"}}
         imports: {type: array, description: What this side may do there., items: {$ref: "#/components/schemas/Grant"}}
+        budgets: {type: array, description: Only when one peering is read., items: {$ref: "#/components/schemas/GrantBudgetStatus"}}
         gossip: {type: boolean}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
