@@ -127,7 +127,8 @@ func (c *call) putExports() error {
 	}
 	c.index = index
 	c.edition(p.UpdatedAt)
-	return c.reply(http.StatusOK, member{"exports", p.Exports}, member{"peering", p})
+	notes := c.missingAgentWarnings(p.Exports)
+	return c.reply(http.StatusOK, append([]member{{"exports", p.Exports}, {"peering", p}}, warnings(notes)...)...)
 }
 
 // putAddresses replaces the addresses at which another organisation is reached.

@@ -16,6 +16,9 @@ func (a *app) addressed(root *cobra.Command) {
 	if root.PersistentFlags().Changed("api-url") {
 		names = []string{"api-url", "ca-file", "key-file", "tenant"}
 	}
+	if root.PersistentFlags().Changed("context") {
+		names = []string{"context", "api-url", "tenant"}
+	}
 	for _, name := range names {
 		if f := root.PersistentFlags().Lookup(name); f.Changed {
 			a.address = append(a.address, "--"+name+" "+quoted(f.Value.String()))
@@ -36,7 +39,8 @@ func (a *app) here(text string) string {
 			continue // a part of another word
 		}
 		command := a.commandIn(parts[i])
-		if command == "" || command == "admin recover" || strings.HasPrefix(parts[i][len(command):], " --help") {
+		if command == "" || command == "admin recover" || strings.HasPrefix(command, "contexts") ||
+			strings.HasPrefix(parts[i][len(command):], " --help") {
 			continue
 		}
 		given := command + ids.FindString(parts[i][len(command):])

@@ -41,6 +41,9 @@ type app struct {
 	apiURL   string
 	keyFile  string
 	caFile   string
+	context  contextChoice
+	// calledContext is the name of the context with which a node was called, if any.
+	calledContext string
 	// pinged is the peer that the node is to contact immediately. The request is then not retried, and messages about its delay
 	// name the peer instead of the node.
 	pinged string
@@ -78,7 +81,7 @@ func (a *app) root() *cobra.Command {
 		Long: `agentos runs nodes of AgentOS and sends requests to them.
 
 It finds a node in the deployment that "agentos up" created (--state-dir, --org, --as), or uses the one that you name
-(--api-url and --key-file, or AGENTOS_API_URL and AGENTOS_KEY_FILE). After "agentos login" no key is needed.`,
+(--api-url and --key-file, or AGENTOS_API_URL and AGENTOS_KEY_FILE), or a context ("agentos contexts"). After "agentos login" no key is needed.`,
 		Example:       "  agentos up\n  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos down",
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -96,6 +99,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 	flags.StringVar(&a.apiURL, "api-url", "", "URL of the node to call, instead of the deployment's (AGENTOS_API_URL)")
 	flags.StringVar(&a.keyFile, "key-file", "", "file that holds the API key to use (AGENTOS_KEY_FILE)")
 	flags.StringVar(&a.caFile, "ca-file", "", "certificates to trust for https, PEM, instead of the system's (AGENTOS_CA_FILE)")
+	flags.StringVar(&a.context.name, "context", "", "context to use, instead of the current one (AGENTOS_CONTEXT)")
 	root.SetFlagErrorFunc(a.wrongFlag)
 	root.AddCommand(
 		a.nodeCommand(),
@@ -116,6 +120,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 		a.toolsCommand(),
 		a.memoryCommand(),
 		a.tenantsCommand(),
+		a.contextsCommand(),
 		a.loginCommand(),
 		a.logoutCommand(),
 		a.whoamiCommand(),
@@ -226,7 +231,7 @@ func (a *app) globals(flags *pflag.FlagSet) error {
 	if err != nil {
 		return err
 	}
-	for name, v := range map[string]*string{"api-url": &a.apiURL, "key-file": &a.keyFile, "ca-file": &a.caFile} {
+	for name, v := range a.connectionFlags() {
 		if !flags.Changed(name) {
 			*v = a.getenv(node.EnvName(name), file[node.EnvName(name)])
 		}
@@ -241,7 +246,12 @@ func (a *app) globals(flags *pflag.FlagSet) error {
 	default:
 		return usage("--as is %q, and has to be tenant_user, tenant_admin or platform_admin", a.as)
 	}
-	return nil
+	return a.chooseContext(flags)
+}
+
+// connectionFlags returns the values that name a node and its key, by their flags.
+func (a *app) connectionFlags() map[string]*string {
+	return map[string]*string{"api-url": &a.apiURL, "key-file": &a.keyFile, "ca-file": &a.caFile}
 }
 
 // say writes one message for the user to standard error.

@@ -72,6 +72,11 @@ func arguments() map[string]completer {
 		"ORG": func(_ context.Context, a *app, _ []string) ([]string, error) {
 			return deployed(a, func(o *fleet.Organization) []string { return []string{o.Name} })
 		},
+		"CONTEXT": func(_ context.Context, a *app, _ []string) ([]string, error) {
+			var all contexts
+			err := a.readConfig(contextsFile, &all)
+			return all.names(), err
+		},
 		"ROUTE":    listed(roleTenantAdmin, (*client.Client).Routes, func(v *client.Route) (string, string) { return v.ID, matches(v.Match) }),
 		"PEERING":  listed(rolePlatformAdmin, (*client.Client).Peerings, func(v *client.Peering) (string, string) { return v.ID, v.Organization + ", " + v.State }),
 		"TENANT":   listed(rolePlatformAdmin, (*client.Client).Tenants, func(v *client.Tenant) (string, string) { return v.ID, v.Name }),
@@ -104,7 +109,8 @@ func deployed(a *app, names func(*fleet.Organization) []string) (found []string,
 
 // flagArguments says which flags take the same as an argument does.
 var flagArguments = map[string]string{
-	"agent": "AGENT", "org": "ORG", "run": "RUN", "parent": "RUN", "to-stack": "PEER", "allow-tool": "TOOL", "deny-tool": "TOOL", "require-approval": "TOOL",
+	"context": "CONTEXT",
+	"agent":   "AGENT", "org": "ORG", "run": "RUN", "parent": "RUN", "to-stack": "PEER", "allow-tool": "TOOL", "deny-tool": "TOOL", "require-approval": "TOOL",
 }
 
 // flagValues lists the values of flags that have only a few.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 
@@ -25,6 +26,12 @@ func (a *app) envFile() string { return filepath.Clean(a.stateDir) + ".env" }
 
 // fleet opens the deployment.
 func (a *app) fleet(d deployment, shape func(*fleet.Options) error) (*fleet.Fleet, error) {
+	if a.tree != nil && a.tree.PersistentFlags().Changed("context") {
+		return nil, &codedError{
+			code: exitUsage, err: errors.New("this command acts on the deployment of agentos up, not on a context"),
+			hint: "agentos cluster status shows the cluster of a context",
+		}
+	}
 	env, err := a.readEnvFile()
 	if err != nil {
 		return nil, err

@@ -58,12 +58,12 @@ func (a *app) dialPatient(role string, patience time.Duration) (*conn, error) {
 	}
 	c := &conn{patience: patience}
 	c.call.Answer = &c.answer
-	if role != rolePlatformAdmin { // who names a tenant in order to administer it, while all other roles act in it
-		c.call.TenantID = a.tenant
-	}
-	at, err := a.target(cmp.Or(a.as, role))
+	at, err := a.target(role)
 	if err != nil {
 		return nil, err
+	}
+	if role != rolePlatformAdmin { // who names a tenant in order to administer it, while all other roles act in it
+		c.call.TenantID = at.tenant
 	}
 	o, err := a.clientOptions(at)
 	if err != nil {
@@ -90,21 +90,33 @@ func (a *app) dialPatient(role string, patience time.Duration) (*conn, error) {
 // target is the node that a command calls, with the files of the key and of the CA certificates for it.
 type target struct {
 	apiURL, keyFile, caFile string
+	tenant                  string
 	signedIn                *signedIn           // in the place of keyFile
 	others                  *fleet.Organization // set if there are other nodes to switch to
 }
 
-// target finds in the deployment what neither flags nor the environment name.
+// target finds in the context, or else in the deployment, what neither flags nor the environment name.
 func (a *app) target(role string) (target, error) {
-	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile}
+	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile, tenant: a.tenant}
+	named, err := a.selectedContext()
+	if err != nil {
+		return at, err
+	}
+	if named != nil {
+		named.fill(&at, role, a.as)
+		a.calledContext = named.Name
+	}
+	role = cmp.Or(a.as, role)
 	if at.keyFile == "" && a.as == "" {
-		var err error
 		if at.signedIn, err = a.signedInAt(at.apiURL); err != nil {
 			return at, err
 		}
 	}
 	if at.apiURL != "" && (at.keyFile != "" || at.signedIn != nil) {
 		return at, nil
+	}
+	if named != nil {
+		return at, named.errNoKey(role)
 	}
 	access, err := fleet.ReadAccess(a.stateDir)
 	if err != nil {

@@ -117,7 +117,7 @@ func (a *app) fail(cmd *cobra.Command, err error) int {
 	if _, refused := errors.AsType[*fault.Error](err); refused && cmd != nil && cmd.Parent() != nil && cmd.Parent().Name() == "node" {
 		hint = "" // a starting node uses no API key, so there is no other one to try
 	}
-	if hint == otherRole && a.keyFile != "" {
+	if hint == otherRole && (a.keyFile != "" || a.calledContext != "") {
 		hint = "a key with another role may be allowed to: give one with --key-file, or make one with agentos keys issue"
 	}
 	if hint == otherKey && a.byToken {
@@ -165,6 +165,9 @@ func (a *app) fitting(cmd *cobra.Command, hint string) string {
 			return "agentos up makes one to try things out; agentos cluster status shows a cluster in production"
 		}
 	case hintStatus, hintUp:
+		if a.calledContext != "" {
+			return "the node is that of the context " + a.calledContext + ": check that it is running, and look at its log"
+		}
 		if a.apiURL != "" {
 			return "the node was given by --api-url or AGENTOS_API_URL: check that it is running there, and look at its log"
 		}

@@ -1,24 +1,17 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/signin"
-	"github.com/nexixai/agentos/node"
 )
 
 // signedIn is what "agentos login" leaves for one node's URL.
@@ -30,73 +23,23 @@ type signedIn struct {
 	Session    signin.Session `json:"session"`
 }
 
-// logins returns the path of the file with everything that "agentos login" has left.
-func (a *app) logins() (string, error) {
-	if dir := a.getenv("XDG_CONFIG_HOME", ""); dir != "" {
-		return filepath.Join(dir, "agentos", "logins.json"), nil
-	}
-	if home := a.getenv("HOME", ""); home != "" {
-		return filepath.Join(home, ".config", "agentos", "logins.json"), nil
-	}
-	return "", errors.New("neither XDG_CONFIG_HOME nor HOME says where a sign-in can be kept")
-}
+// loginsFile holds what "agentos login" has left, by the URLs of nodes.
+const loginsFile = "logins.json"
 
-// readLogins returns what is in that file, by the URLs of nodes.
-func readLogins(name string) (map[string]*signedIn, error) {
-	all := map[string]*signedIn{}
-	raw, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return all, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(raw, &all)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the sign-ins in %s can't be read: %w", name, err)
-	}
-	return all, nil
-}
-
-// changeLogins changes that file, which only its owner can read. Commands that run at the same time wait for each other: many issuers take a
-// refresh token only once.
+// changeLogins changes that file. Commands that run at the same time wait for each other: many
+// issuers take a refresh token only once.
 func (a *app) changeLogins(change func(all map[string]*signedIn) error) error {
-	name, err := a.logins()
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return err
-	}
-	lock, err := os.OpenFile(name+".lock", os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return fmt.Errorf("lock %s: %w", lock.Name(), err)
-	}
-	all, err := readLogins(name)
-	if err != nil {
-		return err
-	}
-	if err := change(all); err != nil {
-		return err
-	}
-	raw, err := json.MarshalIndent(all, "", "  ")
-	if err != nil {
-		return err
-	}
-	return node.WriteFile(name, append(raw, '\n'), 0o600)
+	all := map[string]*signedIn{}
+	return a.changeConfig(loginsFile, &all, func() error { return change(all) })
 }
 
 // signedInAt returns the sign-in for a node's URL, or nil if there is none.
 func (a *app) signedInAt(apiURL string) (*signedIn, error) {
-	name, err := a.logins()
-	if apiURL == "" || err != nil {
-		return nil, nil //nolint:nilerr // without a place for sign-ins there is none
+	if apiURL == "" {
+		return nil, nil
 	}
-	all, err := readLogins(name)
-	if err != nil {
+	var all map[string]*signedIn
+	if err := a.readConfig(loginsFile, &all); err != nil {
 		return nil, err
 	}
 	s := all[strings.TrimRight(apiURL, "/")]
@@ -163,7 +106,7 @@ func (s *signedIn) provider(ctx context.Context) (*signin.Provider, error) {
 
 // nodeURL returns the URL of the node that a command calls, without a key for it.
 func (a *app) nodeURL() (target, error) {
-	at, err := a.target(cmp.Or(a.as, roleUser))
+	at, err := a.target(roleUser)
 	if at.apiURL != "" {
 		return at, nil // it doesn't matter that there is no key
 	}

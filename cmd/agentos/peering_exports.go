@@ -14,7 +14,8 @@ type grantFlags struct {
 	tenants, scopes, agents []string
 	maxRuns                 int64
 	maxClass, file          string
-	none                    bool
+	none, add               bool
+	remove                  []string
 	journal                 string
 	cost                    budgetFlags
 }
@@ -25,10 +26,12 @@ func (a *app) peeringExportsCommand() *cobra.Command {
 		Use:   "exports PEERING",
 		Short: "Set what the other organisation may do here",
 		Long: `Set what the other organisation may do here: as each tenant that --tenant names, what --scopes and the other flags allow.
-This replaces all earlier grants. A tenant of theirs acts as one of ours: THEIRS=OURS, or one name
+This replaces all earlier grants and says which, unless you give --add or --remove.
+A tenant of theirs acts as one of ours: THEIRS=OURS, or one name
 when both have the same name. Grants that differ from each other come from a file, {"exports": [grant, …]}.`,
 		Example: "  agentos peering exports prg_01J... --tenant tnt_demo\n" +
 			"  agentos peering exports prg_01J... --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
+			"  agentos peering exports globex --add --tenant tnt_support\n" +
 			"  agentos peering exports prg_01J... --none",
 		Args: exactly(1, "one peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -37,15 +40,12 @@ when both have the same name. Grants that differ from each other come from a fil
 				return err
 			}
 			return a.with(rolePlatformAdmin, func(c *conn) error {
-				p, err := c.PutExports(cmd.Context(), args[0], grants)
+				change := grantChange{grants: grants, keep: f.add || len(f.remove) > 0, remove: f.remove}
+				p, err := a.changeGrants(cmd.Context(), c, args[0], change)
 				if err != nil {
 					return err
 				}
-				err = peerings().show(a, c, p)
-				if err == nil {
-					a.warnOfGrants(cmd.Context(), c, p.Exports)
-				}
-				return err
+				return peerings().show(a, c, p)
 			})
 		},
 	}
@@ -58,6 +58,8 @@ when both have the same name. Grants that differ from each other come from a fil
 	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification that may come: public, internal, confidential or restricted")
 	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
 	flags.StringVar(&f.file, "file", "", "take the grants from this JSON or YAML file; - for standard input")
+	flags.BoolVar(&f.add, "add", false, "keep the grants of their other tenants")
+	flags.StringArrayVar(&f.remove, "remove", nil, "remove only the grant of this tenant of theirs; may be repeated")
 	flags.BoolVar(&f.none, "none", false, "grant nothing any more")
 	return cmd
 }
@@ -65,16 +67,19 @@ when both have the same name. Grants that differ from each other come from a fil
 // grants returns the grants that the flags or the file describe.
 func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) {
 	ways := 0
-	for _, given := range []bool{len(f.tenants) > 0, f.file != "", f.none} {
+	for _, given := range []bool{len(f.tenants) > 0, f.file != "", f.none, len(f.remove) > 0} {
 		if given {
 			ways++
 		}
 	}
 	if ways != 1 {
-		return nil, usage("%s needs one of --tenant, --file and --none", cmd.CommandPath())
+		return nil, usage("%s needs one of --tenant, --file, --remove and --none", cmd.CommandPath())
+	}
+	if f.add && f.none {
+		return nil, usage("--add goes with --tenant or --file")
 	}
 	flags := cmd.Flags()
-	if f.file != "" || f.none {
+	if len(f.tenants) == 0 {
 		for _, name := range []string{"scopes", "agents", "max-runs", "budget", "max-run-cost", "max-class", "journal"} {
 			if flags.Changed(name) {
 				return nil, usage("--%s goes with --tenant", name)

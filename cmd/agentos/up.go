@@ -66,6 +66,7 @@ for what the file lacks. Run again when the nodes run, it creates the cluster.`,
 				return err
 			}
 			a.saySkipped(r)
+			a.warnOfContext()
 			if a.output == "json" {
 				return a.json(r.Access)
 			}

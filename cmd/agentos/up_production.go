@@ -183,7 +183,14 @@ func (a *app) printPrepared(r prepared, answers production.Answers) error {
 		return err
 	}
 	id, url := answers.AdminURL()
-	_, err = fmt.Fprintf(a.out, "\nFor admin calls, on the machine of %s:\n  export AGENTOS_API_URL=%s\n  export AGENTOS_KEY_FILE=%s\n  export AGENTOS_CA_FILE=%s\n",
-		id, url, quoted(filepath.Join(here, production.AdminKey)), quoted(filepath.Join(here, production.APICertificate)))
+	_, err = fmt.Fprintf(a.out, `
+For admin calls, on the machine of %[1]s:
+  export AGENTOS_API_URL=%[2]s
+  export AGENTOS_KEY_FILE=%[3]s
+  export AGENTOS_CA_FILE=%[4]s
+Or store them as a context:
+  agentos contexts set %[5]s --api-url %[6]s --ca-file %[4]s --admin-url %[2]s --admin-key-file %[3]s
+`, id, url, quoted(filepath.Join(here, production.AdminKey)), quoted(filepath.Join(here, production.APICertificate)),
+		answers.Organization, answers.APIURL())
 	return err
 }

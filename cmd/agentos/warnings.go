@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // warnOfRoute warns of probable mistakes in a route that was just put. They are only warnings, because a route may be created
@@ -47,18 +46,6 @@ func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
 	})
 	if err == nil && e.Decision.Target == nil {
 		a.say("warning: no place takes runs of %s now; agentos routes explain --agent %s shows why", plain(r.Match.AgentID), plain(r.Match.AgentID))
-	}
-}
-
-// warnOfGrants warns of agents that a grant names but its tenant doesn't have, as far as the key may read them.
-func (a *app) warnOfGrants(ctx context.Context, c *conn, grants []client.Grant) {
-	for _, g := range grants {
-		in := c.base.With(client.Call{TenantID: g.LocalTenantID})
-		for _, agentID := range g.Agents {
-			if _, err := in.GetAgent(ctx, agentID); fault.Is(err, fault.NotFound) {
-				a.say("warning: %s has no agent %s; the grant for it has no effect until it does", plain(g.LocalTenantID), plain(agentID))
-			}
-		}
 	}
 }
 

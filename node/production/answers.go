@@ -33,6 +33,9 @@ type Answers struct {
 	ConfigDir string `json:"config_dir,omitempty"`
 	// DataDir is where the nodes keep their data; empty means /var/lib/agentos.
 	DataDir string `json:"data_dir,omitempty"`
+	// Settings apply to every node. NodeSettings apply to single nodes, by stack id, and win.
+	Settings     Settings            `json:"settings,omitempty"`
+	NodeSettings map[string]Settings `json:"node_settings,omitempty"`
 
 	lines map[string]int // where each answer stands in its file
 }
@@ -126,6 +129,9 @@ func (a Answers) AdminURL() (id, url string) {
 	return id, "https://" + a.adminListen(id)
 }
 
+// APIURL returns where the first node serves the API.
+func (a Answers) APIURL() string { return "https://" + a.address(a.ids()[0], apiPort) }
+
 // validate returns what is wrong with the answers, all at once, so that nobody has to mend them one by one.
 func (a Answers) validate() error {
 	if missing := a.Missing(); len(missing) > 0 {
@@ -165,7 +171,7 @@ func (a Answers) validate() error {
 			faults = append(faults, a.refuse(field, "%q is no absolute path, such as /var/lib/agentos", dir))
 		}
 	}
-	if len(faults) > 0 {
+	if faults = append(faults, a.validateSettings()...); len(faults) > 0 {
 		return errors.Join(faults...)
 	}
 	return cmp.Or(a.apart(), trust.ValidJoinNodes(a.ids()))

@@ -186,7 +186,7 @@ func (a Answers) settings(id string) string {
 	fmt.Fprintf(&b, "admin_listen: %q\n", a.adminListen(id))
 	_, port, _ := net.SplitHostPort(a.address(id, metricsPort))
 	fmt.Fprintf(&b, "metrics_listen: %q # plain HTTP; \":%[2]s\" lets a Prometheus on another machine in\n", net.JoinHostPort("127.0.0.1", port), port)
-	return b.String()
+	return a.settingsOf(id).applyTo(b.String())
 }
 
 func newPrivateKey() (string, error) {

@@ -2317,6 +2317,7 @@ components:
       type: object
       required: [exports, peering, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: "Probable mistakes, such as an agent that doesn't exist."}
         exports: {type: array, items: {$ref: "#/components/schemas/Grant"}}
         peering: {$ref: "#/components/schemas/Peering"}
         correlation_id: {type: string}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+const contextsFile = "contexts.json"
+
+// namedContext says which cluster commands call, and with which keys. It holds paths, never keys.
+type namedContext struct {
+	Name    string `json:"name"`
+	APIURL  string `json:"api_url,omitempty"`
+	KeyFile string `json:"key_file,omitempty"`
+	CAFile  string `json:"ca_file,omitempty"`
+	Tenant  string `json:"tenant,omitempty"`
+	// AdminURL and AdminKeyFile serve the commands of a platform administrator, which have a
+	// listener of their own in production.
+	AdminURL     string `json:"admin_url,omitempty"`
+	AdminKeyFile string `json:"admin_key_file,omitempty"`
+}
+
+// contexts is the content of contextsFile.
+type contexts struct {
+	Current  string                  `json:"current,omitempty"`
+	Contexts map[string]namedContext `json:"contexts"`
+}
+
+func (c *contexts) names() []string { return slices.Sorted(maps.Keys(c.Contexts)) }
+
+// get returns a context, or an error that lists those that exist.
+func (c *contexts) get(name string) (namedContext, error) {
+	found, ok := c.Contexts[name]
+	if ok {
+		found.Name = name
+		return found, nil
+	}
+	hint := "agentos contexts set creates one"
+	if len(c.Contexts) > 0 {
+		hint = "the contexts are " + plain(strings.Join(c.names(), ", "))
+	}
+	return found, &codedError{code: exitNotFound, err: fmt.Errorf("there is no context %q", name), hint: hint}
+}
+
+// contextChoice is how a command line selects its context.
+type contextChoice struct {
+	name string // from --context or AGENTOS_CONTEXT
+	// current says that nothing else selects a cluster, so that the current context applies.
+	current bool
+}
+
+// chooseContext decides which context applies. Flags win over the environment, and both win over
+// the current context. A context's key goes to another node only if --context and --api-url both
+// say so.
+func (a *app) chooseContext(flags *pflag.FlagSet) error {
+	deployment := flags.Changed("state-dir") || flags.Changed("org")
+	switch {
+	case a.context.name != "" && deployment:
+		return usage("--context names a cluster, and --state-dir and --org name a deployment; give one of them")
+	case a.context.name != "":
+	case deployment || flags.Changed("api-url"):
+	default:
+		a.context.name = a.getenv("AGENTOS_CONTEXT", "")
+		a.context.current = a.context.name == "" && a.apiURL == "" && a.getenv("AGENTOS_STATE_DIR", "") == ""
+	}
+	if a.context.name != "" {
+		for name, v := range a.connectionFlags() {
+			if !flags.Changed(name) {
+				*v = "" // what the environment names belongs to another cluster
+			}
+		}
+	}
+	return nil
+}
+
+// selectedContext returns the context that applies to this command line, or nil. The file is read
+// only here, so that a damaged one doesn't affect commands that call no node.
+func (a *app) selectedContext() (*namedContext, error) {
+	if a.context.name == "" && !a.context.current {
+		return nil, nil
+	}
+	var all contexts
+	if err := a.readConfig(contextsFile, &all); err != nil {
+		return nil, err
+	}
+	name := cmp.Or(a.context.name, all.Current)
+	if name == "" {
+		return nil, nil
+	}
+	found, err := all.get(name)
+	return &found, err
+}
+
+// fill completes what flags have left open, for a command that needs the given role. as is the
+// role whose key the user asked for, or "".
+func (c *namedContext) fill(at *target, role, as string) {
+	apiURL, keyFile := cmp.Or(c.APIURL, c.AdminURL), c.KeyFile
+	if role == rolePlatformAdmin {
+		apiURL = cmp.Or(c.AdminURL, c.APIURL)
+	}
+	if cmp.Or(as, role) == rolePlatformAdmin {
+		keyFile = cmp.Or(c.AdminKeyFile, c.KeyFile)
+	} else if at.keyFile == "" {
+		at.tenant = cmp.Or(at.tenant, c.Tenant)
+	}
+	at.apiURL = cmp.Or(at.apiURL, apiURL)
+	at.keyFile = cmp.Or(at.keyFile, keyFile)
+	at.caFile = cmp.Or(at.caFile, c.CAFile)
+}
+
+// errNoKey is the error for a context that has no key for a command.
+func (c *namedContext) errNoKey(role string) error {
+	flag := "--key-file"
+	if role == rolePlatformAdmin {
+		flag = "--admin-key-file"
+	}
+	return &codedError{
+		code: exitNotFound,
+		err:  fmt.Errorf("the context %s has no key for this command", c.Name),
+		hint: fmt.Sprintf("add one with agentos contexts set %s %s FILE, or sign in with agentos login", c.Name, flag),
+	}
+}
