@@ -113,9 +113,12 @@ func (o *others) ByID(peeringID string) (registry.Peering, bool) {
 // acquaintances is a list of known peers with one entry.
 type acquaintances struct{}
 
-func (a acquaintances) Get(stackID string) (registry.Peer, bool) {
+func (a acquaintances) Find(name string) (registry.Peer, []string, error) {
 	p := a.ListAfter("", 1)[0]
-	return p, p.StackID == stackID
+	if name != p.StackID && name != p.Organization+"/"+p.StackID {
+		return p, nil, fault.New(fault.NotFound, "There is no such peer.")
+	}
+	return p, nil, nil
 }
 
 func (acquaintances) ListAfter(string, int) []registry.Peer {

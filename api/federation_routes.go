@@ -58,7 +58,7 @@ func (c *call) explainRoute() error {
 		return fault.Invalid("run_request", "The body is {\"run_request\": {\"agent_id\": …}}.")
 	}
 	if body.Selector != nil {
-		if err := tierKnown(body.Selector); err != nil {
+		if err := normalizeSelector(body.Selector); err != nil {
 			return err
 		}
 	}

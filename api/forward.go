@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/placement"
 )
 
 // forwardBody is the body of runs:forward.
@@ -33,7 +34,7 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 	if err := c.agrees(f.Auth); err != nil && c.peer == nil {
 		return nil, "", create, err
 	}
-	if err := tierKnown(&f.Selector); err != nil {
+	if err := normalizeSelector(&f.Selector); err != nil {
 		return nil, "", create, within("forward", err)
 	}
 	if raw := bytes.TrimSpace(f.Run); len(raw) == 0 || raw[0] != '{' {
@@ -57,8 +58,11 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 	return &f.Request, r.AgentID, create, nil
 }
 
-// tierKnown rejects a selector with an unknown model tier.
-func tierKnown(s *run.Selector) error {
+// normalizeSelector splits a stack_id of the form ORG/NODE, and rejects an unknown model tier.
+func normalizeSelector(s *run.Selector) error {
+	if err := placement.SplitName("target_selector.stack_id", &s.Organization, &s.StackID); err != nil {
+		return err
+	}
 	switch s.PreferredModelTier {
 	case "", "fast", "balanced", "premium":
 		return nil

@@ -18,7 +18,7 @@ func TestRoutes_Method(t *testing.T) {
 	methods := map[string][]string{}
 	for _, r := range w.server.Routes() {
 		path := strings.NewReplacer("{run_id}", "run_a", "{agent_id}", "agt_a", "{tool_id}", "tool.a", "{ns}", "n", "{key}", "k", "{model_id}", "m",
-			"{policy_id}", "pol_a", "{id}", "tnt_a", "{key_id}", "key_a", "{stack_id}", "stk_a", "{peering_id}", "prg_a", "{secret_id}", "jsc_a", "{issuer_id}", "work", "{tool_call_id}", "tcall_a", "{schedule_id}", "sch_a", "{webhook_id}", "whk_a", "{delivery_id}", "evt_a", "{file_id}", "file_a").Replace(r.Template)
+			"{policy_id}", "pol_a", "{id}", "tnt_a", "{key_id}", "key_a", "{organization}", "globex", "{stack_id}", "stk_a", "{peering_id}", "prg_a", "{secret_id}", "jsc_a", "{issuer_id}", "work", "{tool_call_id}", "tcall_a", "{schedule_id}", "sch_a", "{webhook_id}", "whk_a", "{delivery_id}", "evt_a", "{file_id}", "file_a").Replace(r.Template)
 		methods[path] = append(methods[path], r.Method)
 		if r.Method == http.MethodGet {
 			methods[path] = append(methods[path], http.MethodHead)

@@ -15,7 +15,8 @@ import (
 type Peerings interface {
 	Invite(ctx context.Context, by tenancy.Actor, w pairing.InvitationRequest) (*pairing.Invitation, bool, uint64, error)
 	Accept(ctx context.Context, by tenancy.Actor, token, fingerprint string) (*registry.Peering, bool, uint64, error)
-	Get(ctx context.Context, r storage.Read, peeringID string) (*registry.Peering, uint64, error)
+	// Get takes a peering's id, or the other organisation's name.
+	Get(ctx context.Context, r storage.Read, name string) (*registry.Peering, uint64, error)
 	List(ctx context.Context, r storage.Read, cursor string, limit int) ([]registry.Peering, string, uint64, error)
 	SetExports(ctx context.Context, by tenancy.Actor, peeringID string, exports []registry.Grant) (*registry.Peering, uint64, error)
 	SetAddresses(ctx context.Context, by tenancy.Actor, peeringID string, addresses []string) (*registry.Peering, uint64, error)
@@ -106,9 +107,23 @@ func (c *call) getPeering() error {
 	})
 }
 
+// peeringID returns the id of the peering that the path names, by its id or by the other
+// organisation's name. The read is linearizable, so that a change never goes to a former peering.
+func (c *call) peeringID() (string, error) {
+	name, err := c.ident("peering_id")
+	if err != nil || registry.IsPeeringID(name) {
+		return name, err
+	}
+	p, _, err := c.s.o.Peerings.Get(c.ctx(), storage.Read{Consistency: storage.Linearizable}, name)
+	if err != nil {
+		return "", err
+	}
+	return p.ID, nil
+}
+
 // putExports replaces the grants for another organisation.
 func (c *call) putExports() error {
-	peeringID, err := c.ident("peering_id")
+	peeringID, err := c.peeringID()
 	if err != nil {
 		return err
 	}
@@ -133,7 +148,7 @@ func (c *call) putExports() error {
 
 // putAddresses replaces the addresses at which another organisation is reached.
 func (c *call) putAddresses() error {
-	peeringID, err := c.ident("peering_id")
+	peeringID, err := c.peeringID()
 	if err != nil {
 		return err
 	}
@@ -154,7 +169,7 @@ func (c *call) putAddresses() error {
 
 // putPeeringCA replaces the CAs by which another organisation's nodes are verified.
 func (c *call) putPeeringCA() error {
-	peeringID, err := c.ident("peering_id")
+	peeringID, err := c.peeringID()
 	if err != nil {
 		return err
 	}
@@ -171,7 +186,7 @@ func (c *call) putPeeringCA() error {
 // setPeering returns a handler that sets a peering's state.
 func setPeering(state registry.PeeringState) func(*call) error {
 	return func(c *call) error {
-		peeringID, err := c.ident("peering_id")
+		peeringID, err := c.peeringID()
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/directory"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy"
@@ -16,9 +15,10 @@ import (
 type Peers interface {
 	// ListAfter lists this cluster's nodes, and the next n others in the order of "STACK_ID/PEERING_ID", beginning behind after.
 	ListAfter(after string, n int) []registry.Peer
-	Get(stackID string) (registry.Peer, bool)
+	// Find and Ping take NODE, ORG or ORG/NODE.
+	Find(name string) (found registry.Peer, namesakes []string, err error)
 	Unreachable() []directory.Unreachable
-	Ping(ctx context.Context, stackID string) (*directory.PingResult, error)
+	Ping(ctx context.Context, name string) (*directory.PingResult, error)
 }
 
 var _ Peers = (*directory.Directory)(nil)
@@ -50,27 +50,41 @@ func (c *call) listPeers() error {
 	return c.reply(http.StatusOK, member{"peers", shown}, cursorOf(next), listOf("unreachable", c.s.o.Peers.Unreachable()))
 }
 
+// peerName returns the peer that the path names: NODE, ORG or ORG/NODE.
+func (c *call) peerName() (string, error) {
+	name, err := c.ident("stack_id")
+	if node := c.params.ByName(qualifiedNode); node != "" && err == nil {
+		return name + "/" + node, validID("stack_id", node)
+	}
+	return name, err
+}
+
 // getPeer responds with everything that is known about one peer.
 func (c *call) getPeer() error {
-	stackID, read, err := c.readOne("stack_id")
+	name, err := c.peerName()
 	if err != nil {
 		return err
 	}
-	p, ok := c.s.o.Peers.Get(stackID)
-	if !ok {
-		return fault.New(fault.NotFound, "There is no peer %q; 'agentos peers list' shows who is known.", stackID)
+	read, err := c.read()
+	if err != nil {
+		return err
+	}
+	p, namesakes, err := c.s.o.Peers.Find(name)
+	if err != nil {
+		return err
 	}
 	shown, err := c.shownPeer(p, func() (*registry.Capabilities, error) { return c.offer(read) })
+	shown.Namesakes = namesakes
 	return c.result(c.index, err, http.StatusOK, member{"peer", shown})
 }
 
 // pingPeer makes this node contact a peer immediately, and responds with how long that took.
 func (c *call) pingPeer() error {
-	stackID, err := c.ident("stack_id")
+	name, err := c.peerName()
 	if err != nil {
 		return err
 	}
-	pong, err := c.s.o.Peers.Ping(c.ctx(), stackID)
+	pong, err := c.s.o.Peers.Ping(c.ctx(), name)
 	return c.result(0, err, http.StatusOK, member{"ping", pong})
 }
 

@@ -99,9 +99,9 @@ func (c *call) find(rt *router) error {
 		return c.s.noPath(rt, method, c.path)
 	}
 	c.route, c.params = route, params
-	// An escaped slash is part of a name, and only the names of models may contain one. Any other name would be split at the
-	// slash.
-	if params.ByName("model_id") == "" && strings.Contains(strings.ToLower(c.r.URL.RawPath), "%2f") {
+	// An escaped slash is part of a name, and only the names of models and peers may contain one. Any other name would be
+	// split at the slash.
+	if params.ByName("model_id") == "" && params.ByName(qualifiedNode) == "" && strings.Contains(strings.ToLower(c.r.URL.RawPath), "%2f") {
 		return fault.Invalid("path", "A name in the path contains a slash; only [A-Za-z0-9._-] are allowed.")
 	}
 	return nil

@@ -126,6 +126,8 @@ var apiRoutes = []Route{
 	at("GET", "/v1/federation/peers", tenancy.PeersRead, (*call).listPeers),
 	at("GET", "/v1/federation/peers/{stack_id}", tenancy.PeersRead, (*call).getPeer),
 	at("POST", "/v1/federation/peers/{stack_id}:ping", tenancy.PeersRead, (*call).pingPeer),
+	at("GET", "/v1/federation/peers/{organization}/{stack_id}", tenancy.PeersRead, (*call).getPeer),
+	at("POST", "/v1/federation/peers/{organization}/{stack_id}:ping", tenancy.PeersRead, (*call).pingPeer),
 
 	at("POST", "/v1/federation/peerings", tenancy.PlatformAdmin, (*call).createPeering),
 	at("GET", "/v1/federation/peerings", tenancy.PlatformAdmin, (*call).listPeerings),

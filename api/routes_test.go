@@ -29,23 +29,27 @@ const chat = `{"model":"builtin/echo-1","messages":[{"role":"user","content":"x"
 
 // samples contains one request for every route; a route without one fails the test.
 var samples = map[string]sample{
-	"GET /healthz":                                      {status: 200},
-	"GET /readyz":                                       {status: 200},
-	"GET /v1/health":                                    {status: 200},
-	"GET /stack-b/v1/health":                            {status: 200},
-	"GET /v1/federation/health":                         {status: 200},
-	"GET /openapi/{name}.yaml":                          {status: 200},
-	"GET /docs/":                                        {status: 200},
-	"GET /v1/runs":                                      {status: 200},
-	"GET /v1/agents":                                    {status: 200},
-	"GET /v1/tools":                                     {status: 200},
-	"GET /v1/models":                                    {status: 200},
-	"GET /v1/models/{model_id}":                         {status: 200},
-	"GET /v1/usage":                                     {status: 200},
-	"GET /v1/policy/rulesets":                           {status: 200},
-	"GET /v1/federation/peers":                          {status: 200},
-	"GET /v1/federation/peers/{stack_id}":               {status: 200},
-	"POST /v1/federation/peers/{stack_id}:ping":         {status: 200},
+	"GET /healthz":                              {status: 200},
+	"GET /readyz":                               {status: 200},
+	"GET /v1/health":                            {status: 200},
+	"GET /stack-b/v1/health":                    {status: 200},
+	"GET /v1/federation/health":                 {status: 200},
+	"GET /openapi/{name}.yaml":                  {status: 200},
+	"GET /docs/":                                {status: 200},
+	"GET /v1/runs":                              {status: 200},
+	"GET /v1/agents":                            {status: 200},
+	"GET /v1/tools":                             {status: 200},
+	"GET /v1/models":                            {status: 200},
+	"GET /v1/models/{model_id}":                 {status: 200},
+	"GET /v1/usage":                             {status: 200},
+	"GET /v1/policy/rulesets":                   {status: 200},
+	"GET /v1/federation/peers":                  {status: 200},
+	"GET /v1/federation/peers/{stack_id}":       {status: 200},
+	"POST /v1/federation/peers/{stack_id}:ping": {status: 200},
+
+	"GET /v1/federation/peers/{organization}/{stack_id}":       {status: 200},
+	"POST /v1/federation/peers/{organization}/{stack_id}:ping": {status: 200},
+
 	"GET /v1/peer/info":                                 {status: 200},
 	"GET /v1/federation/peer":                           {status: 200},
 	"GET /v1/peer/capabilities":                         {status: 200},
@@ -220,7 +224,7 @@ func eachRoute(t *testing.T, test func(t *testing.T, w *world, r api.Route, s sa
 			}
 			values := map[string]string{
 				"run_id": runID, "agent_id": "agt_a", "tool_id": "tool.mine", "ns": "notes", "key": "k", "model_id": "builtin/echo-1",
-				"policy_id": "pol_a", "id": "tnt_a", "key_id": keyID, "stack_id": "stk_a", "conversation_id": "cnv_a", "peering_id": "prg_a", "route_id": "rte_a",
+				"policy_id": "pol_a", "id": "tnt_a", "key_id": keyID, "organization": "globex", "stack_id": "stk_a", "conversation_id": "cnv_a", "peering_id": "prg_a", "route_id": "rte_a",
 				"name": "stack-a", "secret_id": "jsc_a", "tier": "fast",
 			}
 			if strings.Contains(r.Template, "/backends/") {
@@ -326,7 +330,7 @@ func TestRoutes_Foreign(t *testing.T) {
 	eachRoute(t, func(t *testing.T, w *world, r api.Route, s sample, fill func(string, string) string) {
 		if s.foreign == "" {
 			for _, name := range params(r.Template) {
-				if name != "ns" && name != "model_id" && name != "stack_id" && name != "peering_id" && name != "secret_id" && name != "issuer_id" && name != "name" && name != "tier" && r.Method != http.MethodPut && !r.Open {
+				if name != "ns" && name != "model_id" && name != "stack_id" && name != "organization" && name != "peering_id" && name != "secret_id" && name != "issuer_id" && name != "name" && name != "tier" && r.Method != http.MethodPut && !r.Open {
 					t.Errorf("nothing is said of whose {%s} may be asked for", name)
 				}
 			}

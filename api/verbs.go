@@ -42,6 +42,10 @@ type router struct {
 	trees map[string]*httprouter.Router // by verb, "" for plain paths
 }
 
+// qualifiedNode is the parameter that holds NODE of a peer's name ORG/NODE. ORG is then in stack_id,
+// because httprouter allows only one parameter name at each position.
+const qualifiedNode = "node"
+
 func newRouter(routes []Route) (*router, error) {
 	rt := &router{trees: make(map[string]*httprouter.Router)}
 	for i := range routes {
@@ -65,7 +69,9 @@ func (rt *router) add(r *Route) (err error) {
 		tree.RedirectTrailingSlash, tree.RedirectFixedPath, tree.HandleMethodNotAllowed = false, false, false
 		rt.trees[verb] = tree
 	}
-	pattern := strings.NewReplacer("{model_id}", "*model_id", "{name}.yaml", ":name", "{", ":", "}", "").Replace(path)
+	pattern := strings.NewReplacer(
+		"{model_id}", "*model_id", "{name}.yaml", ":name", "peers/{organization}/{stack_id}", "peers/:stack_id/:"+qualifiedNode, "{", ":", "}", "",
+	).Replace(path)
 	tree.Handle(r.Method, pattern, func(w http.ResponseWriter, _ *http.Request, _ httprouter.Params) {
 		w.(*match).route = r
 	})

@@ -47,6 +47,7 @@ const (
 	Offers            Feature = 6
 	PartnerMemory     Feature = 6 // memory that is separate for each partner
 	PeerChecks        Feature = 6
+	QualifiedTargets  Feature = 6 // route targets that name both an organisation and a node
 	RemoteFiles       Feature = 6 // files for partners and child agents
 	RemoteSchemas     Feature = 6 // output schemas of forwarded runs
 	RouteRedaction    Feature = 6

@@ -38,6 +38,7 @@ func (n *Node) features() map[string]bool {
 func (n *Node) newPlacer() *placement.Placer {
 	return placement.New(placement.Options{
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
+		Unmet:   n.federation.peers.Unmet,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
 	})
 }

@@ -94,7 +94,8 @@ func (c *Client) Peerings() *List[Peering] {
 	return &List[Peering]{c: c, path: "/v1/federation/peerings", plural: "peerings"}
 }
 
-// GetPeering returns one peering.
+// GetPeering returns one peering. Here and in the other methods, the other organisation's name may
+// take the place of the peering's id.
 func (c *Client) GetPeering(ctx context.Context, peeringID string) (*Peering, error) {
 	return get[Peering](ctx, c, "peering", "/v1/federation/peerings/{peering_id}", peeringID)
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -21,7 +22,13 @@ type KnownPeer struct {
 	PeeringID      string        `json:"peering_id"`
 	Address        string        `json:"address"` // HOST:PORT of its federation listener
 	Reason         string        `json:"reason"`  // why it isn't reachable or not usable
+	// Namesakes are set by GetPeer if the name is that of a member of the cluster, and also applies to
+	// these peers (ORG/NODE).
+	Namesakes []string `json:"namesakes,omitempty"`
 }
+
+// FullName returns ORG/NODE, which names the peer whatever other organisations call their nodes.
+func (p *KnownPeer) FullName() string { return p.Organization + "/" + p.StackID }
 
 // Agreement is what two nodes can do together.
 type Agreement struct {
@@ -54,9 +61,19 @@ func (c *Client) Peers() *List[KnownPeer] {
 	return &List[KnownPeer]{c: c, path: "/v1/federation/peers", plural: "peers"}
 }
 
-// GetPeer returns what is known about one peer.
-func (c *Client) GetPeer(ctx context.Context, stackID string) (*KnownPeer, error) {
-	return get[KnownPeer](ctx, c, "peer", "/v1/federation/peers/{stack_id}", stackID)
+// GetPeer returns what is known about one peer. name is ORG/NODE, NODE, or ORG for that organisation's
+// most available node. A name that applies to several other organisations' nodes is a conflict.
+func (c *Client) GetPeer(ctx context.Context, name string) (*KnownPeer, error) {
+	template, parts := peerPath(name)
+	return get[KnownPeer](ctx, c, "peer", template, parts...)
+}
+
+// peerPath returns the path template for a peer's name, and the values of its parameters.
+func peerPath(name string) (template string, parts []string) {
+	if parts = strings.SplitN(name, "/", 2); len(parts) == 2 {
+		return "/v1/federation/peers/{organization}/{stack_id}", parts
+	}
+	return "/v1/federation/peers/{stack_id}", parts
 }
 
 // Pong is the result of PingPeer.
@@ -69,7 +86,8 @@ type Pong struct {
 	FreeSlots    int     `json:"free_slots"`
 }
 
-// PingPeer makes the node contact a peer immediately, and returns the peer's answer.
-func (c *Client) PingPeer(ctx context.Context, stackID string) (*Pong, error) {
-	return change[Pong](ctx, c, http.MethodPost, "ping", "/v1/federation/peers/{stack_id}:ping", nil, stackID)
+// PingPeer makes the node contact a peer immediately, and returns the peer's answer. See GetPeer for name.
+func (c *Client) PingPeer(ctx context.Context, name string) (*Pong, error) {
+	template, parts := peerPath(name)
+	return change[Pong](ctx, c, http.MethodPost, "ping", template+":ping", nil, parts...)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -54,13 +53,15 @@ func arguments() map[string]completer {
 		"CALL":  openCalls,
 		"AGENT": listed(roleUser, (*client.Client).Agents, func(v *client.Agent) (string, string) { return v.ID, v.Name }),
 		"TOOL":  listed(roleUser, (*client.Client).Tools, func(v *client.Tool) (string, string) { return v.ID, cut(v.Description, 50) }),
-		"PEER":  listed(roleUser, (*client.Client).Peers, peer),
+		"PEER":  peerNames(true, true),
 		"MEMBER": listed(roleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) {
 			if p.Source != "member" {
 				return "", ""
 			}
 			return peer(p)
 		}),
+		"PEER_ORG":  peerNames(true, false),
+		"PEER_NODE": peerNames(false, true),
 		"NODE": func(_ context.Context, a *app, _ []string) ([]string, error) {
 			return deployed(a, func(o *fleet.Organization) (found []string) {
 				for _, n := range o.Nodes {
@@ -78,13 +79,39 @@ func arguments() map[string]completer {
 			return all.names(), err
 		},
 		"ROUTE":    listed(roleTenantAdmin, (*client.Client).Routes, func(v *client.Route) (string, string) { return v.ID, matches(v.Match) }),
-		"PEERING":  listed(rolePlatformAdmin, (*client.Client).Peerings, func(v *client.Peering) (string, string) { return v.ID, v.Organization + ", " + v.State }),
+		"PEERING":  listed(rolePlatformAdmin, (*client.Client).Peerings, peeringName),
 		"TENANT":   listed(rolePlatformAdmin, (*client.Client).Tenants, func(v *client.Tenant) (string, string) { return v.ID, v.Name }),
 		"SCHEDULE": listed(roleUser, (*client.Client).Schedules, func(v *client.Schedule) (string, string) { return v.ID, v.Cron }),
 		"WEBHOOK":  listed(roleTenantAdmin, (*client.Client).Webhooks, func(v *client.Webhook) (string, string) { return v.ID, v.URL }),
 		"FILE":     listed(roleUser, (*client.Client).Files, func(v *client.File) (string, string) { return v.ID, v.Name }),
 		"RULESET":  listed(roleTenantAdmin, (*client.Client).Rulesets, func(v *client.Ruleset) (string, string) { return v.ID, "" }),
 	}
+}
+
+// peerNames returns a completer for the known organisations, their nodes as ORG/NODE, or both.
+func peerNames(organizations, nodes bool) completer {
+	all := listed(roleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) { return p.FullName(), peerState(p) })
+	return func(ctx context.Context, a *app, args []string) (found []string, err error) {
+		names, err := all(ctx, a, args)
+		slices.Sort(names)
+		for _, name := range names {
+			if owner, _, _ := strings.Cut(name, "/"); organizations && !slices.Contains(found, owner) {
+				found = append(found, owner)
+			}
+		}
+		if nodes {
+			found = append(found, names...)
+		}
+		return found, err
+	}
+}
+
+// peeringName returns the organisation of a live peering, and the id of any other.
+func peeringName(p *client.Peering) (name, about string) {
+	if p.State == "active" || p.State == "suspended" {
+		return p.Organization, p.ID + ", " + p.State
+	}
+	return p.ID, p.Organization + ", " + p.State
 }
 
 // openCalls completes the calls of the run that is the argument before.
@@ -109,8 +136,8 @@ func deployed(a *app, names func(*fleet.Organization) []string) (found []string,
 
 // flagArguments says which flags take the same as an argument does.
 var flagArguments = map[string]string{
-	"context": "CONTEXT",
-	"agent":   "AGENT", "org": "ORG", "run": "RUN", "parent": "RUN", "to-stack": "PEER", "allow-tool": "TOOL", "deny-tool": "TOOL", "require-approval": "TOOL",
+	"agent": "AGENT", "org": "ORG", "run": "RUN", "parent": "RUN", "allow-tool": "TOOL", "deny-tool": "TOOL", "require-approval": "TOOL",
+	"to-stack": "PEER_NODE", "to-organization": "PEER_ORG", "context": "CONTEXT",
 }
 
 // flagValues lists the values of flags that have only a few.
@@ -132,8 +159,8 @@ func (a *app) complete(cmd *cobra.Command) {
 		if strings.ToUpper(name) != name || strings.HasPrefix(name, "(") || strings.HasPrefix(name, "--") {
 			break
 		}
-		if name == "NODE" { // of the deployment, unless the command is about others
-			name = cmp.Or(map[string]string{"peers": "PEER", "cluster": "MEMBER"}[cmd.Parent().Name()], name)
+		if name == "NODE" && cmd.Parent().Name() == "cluster" { // otherwise it is one of the deployment
+			name = "MEMBER"
 		}
 		takes = append(takes, known[name])
 	}

@@ -16,7 +16,7 @@ import (
 
 // peerings returns how peerings are printed, and which keys administer them.
 func peerings() resource[client.Peering] {
-	return resource[client.Peering]{id: "one peering id", read: rolePlatformAdmin, write: rolePlatformAdmin, print: peeringRows}
+	return resource[client.Peering]{id: "one organisation or peering id", read: rolePlatformAdmin, write: rolePlatformAdmin, print: peeringRows}
 }
 
 func (a *app) peeringCommand() *cobra.Command {
@@ -32,19 +32,21 @@ func (a *app) peeringCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "peering", Short: "Pair this cluster with another organisation's",
 			Long: `Pair this cluster with another organisation's. One side invites, the other accepts; from then on each trusts the other's
-CA. The other organisation may do nothing here until you grant it rights with "peering exports".`,
-			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering exports prg_01J... --tenant tnt_demo",
+CA. The other organisation may do nothing here until you grant it rights with "peering exports".
+
+PEERING is the other organisation's name, or the peering's id.`,
+			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering exports globex --tenant tnt_demo",
 		},
 		a.peeringInviteCommand(), a.peeringAcceptCommand(), a.peeringExportsCommand(), a.peeringAddressesCommand(), a.peeringTrustCommand(), a.peeringRevokeCommand(),
 		list.command(a, &cobra.Command{Use: "list", Short: "List peerings and open invitations", Example: "  agentos peering list"}),
 		peerings().get(a, &cobra.Command{
-			Use: "show PEERING", Short: "Show one peering: fingerprints, and what each may do", Example: "  agentos peering show prg_01J...",
+			Use: "show PEERING", Short: "Show one peering: fingerprints, and what each may do", Example: "  agentos peering show globex",
 		}, (*client.Client).GetPeering),
 		peerings().change(a, &cobra.Command{
-			Use: "suspend PEERING", Short: "Suspend a peering: nothing is sent either way until it is resumed", Example: "  agentos peering suspend prg_01J...",
+			Use: "suspend PEERING", Short: "Suspend a peering: nothing is sent either way until it is resumed", Example: "  agentos peering suspend globex",
 		}, (*client.Client).SuspendPeering),
 		peerings().change(a, &cobra.Command{
-			Use: "resume PEERING", Short: "Resume a suspended peering", Example: "  agentos peering resume prg_01J...",
+			Use: "resume PEERING", Short: "Resume a suspended peering", Example: "  agentos peering resume globex",
 		}, (*client.Client).ResumePeering),
 	)
 }
@@ -140,7 +142,7 @@ fingerprints are shown: compare them with the other side over another channel, o
 			if fingerprint == "" {
 				a.say("the fingerprint is not verified yet: compare %s with the other organisation's own; if it differs: agentos peering revoke %s --yes-really", p.Fingerprints.Theirs, p.ID)
 			}
-			a.say("next, grant it rights here: agentos peering exports %s --tenant THEIRS=OURS", p.ID)
+			a.say("next, grant it rights here: agentos peering exports %s --tenant THEIRS=OURS", plain(p.Organization))
 			return peerings().show(a, c, p)
 		},
 	}
@@ -237,10 +239,10 @@ func (a *app) peeringAddressesCommand() *cobra.Command {
 		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, or one of a load balancer in
 front of them. Use it when the organisation has moved and can't reach this cluster to report that itself. Whoever responds
 there must show a certificate of that organisation, as always.`,
-		Example: "  agentos peering addresses prg_01J... federation.globex.example:8421",
+		Example: "  agentos peering addresses globex federation.globex.example:8421",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return usage("%s needs a peering id and at least one HOST:PORT", cmd.CommandPath())
+				return usage("%s needs an organisation or a peering id, and at least one HOST:PORT", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -261,14 +263,14 @@ func (a *app) peeringRevokeCommand() *cobra.Command {
 		Short: "End a peering for good, or withdraw an invitation",
 		Long: `End a peering for good: its open connections are closed within 5 s at every node, and nothing is sent either way any more.
 The record stays. To work with that organisation again, both sides revoke the old peering and pair again.`,
-		Example: "  agentos peering revoke prg_01J... --yes-really",
+		Example: "  agentos peering revoke globex --yes-really",
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
 				return usage("revoking %s can't be undone; add --yes-really if you mean it, or suspend it instead", args[0])
 			}
 			return nil
 		},
-	}, rolePlatformAdmin, "one peering id", "revoked", (*client.Client).RevokePeering)
+	}, rolePlatformAdmin, "one organisation or peering id", "revoked", (*client.Client).RevokePeering)
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
 	return cmd
 }

@@ -15,8 +15,8 @@ func (a *app) peeringTrustCommand() *cobra.Command {
 organisation that replaces its CA tells its peers by itself. Use this if its key has leaked and you can't wait, or if its
 cluster was restored from a backup with an earlier CA. Request the file trust/ca.crt from a data directory there, and
 compare the fingerprint over another channel. Grants and runs stay.`,
-		Example: "  agentos peering trust prg_01J... --ca globex-ca.crt --expect-fingerprint 3f9a…",
-		Args:    exactly(1, "one peering id"),
+		Example: "  agentos peering trust globex --ca globex-ca.crt --expect-fingerprint 3f9a…",
+		Args:    exactly(1, "one organisation or peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if file == "" {
 				return usage("%s needs the certificates: --ca FILE", cmd.CommandPath())

@@ -15,8 +15,10 @@ func (a *app) peersCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "peers", Short: "Inspect other organisations' nodes and what was negotiated with them",
 			Long: `Inspect the known nodes: those of paired organisations, and those of the cluster itself. The commands show what the called
-node knows; only ping contacts the peer.`,
-			Example: "  agentos peers list\n  agentos peers show stk_globex_node_01\n  agentos peers compare stk_globex_node_01 stk_initech_node_01",
+node knows; only ping contacts the peer.
+
+A peer is named ORG/NODE, ORG for that organisation's most available node, or NODE if no other organisation has a node of that name.`,
+			Example: "  agentos peers list\n  agentos peers show globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",
 		},
 		a.peersListCommand(), a.peersShowCommand(), a.peersCompareCommand(), a.peersPingCommand(),
 	)
@@ -53,16 +55,16 @@ of. Runs can go to a node that is usable. Addresses that don't respond are named
 
 func (a *app) peersShowCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "show NODE",
+		Use:   "show PEER",
 		Short: "Show a peer's capabilities, the agreement with it, and what is missing",
 		Long: `Show the capabilities that a peer reports, what was negotiated with it, how old that is, and why each missing capability is
-missing. The exit code is 0 whatever it shows.`,
-		Example: "  agentos peers show stk_globex_node_01\n  agentos peers show stk_globex_node_01 --output json",
+missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
+		Example: "  agentos peers show globex\n  agentos peers show globex/stk_globex_node_01 --output json",
 		Args:    exactly(1, "one peer"),
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-			p, err := c.GetPeer(cmd.Context(), args[0])
+			p, err := a.getPeer(cmd.Context(), c, args[0])
 			if err != nil {
-				return nodesOf(cmd.Context(), c, args[0], err)
+				return err
 			}
 			if a.output == "json" {
 				return a.json(c.body())
@@ -94,18 +96,18 @@ func (a *app) showMissing(p *client.KnownPeer) error {
 
 func (a *app) peersPingCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "ping NODE",
+		Use:   "ping PEER",
 		Short: "Let the node contact a peer now, and show how long that took",
 		Long: `Let the node contact a peer over the connection that runs would take, and show how long that took. If the peer doesn't
 respond, the error contains its address and the reason.`,
-		Example: "  agentos peers ping stk_globex_node_01",
+		Example: "  agentos peers ping globex\n  agentos peers ping globex/stk_globex_node_01",
 		Args:    exactly(1, "one peer"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a.pinged = args[0]
 			return a.with(roleUser, func(c *conn) error {
 				pong, err := c.PingPeer(cmd.Context(), args[0])
 				if err != nil {
-					return notInForce(cmd.Context(), c, args[0], nodesOf(cmd.Context(), c, args[0], err))
+					return notInForce(cmd.Context(), c, args[0], err)
 				}
 				if a.output == "json" {
 					return a.json(c.body())
@@ -143,22 +145,12 @@ func notInForce(ctx context.Context, c *conn, stackID string, err error) error {
 	return &codedError{code: exitUnreachable, err: fmt.Errorf("%s was not contacted: the peering with %s is %s", plain(stackID), plain(p.Organization), p.State), hint: hint}
 }
 
-// nodesOf returns err; if name is an organisation and not a node, it adds a hint that lists the organisation's nodes.
-func nodesOf(ctx context.Context, c *conn, name string, err error) error {
-	if !fault.Is(err, fault.NotFound) {
-		return err
+// getPeer returns the peer that an argument names, and warns if the name also applies to others.
+func (a *app) getPeer(ctx context.Context, c *conn, name string) (*client.KnownPeer, error) {
+	p, err := c.GetPeer(ctx, name)
+	if err == nil && len(p.Namesakes) > 0 {
+		a.say("warning: the name %s is ambiguous: this is %s, of this cluster; for another, use %s",
+			plain(name), plain(p.FullName()), plain(fault.Enumerate(p.Namesakes)))
 	}
-	var nodes []string
-	for p, listErr := range c.Peers().All(ctx) {
-		if listErr != nil {
-			return err
-		}
-		if strings.EqualFold(p.Organization, name) || p.TrustDomain == name {
-			nodes = append(nodes, plain(p.StackID))
-		}
-	}
-	if len(nodes) == 0 {
-		return err
-	}
-	return &codedError{code: exitNotFound, err: err, hint: plain(name) + " is an organisation; its nodes are " + strings.Join(nodes, ", ")}
+	return p, err
 }

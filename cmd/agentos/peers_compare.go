@@ -138,16 +138,16 @@ func yes(is bool, why string) string {
 
 func (a *app) peersCompareCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "compare NODE NODE",
+		Use:     "compare PEER PEER",
 		Short:   "Show two peers side by side, with a mark where they differ",
-		Example: "  agentos peers compare stk_globex_node_01 stk_initech_node_01",
+		Example: "  agentos peers compare globex initech\n  agentos peers compare globex/agentos-0 globex/agentos-1",
 		Args:    exactly(2, "two peers"),
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
 			var both [2]*client.KnownPeer
 			var err error
-			for i, stackID := range args {
-				if both[i], err = c.GetPeer(cmd.Context(), stackID); err != nil {
-					return nodesOf(cmd.Context(), c, stackID, err)
+			for i, name := range args {
+				if both[i], err = a.getPeer(cmd.Context(), c, name); err != nil {
+					return err
 				}
 			}
 			rows := sideBySide(both)

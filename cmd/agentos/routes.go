@@ -79,6 +79,8 @@ func targets(list []client.RouteTarget) string {
 		switch {
 		case t.Local:
 			parts[i] = "local"
+		case t.StackID != "" && t.Organization != "":
+			parts[i] = t.Organization + "/" + t.StackID
 		case t.StackID != "":
 			parts[i] = "node " + t.StackID
 		default:
@@ -113,8 +115,8 @@ func (a *app) routesPutCommand(routes resource[client.Route]) *cobra.Command {
 		Short: "Create or replace a route",
 		Long: `Create or replace a route: by flags, or from a JSON or YAML file with its members (match, targets, lost_after_ms, …),
 bare or under "route", as "routes show --output json" prints it. --to names where runs go and may be repeated: an
-organisation, "node:NODE", or "local", each with "=WEIGHT" for its share of the runs, 1 when left out; a target of weight 0
-takes only what no other can.`,
+organisation, "ORG/NODE", "node:NODE", or "local", each with "=WEIGHT" for its share of the runs, 1 when left out; a target
+of weight 0 takes only what no other can.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
   agentos routes put rte_canary --label team=red --to local=95 --to globex=5
   agentos routes put rte_eu --file route.yaml`,
@@ -139,7 +141,11 @@ takes only what no other can.`,
 	}
 	flags := cmd.Flags()
 	fileFlag(cmd, &f.file, "JSON or YAML file")
-	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORGANISATION, node:NODE or local, with =WEIGHT; may be repeated")
+	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
+	_ = cmd.RegisterFlagCompletionFunc("to", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		found, directive := a.suggest(cmd, peerNames(true, true), nil)
+		return append(found, "local"), directive
+	})
 	flags.StringVar(&f.agent, "agent", "", "match runs of this agent")
 	flags.StringArrayVar(&f.labels, "label", nil, "match runs with this label, KEY=VALUE; may be repeated")
 	flags.StringVar(&f.tier, "tier", "", "match runs of this model tier")
@@ -186,7 +192,7 @@ func (a *app) routeOf(cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	return v, nil
 }
 
-// targetFlag parses a target: ORGANISATION, node:NODE or local, with =WEIGHT.
+// targetFlag parses a target: ORG, ORG/NODE, node:NODE or local, with =WEIGHT.
 func targetFlag(text string) (t client.RouteTarget, err error) {
 	name, share, weighted := strings.Cut(text, "=")
 	if weighted {
@@ -197,9 +203,12 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 		t.Weight = &weight
 	}
 	stack, node := strings.CutPrefix(name, "node:")
+	owner, owned, qualified := strings.Cut(stack, "/")
 	switch {
-	case name == "" || node && stack == "":
-		return t, usage("--to is %q, which is not ORGANISATION, node:NODE or local", text)
+	case owner == "" || qualified && owned == "":
+		return t, usage("--to is %q, which is not ORG, ORG/NODE, node:NODE or local", text)
+	case qualified:
+		t.Organization, t.StackID = owner, owned
 	case node:
 		t.StackID = stack
 	case name == "local":

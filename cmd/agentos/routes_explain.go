@@ -57,7 +57,7 @@ chosen; others that pass every check are tried after it.`,
 	flags.StringVar(&f.user, "user", "", "user of the run, for runs without a session")
 	flags.StringVar(&f.region, "region", "", "region that the run is bound to")
 	flags.StringVar(&f.class, "class", "", "class of the run's data: public, internal, confidential or restricted")
-	flags.StringVar(&f.selector.StackID, "to-stack", "", "request this node")
+	flags.StringVar(&f.selector.StackID, "to-stack", "", "request this node: NODE or ORG/NODE")
 	flags.StringVar(&f.selector.Organization, "to-organization", "", "request this organisation")
 	flags.StringVar(&f.selector.Region, "to-region", "", "request a node of this region")
 	flags.StringArrayVar(&f.selector.RequiredCapabilities, "capability", nil, "capability that the node must have; may be repeated")
@@ -72,7 +72,7 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 	}
 	target, route := "nowhere", "none matches"
 	if e.Decision.Target != nil {
-		target = *e.Decision.Target
+		target = chosenName(*e.Decision.Target, e.Candidates)
 	}
 	if e.Decision.RouteID != nil {
 		route = *e.Decision.RouteID
@@ -99,6 +99,26 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 		}
 	}
 	return t.flush()
+}
+
+// chosenName returns the name of the chosen node, as ORG/NODE if another candidate has the same one.
+func chosenName(stackID string, candidates []client.Candidate) string {
+	i := slices.IndexFunc(candidates, func(c client.Candidate) bool { return c.Chosen })
+	if i < 0 {
+		return stackID
+	}
+	return candidateName(&candidates[i], candidates)
+}
+
+// candidateName returns the shortest name that distinguishes c from the other candidates.
+func candidateName(c *client.Candidate, candidates []client.Candidate) string {
+	namesake := func(other client.Candidate) bool {
+		return other.StackID == c.StackID && other.Organization != c.Organization
+	}
+	if c.StackID == "" || slices.ContainsFunc(candidates, namesake) {
+		return strings.TrimSuffix(c.Organization+"/"+c.StackID, "/")
+	}
+	return c.StackID
 }
 
 // judged says whether a run goes to a candidate, with the reasons against it, or else those for it.

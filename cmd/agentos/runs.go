@@ -125,11 +125,11 @@ func waitsFor(r *client.Run) string {
 	switch w.For {
 	case "peer":
 		if r.StartedAt != nil {
-			return p.Organization + ", which has started it and does not respond; agentos peers show " + p.StackID
+			return p.Organization + ", which has started it and does not respond; agentos peers show " + p.Organization
 		}
 		return p.Organization + ", which " + map[string]string{
 			"held": "does not have it yet", "offered": "has not responded to the request", "accepted": "has it and has not started it",
-		}[p.Phase] + "; agentos peers show " + p.StackID
+		}[p.Phase] + "; agentos peers show " + p.Organization
 	case "worker":
 		what = "a node with a free slot"
 		if w.Region != "" {

@@ -183,14 +183,14 @@ func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 
 func (a *app) printDryRun(c *conn, d *client.DryRun) error {
 	return a.print(c, func(t *table) {
-		t.row("would run at", cmp.Or(d.Decision.Target, "nowhere"))
+		t.row("would run at", chosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
 		if t.screen > 0 {
 			groupRows(t, d.Candidates)
 			d.Candidates = nil
 		}
 		for _, candidate := range d.Candidates {
 			for _, r := range candidate.Reasons {
-				t.row(candidate.StackID, fmt.Sprintf("%s: %s %s", r.Check, map[bool]string{true: "ok", false: "NO"}[r.OK], r.Detail))
+				t.row(candidateName(&candidate, d.Candidates), fmt.Sprintf("%s: %s %s", r.Check, map[bool]string{true: "ok", false: "NO"}[r.OK], r.Detail))
 			}
 		}
 		if d.PolicyOutcome != nil {

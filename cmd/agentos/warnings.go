@@ -11,7 +11,12 @@ import (
 // warnOfRoute warns of probable mistakes in a route that was just put. They are only warnings, because a route may be created
 // before the peering and the agent that it is for.
 func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
-	orgs, stacks := map[string]bool{}, map[string]bool{}
+	orgs, owners := map[string]bool{}, map[string][]string{} // owners are the organisations, by the names of their nodes
+	add := func(organization, stackID string) {
+		if orgs[organization] = true; !slices.Contains(owners[stackID], organization) {
+			owners[stackID] = append(owners[stackID], organization)
+		}
+	}
 	for page, err := range c.Peers().Pages(ctx) {
 		var away []client.AwayPeer
 		if err != nil || page.Beside("unreachable", &away) != nil {
@@ -19,19 +24,24 @@ func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
 		}
 		for _, p := range page.Items {
 			if p.State != "revoked" {
-				orgs[p.Organization], stacks[p.StackID] = true, true
+				add(p.Organization, p.StackID)
 			}
 		}
 		for _, p := range away {
-			orgs[p.Organization], stacks[p.StackID] = true, true
+			add(p.Organization, p.StackID)
 		}
 	}
 	strange := false
 	for _, t := range r.Targets {
-		switch {
-		case t.StackID != "" && !stacks[t.StackID]:
+		switch known := owners[t.StackID]; {
+		case t.StackID != "" && t.Organization == "" && len(known) > 1:
+			forms := strings.Join(known, "/"+t.StackID+", ") + "/" + t.StackID
+			a.say("warning: the name %s is ambiguous, so the route %s sends nothing to another organisation's node of that name; use one of %s",
+				plain(t.StackID), plain(r.ID), plain(forms))
+		case t.StackID != "" && (len(known) == 0 || t.Organization != "" && !slices.Contains(known, t.Organization)):
 			strange = true
-			a.say("warning: no node %s is known here; until there is one, the route %s sends nothing there (agentos peers list)", plain(t.StackID), plain(r.ID))
+			a.say("warning: no node %s is known here; until there is one, the route %s sends nothing there (agentos peers list)",
+				plain(strings.TrimPrefix(t.Organization+"/"+t.StackID, "/")), plain(r.ID))
 		case t.StackID == "" && !t.Local && !orgs[t.Organization]:
 			strange = true
 			a.say("warning: this cluster is not paired with an organisation %s; until it is, the route %s sends nothing there (agentos peers list)", plain(t.Organization), plain(r.ID))

@@ -92,18 +92,18 @@ func TestDirectory_moved(t *testing.T) {
 		s := &stub{info: globexInfo, caps: offered, at: "new:8421"}
 		w := newWorld(t, s)
 		pass(time.Minute)
-		if _, ok := w.peers.Get("stk_g"); ok {
+		if _, ok := w.get("stk_g"); ok {
 			t.Fatal("found without having been told where")
 		}
 		w.peers.RecordCall("prg_other", "new:8421")
 		w.peers.RecordCall("prg_1", "new:8421", "nonsense")
 		pass(time.Minute)
-		if _, ok := w.peers.Get("stk_g"); ok {
+		if _, ok := w.get("stk_g"); ok {
 			t.Fatal("found by a name from somebody else, or in a malformed list")
 		}
 		w.peers.RecordCall("prg_1", "new:8421")
 		pass(time.Second)
-		if p, ok := w.peers.Get("stk_g"); !ok || !p.Reachable || p.Address != "new:8421" || len(w.peers.Unreachable()) != 0 {
+		if p, ok := w.get("stk_g"); !ok || !p.Reachable || p.Address != "new:8421" || len(w.peers.Unreachable()) != 0 {
 			t.Errorf("%+v, unreachable %+v", p, w.peers.Unreachable())
 		}
 		if p, _ := w.peerings.ByID("prg_1"); !slices.Equal(p.Addresses, []string{"new:8421"}) {

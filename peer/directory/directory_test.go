@@ -46,7 +46,7 @@ func TestDirectory_skew(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, &stub{info: globexInfo, caps: c.caps})
 				pass(time.Second)
-				p, ok := w.peers.Get("stk_g")
+				p, ok := w.get("stk_g")
 				if !ok || !p.Reachable || p.Agreement == nil || p.State != registry.PeerAdmitted || p.Source != registry.FromPeering {
 					t.Fatalf("%+v, %v", p, w.peers.Unreachable())
 				}
@@ -94,7 +94,7 @@ func TestDirectory_paused(t *testing.T) {
 		w.peers.Subscribe(func() { changes++ })
 		links.stop.Store(true)
 		pass(2 * time.Minute)
-		if p, _ := w.peers.Get("stk_g"); !p.Reachable || changes != 1 || links.resumed.Load() == 0 {
+		if p, _ := w.get("stk_g"); !p.Reachable || changes != 1 || links.resumed.Load() == 0 {
 			t.Errorf("reachable %t, after %d changes: %s", p.Reachable, changes-1, p.Reason)
 		}
 	})
@@ -122,12 +122,12 @@ func TestDirectory_polls(t *testing.T) {
 			s.headers.Set("X-AgentOS-Free-Slots", "0")
 			s.headers.Set("X-AgentOS-Ready", "false")
 		})
-		if p, _ := w.peers.Get("stk_g"); !p.Ready || p.FreeSlots != 3 {
+		if p, _ := w.get("stk_g"); !p.Ready || p.FreeSlots != 3 {
 			t.Errorf("ready %t, free %d", p.Ready, p.FreeSlots)
 		}
 		index := w.store.Status().Applied
 		pass(10 * time.Second)
-		if p, _ := w.peers.Get("stk_g"); p.Ready || p.FreeSlots != 0 {
+		if p, _ := w.get("stk_g"); p.Ready || p.FreeSlots != 0 {
 			t.Errorf("ready %t, free %d", p.Ready, p.FreeSlots)
 		}
 		if now := w.store.Status().Applied; now != index {
@@ -146,12 +146,12 @@ func TestDirectory_polls(t *testing.T) {
 			}
 		})
 		away := w.peers.Unreachable()
-		if p, _ := w.peers.Get("stk_g"); p.Reachable || p.Reason == "" || p.Capabilities == nil || p.Agreement == nil || len(away) != 1 || away[0].StackID != "stk_g" {
+		if p, _ := w.get("stk_g"); p.Reachable || p.Reason == "" || p.Capabilities == nil || p.Agreement == nil || len(away) != 1 || away[0].StackID != "stk_g" {
 			t.Errorf("%+v, %+v", p, away)
 		}
 		s.change(func() { s.down = false })
 		pass(31 * time.Second)
-		if p, _ := w.peers.Get("stk_g"); !p.Reachable || len(w.peers.Unreachable()) != 0 {
+		if p, _ := w.get("stk_g"); !p.Reachable || len(w.peers.Unreachable()) != 0 {
 			t.Errorf("back: %+v", p)
 		}
 	})
@@ -180,7 +180,7 @@ func TestDirectory_keeps(t *testing.T) {
 		s.change(func() { s.down = true })
 		w.open()
 		pass(5 * time.Second)
-		if p, ok := w.peers.Get("stk_g"); !ok || p.Reachable || p.Capabilities == nil || len(p.Capabilities.Grants) != 1 || !p.Agreement.Usable {
+		if p, ok := w.get("stk_g"); !ok || p.Reachable || p.Capabilities == nil || len(p.Capabilities.Grants) != 1 || !p.Agreement.Usable {
 			t.Errorf("after a restart: %+v", p)
 		}
 		_, _, err := w.peering.SetState.Do(t.Context(), w.store, "", registry.PeeringStateChange{ID: "cmd_2", PeeringID: "prg_1", State: registry.PeeringSuspended})
@@ -195,7 +195,7 @@ func TestDirectory_keeps(t *testing.T) {
 				t.Errorf("a suspended peering's listener was polled %d times", len(s.asked))
 			}
 		})
-		if p, _ := w.peers.Get("stk_g"); p.State != registry.PeerSuspended || p.Reachable || p.Reason == "" {
+		if p, _ := w.get("stk_g"); p.State != registry.PeerSuspended || p.Reachable || p.Reason == "" {
 			t.Errorf("suspended: %+v", p)
 		}
 	})
@@ -269,7 +269,7 @@ func TestDirectory_called(t *testing.T) {
 		pass(2 * time.Second)
 		w.peers.RecordCall("prg_1")
 		pass(100 * time.Millisecond)
-		if p, _ := w.peers.Get("stk_g"); !p.Reachable || len(w.peers.Unreachable()) != 0 {
+		if p, _ := w.get("stk_g"); !p.Reachable || len(w.peers.Unreachable()) != 0 {
 			t.Errorf("back, and calling: %+v", p)
 		}
 		s.change(func() { s.asked = nil })
@@ -349,7 +349,7 @@ func TestDirectory_nothing(t *testing.T) {
 		if now := w.store.Status().Applied; now != index {
 			t.Errorf("%d changes in a minute without any", now-index)
 		}
-		if p, _ := w.peers.Get("stk_g"); p.Capabilities == nil || p.Capabilities.Agents == nil {
+		if p, _ := w.get("stk_g"); p.Capabilities == nil || p.Capabilities.Agents == nil {
 			t.Errorf("a peer without agents doesn't tell which it has: %+v", p.Capabilities)
 		}
 	})

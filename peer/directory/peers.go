@@ -28,6 +28,8 @@ type Unreachable struct {
 type index struct {
 	known []*relation // those that have known nodes, by organisation and peering id
 	keys  []string    // "STACK_ID/PEERING_ID" of all nodes, sorted
+	// unmet are the live peerings without a known node, by organisation.
+	unmet map[string]*relation
 }
 
 // find returns the index. The caller must hold d.mu.
@@ -35,10 +37,12 @@ func (d *Directory) find() *index {
 	if d.index != nil {
 		return d.index
 	}
-	x := &index{}
+	x := &index{unmet: make(map[string]*relation)}
 	for _, r := range d.relations {
 		if len(r.peers) > 0 {
 			x.known = append(x.known, r)
+		} else if r.peering != nil && r.peering.Live() {
+			x.unmet[r.peering.Organization] = r
 		}
 		for i := range r.peers {
 			x.keys = append(x.keys, r.peers[i].StackID+"/"+r.peers[i].PeeringID)
@@ -189,16 +193,6 @@ func (d *Directory) Count() (reachable, unreachable int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.reachable, d.unreachable
-}
-
-// Get returns one node, of another organisation or of this cluster.
-func (d *Directory) Get(stackID string) (registry.Peer, bool) {
-	for _, list := range [][]registry.Peer{d.o.Members(), d.ByName(nil, []string{stackID})} {
-		if i := slices.IndexFunc(list, func(p registry.Peer) bool { return p.StackID == stackID }); i >= 0 {
-			return list[i], true
-		}
-	}
-	return registry.Peer{}, false
 }
 
 // RecordCall reports that a node of the peering has called this cluster, or has answered an extra request. Those of the peering's

@@ -21,14 +21,20 @@ type PingResult struct {
 	FreeSlots    int     `json:"free_slots"`
 }
 
-// Ping asks a peer for its identity now, and returns how long the answer took.
-func (d *Directory) Ping(ctx context.Context, stackID string) (*PingResult, error) {
-	p, ok := d.Get(stackID)
+// Ping asks a peer for its identity now, and returns how long the answer took. See Find for the name.
+func (d *Directory) Ping(ctx context.Context, name string) (*PingResult, error) {
+	p, namesakes, err := d.Find(name)
+	if unmet, ok := d.Unmet(name); ok && fault.Is(err, fault.NotFound) {
+		p, err = unmet, nil
+	}
 	switch {
-	case !ok:
-		return nil, fault.New(fault.NotFound, "There is no peer %q.", stackID)
+	case err != nil:
+		return nil, err
+	case len(namesakes) > 0:
+		return nil, fault.Invalid("stack_id", "%s is a member of this cluster; to ping a peer of that name, use %s.",
+			name, fault.Enumerate(namesakes)).With("candidates", namesakes)
 	case p.PeeringID == "":
-		return nil, fault.Invalid("stack_id", "%s is a member of this cluster; 'agentos cluster status' says how it is.", stackID)
+		return nil, fault.Invalid("stack_id", "%s is a member of this cluster; 'agentos cluster status' says how it is.", p.StackID)
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)

@@ -141,3 +141,9 @@ func caps(contract, supports string) string {
 }
 
 const allOf = `{"runs_forward":true,"origin_run_ids":true,"events.stream":true,"tenant_isolation":true}`
+
+// get returns the node with a name, and whether there is exactly one.
+func (w *world) get(name string) (registry.Peer, bool) {
+	p, _, err := w.peers.Find(name)
+	return p, err == nil
+}

@@ -138,10 +138,10 @@ func withoutBundle(p registry.Peering) *registry.Peering {
 	return &p
 }
 
-// Get reads one peering.
-func (s *Service) Get(ctx context.Context, r storage.Read, peeringID string) (p *registry.Peering, index uint64, err error) {
+// Get reads one peering, by its id or by the other organisation's name.
+func (s *Service) Get(ctx context.Context, r storage.Read, name string) (p *registry.Peering, index uint64, err error) {
 	err = storage.Find(ctx, s.o.Store, r, func(snap storage.Snapshot) error {
-		one, err := registry.GetPeering(snap, peeringID)
+		one, err := registry.FindPeering(snap, name)
 		if err == nil {
 			err = one.ReadBudgets(snap, time.Now())
 		}

@@ -95,9 +95,10 @@ func (d *decision) checkRules(o *option) {
 	switch {
 	case d.route != nil && o.led:
 		o.check("route", true, "", "The route %s leads here.", d.route.ID)
-	case d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.StackID == o.StackID }):
+	case d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.StackID == o.StackID && !t.qualified() }):
 		o.led = true
-		o.check("route", false, "route:"+o.StackID, "The route %s names this node, and nodes of several organisations have the name: name the organisation instead.", d.route.ID)
+		o.check("route", false, "route:"+o.StackID, "The route %s names this node, and nodes of several organisations have the name: use %s or %s/%s.",
+			d.route.ID, o.Organization, o.Organization, o.StackID)
 	case d.route != nil:
 		o.check("route", false, "", "The route %s is the one for this run, and it doesn't lead here.", d.route.ID)
 	case d.free:
@@ -112,7 +113,7 @@ func (d *decision) checkRules(o *option) {
 	if s.StackID != "" {
 		o.named = o.named || s.StackID == o.StackID
 		if s.StackID != o.StackID || s.Organization == "" && d.namesake(o) {
-			off = append(off, "stack_id "+s.StackID+one(s.StackID == o.StackID))
+			off = append(off, "stack_id "+s.StackID+ambiguity(s.StackID, o))
 		}
 	}
 	if s.Organization != "" && s.Organization != o.Organization {
@@ -127,10 +128,10 @@ func (d *decision) checkRules(o *option) {
 	}
 }
 
-// one returns an addition for a selector whose node name is correct but ambiguous.
-func one(right bool) string {
-	if right {
-		return ", which is the name of several organisations' nodes, without saying whose"
+// ambiguity returns an addition for a selector whose node name is correct but ambiguous.
+func ambiguity(stackID string, o *option) string {
+	if stackID == o.StackID {
+		return ", which is the name of several organisations' nodes; this one is " + o.Organization + "/" + o.StackID
 	}
 	return ""
 }
@@ -265,7 +266,7 @@ func (d *decision) checkLoad(o *option, p *Peer) {
 		o.check("live", true, "", "It answers, but takes no new runs at the moment; a run would wait for it.")
 	default:
 		o.idle = 3
-		o.check("live", true, "", "It doesn't answer at the moment%s; a run would wait for it.", because(p.Reason))
+		o.check("live", true, "", "It doesn't answer at the moment%s; a run would wait while it is unreachable.", because(p.Reason))
 	}
 }
 

@@ -3,6 +3,7 @@ package placement
 import (
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -27,6 +28,11 @@ func Define(reg *storage.Registry) *Commands {
 		targets := make([]string, len(p.Route.Targets))
 		for i := range p.Route.Targets {
 			targets[i] = p.Route.Targets[i].name()
+			if p.Route.Targets[i].qualified() { // an earlier release would ignore the organisation
+				if err := feature.QualifiedTargets.Require(tx); err != nil {
+					return routePut{}, err
+				}
+			}
 		}
 		created, err := c.table.Put(tx, p.By, &p.Route, map[string]any{"targets": targets})
 		return routePut{Route: p.Route, Created: created}, err

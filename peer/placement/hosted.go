@@ -47,12 +47,12 @@ func (p *Placer) RemoteAgents(ctx context.Context, by *tenancy.Auth) ([]RemoteAg
 			leads = append(leads, l)
 		}
 	}
-	versions := make(map[[2]string]string)
+	versions := make(map[[3]string]string) // by organisation, node and agent
 	for i := range peers {
 		if c := peers[i].Capabilities; c != nil {
 			for _, a := range c.Agents {
 				names[a.ID] = true
-				versions[[2]string{peers[i].StackID, a.ID}] = a.Version
+				versions[[3]string{peers[i].Organization, peers[i].StackID, a.ID}] = a.Version
 			}
 		}
 	}
@@ -62,7 +62,7 @@ func (p *Placer) RemoteAgents(ctx context.Context, by *tenancy.Auth) ([]RemoteAg
 		if len(h.Hosts) == 0 {
 			continue
 		}
-		h.Version = versions[[2]string{h.Hosts[0].StackID, agentID}]
+		h.Version = versions[[3]string{h.Hosts[0].Organization, h.Hosts[0].StackID, agentID}]
 		if list = append(list, h); len(list) == maxHosted {
 			break
 		}

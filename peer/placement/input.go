@@ -16,6 +16,8 @@ type Input struct {
 	Routes []*Route
 	Here   Here
 	Peers  []Peer
+	// Unmet are paired organisations none of whose nodes has ever answered. They only serve to explain.
+	Unmet []registry.Peer
 }
 
 // Here describes this cluster, as seen from one of its nodes.

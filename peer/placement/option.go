@@ -29,6 +29,7 @@ type option struct {
 	spare  bool // weight 0: takes only runs that no other place can take
 	score  float64
 	draw   float64
+	tie    float64 // decides between nodes of one name, whose draws are equal
 }
 
 // compare orders options by preference, the best first.
@@ -41,7 +42,7 @@ func (o *option) compare(p *option) int {
 	}
 	return cmp.Or(
 		cmp.Compare(o.idle, p.idle), order(!o.second, !p.second), order(!o.spare, !p.spare), cmp.Compare(o.score, p.score),
-		order(o.local, p.local), cmp.Compare(o.draw, p.draw), o.byName(p),
+		order(o.local, p.local), cmp.Compare(o.draw, p.draw), cmp.Compare(o.tie, p.tie), o.byName(p),
 	)
 }
 
@@ -68,6 +69,9 @@ func (d *decision) option(p *Peer) *option {
 		o.target.ClusterID = p.Peering.ClusterID
 	}
 	o.draw = d.draw("node/" + o.StackID)
+	if d.free { // otherwise the targets' scores differ
+		o.tie = d.draw("organization/" + o.Organization)
+	}
 	if p.Agreement != nil {
 		o.target.FinalAck, o.target.Waiting = slices.Contains(p.Agreement.Features, finalAck), slices.Contains(p.Agreement.Features, runWaiting)
 	}
@@ -95,7 +99,7 @@ func (d *decision) weigh(o *option) bool {
 	led := false
 	for i := range d.route.Targets {
 		t := &d.route.Targets[i]
-		if !t.leads(o) || t.StackID != "" && d.namesake(o) {
+		if !t.leads(o) || t.StackID != "" && !t.qualified() && d.namesake(o) {
 			continue
 		}
 		w := t.weight()
@@ -143,7 +147,7 @@ func (t *Target) leads(o *option) bool {
 	case t.Local:
 		return o.local
 	case t.StackID != "":
-		return t.StackID == o.StackID
+		return t.StackID == o.StackID && (t.Organization == "" || t.Organization == o.Organization)
 	}
 	return t.Organization == o.Organization
 }
@@ -152,21 +156,4 @@ func (t *Target) leads(o *option) bool {
 func (d *decision) draw(name string) float64 {
 	sum := sha256.Sum256([]byte(d.key + "\x00" + name))
 	return (float64(binary.BigEndian.Uint64(sum[:8])>>11) + 1) / (1 << 53)
-}
-
-// unknown adds the route's targets for which no node is known, as failed options.
-func (d *decision) unknown() {
-	if d.route == nil {
-		return
-	}
-	for i := range d.route.Targets {
-		t := &d.route.Targets[i]
-		if t.Local || slices.ContainsFunc(d.options, t.leads) {
-			continue
-		}
-		o := &option{Candidate: run.Candidate{StackID: t.StackID, Organization: t.Organization, Reasons: []run.Reason{}}, ok: true, led: true}
-		o.check("route", true, "", "The route %s leads here.", d.route.ID)
-		o.check("peering", false, "peering:"+t.Organization+t.StackID, "No peer of that name is known.")
-		d.options = append(d.options, o)
-	}
 }

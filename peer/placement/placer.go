@@ -40,13 +40,15 @@ type Agents interface {
 
 var _ Agents = (*agent.Catalog)(nil)
 
-// Options configure a Placer. All fields are required.
+// Options configure a Placer. All fields but Unmet are required.
 type Options struct {
 	Routes   *Routes
 	Agents   Agents
 	Nodes    Nodes
 	Peers    Peers
 	Peerings Peerings
+	// Unmet describes a paired organisation none of whose nodes has ever answered, from memory.
+	Unmet func(organization string) (registry.Peer, bool)
 	// StackID is this node's id, Organization its organisation's name, and Supports its features.
 	StackID, Organization string
 	Supports              func() map[string]bool
@@ -146,8 +148,10 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		return nil, err
 	}
 	made := Decide(in)
-	if !complete && !made.found() {
-		in.Peers = p.withOthers(in.Peers, maxCandidates) // the refusal names them too
+	if a.Explain || !made.found() {
+		if in.Unmet = p.unmet(a, routes); !complete {
+			in.Peers = p.withOthers(in.Peers, maxCandidates) // the refusal names them too
+		}
 		made = Decide(in)
 	}
 	return made, nil

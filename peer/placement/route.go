@@ -62,7 +62,7 @@ type Match struct {
 	RequiredCapabilities []string `json:"required_capabilities,omitempty"`
 }
 
-// Target is a place that a route leads to: exactly one of a node, an organisation, or this cluster.
+// Target is a place that a route leads to: a node, an organisation, a node of an organisation, or this cluster.
 type Target struct {
 	StackID      string `json:"stack_id,omitempty"`
 	Organization string `json:"organization,omitempty"`
@@ -81,11 +81,31 @@ func (t *Target) weight() int {
 	return *t.Weight
 }
 
+// qualified reports whether the target names both a node and its organisation.
+func (t *Target) qualified() bool { return t.StackID != "" && t.Organization != "" }
+
+// SplitName moves ORG from a stackID of the form ORG/NODE to organization. Errors name field.
+func SplitName(field string, organization, stackID *string) error {
+	owner, node, qualified := strings.Cut(*stackID, "/")
+	switch {
+	case !qualified:
+		return nil
+	case !id.Valid(owner) || !id.Valid(node):
+		return fault.Invalid(field, "A node is named NODE or ORG/NODE, each part with 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+	case *organization != "" && *organization != owner:
+		return fault.Invalid(field, "stack_id names a node of %s, and organization names another organisation.", owner)
+	}
+	*organization, *stackID = owner, node
+	return nil
+}
+
 // name returns a name that identifies the target within its route.
 func (t *Target) name() string {
 	switch {
 	case t.Local:
 		return "local"
+	case t.qualified():
+		return "stack/" + t.Organization + "/" + t.StackID
 	case t.StackID != "":
 		return "stack/" + t.StackID
 	}
@@ -149,6 +169,9 @@ func (r *Route) normalize() error {
 	for i := range r.Targets {
 		t := &r.Targets[i]
 		at := fmt.Sprintf("route.targets[%d]", i)
+		if err := SplitName(at+".stack_id", &t.Organization, &t.StackID); err != nil {
+			return err
+		}
 		if err := t.validate(at); err != nil {
 			return err
 		}
@@ -162,15 +185,9 @@ func (r *Route) normalize() error {
 
 // validate checks the target. at is its position in the request body, for errors.
 func (t *Target) validate(at string) error {
-	given := 0
-	for _, yes := range [...]bool{t.StackID != "", t.Organization != "", t.Local} {
-		if yes {
-			given++
-		}
-	}
 	switch {
-	case given != 1:
-		return fault.Invalid(at, "A target is exactly one of a stack_id, an organization, or \"local\": true.")
+	case t.Local == (t.StackID != "" || t.Organization != ""):
+		return fault.Invalid(at, "A target has a stack_id, an organization or both; or else it is \"local\": true.")
 	case t.StackID != "" && !id.Valid(t.StackID):
 		return fault.Invalid(at+".stack_id", "A stack id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case t.Organization != "" && !id.Valid(t.Organization):

@@ -114,4 +114,6 @@ type Peer struct {
 	FreeSlots int `json:"free_slots"`
 	// Reason explains in one sentence why the peer isn't reachable or usable; "" if there is nothing to explain.
 	Reason string `json:"reason,omitempty"`
+	// Namesakes are the other peers (ORG/NODE) to which the name applies by which this one was requested.
+	Namesakes []string `json:"namesakes,omitempty"`
 }

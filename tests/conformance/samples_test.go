@@ -300,12 +300,18 @@ func federationSamples() map[string]sample {
 		}
 	}
 	peer := func(w *world) request { return request{params: map[string]string{"stack_id": w.globex(w.t)}} }
+	qualified := func(w *world) request {
+		return request{params: map[string]string{"organization": "globex", "stack_id": w.globex(w.t)}}
+	}
 	peering := root(func(w *world) request { return request{params: map[string]string{"peering_id": w.peering}} })
 	suspend := func(w *world) request {
 		w.after = append(w.after, func() { w.Root.Want(w.t, 200, "POST", "/v1/federation/peerings/"+w.peering+":resume", nil) })
 		return peering(w)
 	}
 	return map[string]sample{
+		"GET /v1/federation/peers/{organization}/{stack_id}":       qualified,
+		"POST /v1/federation/peers/{organization}/{stack_id}:ping": qualified,
+
 		"GET /v1/federation/routes/{route_id}":              routes(nil),
 		"PUT /v1/federation/routes/{route_id}":              routes(route),
 		"DELETE /v1/federation/routes/{route_id}":           routes(nil),

@@ -299,6 +299,9 @@ paths:
     get:
       operationId: peersGet
       summary: Tell all that is known of one node
+      description: >-
+        The name is that of a node, or of an organisation for its most available node. If it applies to several, a member of this
+        cluster is returned with `namesakes`; without one, the answer is 409 with `details.candidates`.
       tags: [peers]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: peers:read
@@ -326,6 +329,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -363,6 +367,86 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peers/{organization}/{stack_id}:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/StackId"}
+    get:
+      operationId: peersGetOfOrganization
+      summary: Show a node, named with its organisation
+      tags: [peers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: peers:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The peer.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeerAnswer"}
+              examples:
+                one: {externalValue: examples/peers-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peers/{organization}/{stack_id}:ping:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/StackId"}
+    post:
+      operationId: peersPingOfOrganization
+      summary: Ping a node, named with its organisation
+      description: >-
+        This node asks it who it is, and tells how long the answer took. A member of this cluster is no peer of it: 400.
+      tags: [peers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: peers:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: It answered.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PingAnswer"}
+              examples:
+                one: {externalValue: examples/peers-ping.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -896,6 +980,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1573,9 +1658,15 @@ components:
       in: path
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    Organization:
+      name: organization
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringId:
       name: peering_id
       in: path
+      description: The peering's id, or the other organisation's name.
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
     RouteId:
@@ -1834,6 +1925,7 @@ components:
         ready: {type: boolean, description: "It takes new runs, as far as it has said so lately."}
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
         reason: {type: string, description: Why it is not reachable or not usable.}
+        namesakes: {type: array, items: {type: string}, description: "The other peers, as `ORG/NODE`, to which the requested name applies."}
     Unreachable:
       type: object
       description: A listener that does not answer.
@@ -1883,7 +1975,7 @@ components:
       type: object
       description: Where the caller wants the run to go. What is left out does not narrow.
       properties:
-        stack_id: {type: string}
+        stack_id: {type: string, description: "`NODE` or `ORG/NODE`."}
         region: {type: string}
         organization: {type: string}
         required_capabilities: {type: array, items: {type: string}, description: "Names of `supports`, in either spelling."}
@@ -2404,7 +2496,7 @@ components:
           items: {$ref: "../common.yaml#/components/schemas/Name"}
     RouteTarget:
       type: object
-      description: Exactly one of a node, an organisation, or this cluster.
+      description: A node, an organisation, a node of an organisation (both members), or this cluster.
       required: [weight]
       properties:
         stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -2446,9 +2538,9 @@ components:
               maxItems: 16
               items:
                 type: object
-                description: Exactly one of a node, an organisation, or this cluster. No two targets are the same.
+                description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same.
                 properties:
-                  stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
+                  stack_id: {type: string, description: "`NODE`, or `ORG/NODE`, which also sets `organization`."}
                   organization: {$ref: "../common.yaml#/components/schemas/Name"}
                   local: {type: boolean}
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
