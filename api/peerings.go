@@ -14,7 +14,7 @@ import (
 // Peerings manages the relationships with other organisations.
 type Peerings interface {
 	Invite(ctx context.Context, by tenancy.Actor, w pairing.InvitationRequest) (*pairing.Invitation, bool, uint64, error)
-	Accept(ctx context.Context, by tenancy.Actor, token, fingerprint string) (*registry.Peering, bool, uint64, error)
+	Accept(ctx context.Context, by tenancy.Actor, r pairing.AcceptRequest) (*registry.Peering, bool, uint64, error)
 	// Get takes a peering's id, or the other organisation's name.
 	Get(ctx context.Context, r storage.Read, name string) (*registry.Peering, uint64, error)
 	List(ctx context.Context, r storage.Read, cursor string, limit int) ([]registry.Peering, string, uint64, error)
@@ -36,6 +36,7 @@ type peeringCreate struct {
 	ExpectFingerprint string `json:"expect_fingerprint"`
 	PeeringID         string `json:"peering_id"`
 	TTLSeconds        int64  `json:"ttl_seconds"`
+	URL               string `json:"url"`
 }
 
 // createPeering invites another organisation, or accepts its invitation.
@@ -73,7 +74,7 @@ func (c *call) pair(in *peeringCreate) error {
 	if err != nil {
 		return err
 	}
-	made, replayed, index, err := c.s.o.Peerings.Invite(c.ctx(), c.actor(), pairing.InvitationRequest{PeeringID: in.PeeringID, TTL: ttl})
+	made, replayed, index, err := c.s.o.Peerings.Invite(c.ctx(), c.actor(), pairing.InvitationRequest{PeeringID: in.PeeringID, TTL: ttl, URL: in.URL})
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,8 @@ func (c *call) pair(in *peeringCreate) error {
 }
 
 func (c *call) acceptPeering(in *peeringCreate) error {
-	p, replayed, index, err := c.s.o.Peerings.Accept(c.ctx(), c.actor(), in.Token, in.ExpectFingerprint)
+	request := pairing.AcceptRequest{Token: in.Token, Fingerprint: in.ExpectFingerprint, URL: in.URL}
+	p, replayed, index, err := c.s.o.Peerings.Accept(c.ctx(), c.actor(), request)
 	c.audited = err != nil
 	return c.result(index, err, c.posted(replayed), member{"peering", p})
 }

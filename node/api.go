@@ -76,7 +76,7 @@ func (n *Node) about() api.About {
 	return api.About{
 		Version: n.o.Build.Version, Commit: n.o.Build.GitSHA, BuiltAt: n.o.Build.Timestamp, StackID: who.StackID,
 		Organization: n.o.Organization, Region: n.o.Region, TrustDomain: n.o.TrustDomain, ClusterID: who.ClusterID, Mode: string(n.o.Mode),
-		StoreEpoch: n.cluster.members.Load().Cluster().StoreEpoch, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: "https://" + n.o.FederationAdvertise,
+		StoreEpoch: n.cluster.members.Load().Cluster().StoreEpoch, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: n.o.federationURL(),
 		MaxConcurrentRuns: n.o.Workers, Backends: n.backendNames(), Tiers: model.Tiers(),
 		Capabilities: n.features,
 	}

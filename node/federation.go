@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/directory"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/gossip"
@@ -23,6 +24,7 @@ import (
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/peer/tunnel"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -32,6 +34,8 @@ const maxLeaderless = time.Minute
 // federation holds what connects the node with other organisations.
 type federation struct {
 	listener *listener.Listener
+	carrier  *carrier.Dialer
+	tunnels  *tunnel.Server
 	links    *link.Links
 	peers    *directory.Directory
 	// ledAt is the last time this node knew a leader, in Unix nanoseconds.
@@ -80,8 +84,11 @@ func (n *Node) openPeers(context.Context) error {
 	f.ledAt.Store(time.Now().UnixNano())
 	w.routes = placement.NewRoutes(placement.RoutesOptions{Store: w.store, Commands: w.commands.routes, Logger: n.log.Named("routes")})
 	n.down.close("routes", w.routes.Close)
+	f.tunnels = n.newTunnelServer()
+	n.down.close("tunnels of peers", f.tunnels.Close)
 	f.links = link.New(link.Options{
-		Credentials: n.cluster.credentials.tls, Peerings: n.cluster.peerings, ClusterID: n.dir.id.ClusterID, Dial: n.dial(), Logger: n.log.Named("link"),
+		Credentials: n.cluster.credentials.tls, Peerings: n.cluster.peerings, ClusterID: n.dir.id.ClusterID, Logger: n.log.Named("link"),
+		Carrier: f.carrier, Tunnel: f.tunnels.Open,
 	})
 	n.down.close("links", f.links.Close)
 	f.peers = directory.New(directory.Options{
@@ -170,8 +177,10 @@ func (n *Node) serveFederation(ctx context.Context, h http.Handler) error {
 		Listener: ln, Credentials: n.cluster.credentials.tls, Bundles: n.peerBundle, KnownBundles: n.knownBundle, Denials: n.w.denials, Logger: n.log.Named("federation"),
 	})
 	n.cluster.peerings.Subscribe(f.listener.Recheck)
+	drain := n.serveTunnels()
 	n.serveOn("federation", f.listener, h)
-	return nil
+	n.down.close("streams of own tunnels", drain)
+	return n.serveWeb(ctx)
 }
 
 // watchLeader records when this node last knew a leader, until ctx ends.
@@ -210,7 +219,7 @@ func (n *Node) load() (ready bool, freeSlots int) {
 func (n *Node) pairing() *pairing.Service {
 	return pairing.New(pairing.Options{
 		Store: n.w.store, Commands: n.w.commands.peerings, Cluster: func() registry.Cluster { return n.cluster.members.Load().Cluster() },
-		Addresses: n.federationAddresses, Denials: n.w.denials, Dial: n.dial(), Logger: n.log.Named("pairing"),
+		Addresses: n.federationAddresses, Denials: n.w.denials, Carrier: n.federation.carrier, Logger: n.log.Named("pairing"),
 	})
 }
 

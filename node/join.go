@@ -94,6 +94,6 @@ func (n *Node) memberRow(clusterAddr string) registry.Member {
 	return registry.Member{
 		StackID: n.dir.id.StackID, ServerID: n.dir.id.ServerID, State: registry.Active, Region: n.o.Region, Version: n.o.Build.Version,
 		GitSHA: n.o.Build.GitSHA, BuiltAt: n.o.Build.Timestamp,
-		StoreVersion: n.o.StoreVersion, ClusterAddr: clusterAddr, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: "https://" + n.o.FederationAdvertise,
+		StoreVersion: n.o.StoreVersion, ClusterAddr: clusterAddr, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: n.o.federationURL(),
 	}
 }

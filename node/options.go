@@ -54,6 +54,13 @@ type Options struct {
 	AdminListen         string
 	MetricsListen       string
 
+	// FederationWebListen is the address of the web listener, which accepts peers through an ingress.
+	FederationWebListen string
+	// FederationProxy is the URL of the proxy for connections to peers, or "env" for HTTPS_PROXY.
+	FederationProxy string
+	// FederationWebCAFile names additional CAs for the ingresses of peers, and for the proxy.
+	FederationWebCAFile string
+
 	APITLSCertFile string
 	APITLSKeyFile  string
 	CACertFile     string

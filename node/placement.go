@@ -9,7 +9,9 @@ import (
 // gatedFeatures returns the negotiated features that every member of the cluster must support,
 // because a peer may send its next request to any of them.
 func gatedFeatures() map[string]feature.Feature {
-	return map[string]feature.Feature{}
+	return map[string]feature.Feature{
+		"tunnel": feature.Tunnels,
+	}
 }
 
 // features returns what this node supports at the moment, by the names used in negotiation.

@@ -44,7 +44,17 @@ var sections = []struct {
 			Doc:  "Origins whose web pages may call the API from a browser, such as https://app.example.com, separated by commas; * allows all. None when left out. A page still needs a key, which everybody who can open the page can read.",
 		},
 		{Name: "federation-listen", Default: ":8421", Doc: "Address for the nodes of other organisations. Mutual TLS only."},
-		{Name: "federation-advertise", Doc: "HOST:PORT under which peers reach it."},
+		{Name: "federation-advertise", Doc: "HOST:PORT under which peers reach it, or none if they can't: the node then opens a tunnel to each peer."},
+		{
+			Name: "federation-web-listen",
+			Doc: "Address at which other organisations connect through an ingress that terminates TLS. " +
+				"It serves plain HTTP: WebSockets that carry mutual TLS. None when left out.",
+		},
+		{
+			Name: "federation-proxy", Secret: true,
+			Doc: "HTTP proxy for connections to other organisations: http[s]://[USER:PASSWORD@]HOST:PORT, " +
+				"or env for HTTPS_PROXY and NO_PROXY. None when left out.",
+		},
 		{Name: "cluster-listen", Default: ":8422", Doc: "Address for the other members of the cluster. Mutual TLS only."},
 		{Name: "cluster-advertise", Doc: "HOST:PORT under which members reach it."},
 		{Name: "gossip-listen", Default: ":8423", Doc: "Address for gossip, TCP and UDP. Encrypted with the cluster's key."},
@@ -55,6 +65,10 @@ var sections = []struct {
 	{"Keys and certificates", []Setting{
 		{Name: "api-tls-cert-file", Reload: true, Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again on SIGHUP."},
 		{Name: "api-tls-key-file", Reload: true, Doc: "Private key of this certificate, PEM. The file is read again on SIGHUP."},
+		{
+			Name: "federation-web-ca-file",
+			Doc:  "CAs, in addition to the system's, for the ingresses of other organisations and for a proxy that inspects TLS, PEM.",
+		},
 		{Name: "ca-cert-file", Doc: "Certificate of your own CA for the organisation, PEM; read when the cluster is created, which otherwise generates a CA. Its only URI name has to be spiffe://TRUST_DOMAIN."},
 		{Name: "ca-key-file", Doc: "Private key of this CA, PKCS #8 PEM. It is stored encrypted, so that the cluster can sign the certificates of nodes that join."},
 		{Name: "seal-key-file", Doc: "Key that encrypts secrets in the store (32 bytes, base64). Required in prod. Like every setting with a secret, it takes a file, credential:NAME or command:COMMAND."},

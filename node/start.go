@@ -155,6 +155,9 @@ func (n *Node) prepare(context.Context) error {
 			return fmt.Errorf("figures of libraries: %w", err)
 		}
 	}
+	if err := n.loadCarrier(); err != nil {
+		return err
+	}
 	return n.loadCertificate() // a node that can't serve anybody must not take part in the cluster first
 }
 

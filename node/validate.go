@@ -30,6 +30,9 @@ func (o Options) Validate() error {
 	if _, err := o.toolNetworks(); err != nil {
 		faults = append(faults, err)
 	}
+	if _, err := o.federationProxy(); err != nil {
+		faults = append(faults, err)
+	}
 	if o.Mode == Prod {
 		faults = append(faults, o.validateProd())
 	}
@@ -65,6 +68,10 @@ func (o Options) validateAddresses() error {
 	}
 	check("admin-listen", o.AdminListen)
 	check("metrics-listen", o.MetricsListen)
+	check("federation-web-listen", o.FederationWebListen)
+	if o.dialsOut() {
+		o.FederationAdvertise = trust.TunnelAddress
+	}
 	for _, a := range []struct{ name, listen, advertise string }{
 		{"api", o.APIListen, o.APIAdvertise},
 		{"federation", o.FederationListen, o.FederationAdvertise},

@@ -73,7 +73,16 @@ type Invitation struct {
 
 // InvitePeer creates an invitation that is valid for ttl; 0 means a day. peeringID may be "".
 func (c *Client) InvitePeer(ctx context.Context, peeringID string, ttl time.Duration) (*Invitation, error) {
+	return c.InvitePeerAt(ctx, peeringID, ttl, "")
+}
+
+// InvitePeerAt is like InvitePeer for a cluster behind an ingress: the other side connects to url,
+// unless that is "".
+func (c *Client) InvitePeerAt(ctx context.Context, peeringID string, ttl time.Duration, url string) (*Invitation, error) {
 	body := map[string]any{"ttl_seconds": int64(ttl / time.Second)}
+	if url != "" {
+		body["url"] = url
+	}
 	if peeringID != "" {
 		body["peering_id"] = peeringID
 	}
@@ -82,7 +91,16 @@ func (c *Client) InvitePeer(ctx context.Context, peeringID string, ttl time.Dura
 
 // AcceptPeer accepts another cluster's invitation. If fingerprint isn't "", the inviter's CA certificate must match it.
 func (c *Client) AcceptPeer(ctx context.Context, token, fingerprint string) (*Peering, error) {
+	return c.AcceptPeerAt(ctx, token, fingerprint, "")
+}
+
+// AcceptPeerAt is like AcceptPeer, but connects to url, unless that is "", instead of what the
+// invitation names.
+func (c *Client) AcceptPeerAt(ctx context.Context, token, fingerprint, url string) (*Peering, error) {
 	body := map[string]any{"token": token}
+	if url != "" {
+		body["url"] = url
+	}
 	if fingerprint != "" {
 		body["expect_fingerprint"] = fingerprint
 	}
@@ -108,7 +126,7 @@ func (c *Client) PutExports(ctx context.Context, peeringID string, exports []Gra
 	return change[Peering](ctx, c, http.MethodPut, "peering", "/v1/federation/peerings/{peering_id}/exports", map[string]any{"exports": exports}, peeringID)
 }
 
-// PutAddresses replaces the addresses (HOST:PORT) at which the other side's federation listeners are expected.
+// PutAddresses replaces the addresses (HOST:PORT or URL) at which the other side's federation listeners are expected.
 func (c *Client) PutAddresses(ctx context.Context, peeringID string, addresses []string) (*Peering, error) {
 	return change[Peering](ctx, c, http.MethodPut, "peering", "/v1/federation/peerings/{peering_id}/addresses", map[string]any{"addresses": addresses}, peeringID)
 }

@@ -53,14 +53,15 @@ PEERING is the other organisation's name, or the peering's id.`,
 
 func (a *app) peeringInviteCommand() *cobra.Command {
 	var ttl time.Duration
-	var out, peeringID string
+	var out, peeringID, url string
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Create an invitation for another organisation",
 		Long: `Create an invitation that lets one other cluster pair with this one. It contains the addresses of this cluster's federation
 listeners and the fingerprint of its CA. It is shown once: treat it like a password, and send the fingerprint over another channel.`,
-		Example: "  agentos peering invite\n  agentos peering invite --ttl 1h --out invitation",
-		Args:    none,
+		Example: "  agentos peering invite\n  agentos peering invite --ttl 1h --out invitation\n" +
+			"  agentos peering invite --url https://agents.acme.example --out invitation",
+		Args: none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			file, err := openNewOut(out)
 			if err != nil {
@@ -72,7 +73,7 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 				return err
 			}
 			defer c.close()
-			inv, err := c.InvitePeer(cmd.Context(), peeringID, ttl)
+			inv, err := c.InvitePeerAt(cmd.Context(), peeringID, ttl, url)
 			if err != nil {
 				return err
 			}
@@ -95,6 +96,7 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 	}
 	cmd.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long it is valid, at most 720h")
 	cmd.Flags().StringVar(&peeringID, "id", "", "id of the peering, on both sides; generated when left out")
+	cmd.Flags().StringVar(&url, "url", "", "URL of the ingress in front of this cluster's web listeners (--federation-web-listen)")
 	cmd.Flags().StringVar(&out, "out", "", "write the invitation to this new file (mode 0600) instead of printing it")
 	return cmd
 }
@@ -110,7 +112,7 @@ func without(raw json.RawMessage, member string) (json.RawMessage, error) {
 }
 
 func (a *app) peeringAcceptCommand() *cobra.Command {
-	var file, fingerprint string
+	var file, fingerprint, url string
 	cmd := &cobra.Command{
 		Use:   "accept [INVITATION]",
 		Short: "Accept another organisation's invitation",
@@ -129,7 +131,11 @@ fingerprints are shown: compare them with the other side over another channel, o
 				return err
 			}
 			defer c.close()
-			p, err := c.AcceptPeer(cmd.Context(), token, fingerprint)
+			p, err := c.AcceptPeerAt(cmd.Context(), token, fingerprint, url)
+			if remedy := a.printPath(err); remedy != "" {
+				code, _ := judge(err)
+				return &codedError{code: code, err: err, hint: remedy + ". The invitation stays valid until it expires"}
+			}
 			if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.Forbidden && f.Details["scope"] == nil {
 				return &codedError{code: exitForbidden, err: err, hint: "request a new invitation from its sender, and compare the fingerprints by another way"}
 			}
@@ -147,6 +153,7 @@ fingerprints are shown: compare them with the other side over another channel, o
 		},
 	}
 	cmd.Flags().StringVar(&file, "token-file", "", "file that holds the invitation; - for standard input")
+	cmd.Flags().StringVar(&url, "url", "", "URL of the inviter's ingress, to use instead of the addresses in the invitation")
 	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "accept only if this is the fingerprint of the inviter's CA; colons and case do not count")
 	return cmd
 }
@@ -234,15 +241,15 @@ func grantTerms(g *client.Grant) string {
 
 func (a *app) peeringAddressesCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "addresses PEERING HOST:PORT...",
+		Use:   "addresses PEERING HOST:PORT|URL...",
 		Short: "Set the addresses of the other organisation's nodes",
-		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, or one of a load balancer in
-front of them. Use it when the organisation has moved and can't reach this cluster to report that itself. Whoever responds
+		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, one of a load balancer in
+front of them, or the URL of its ingress. Use it when the organisation has moved and can't report that itself. Whoever responds
 there must show a certificate of that organisation, as always.`,
 		Example: "  agentos peering addresses globex federation.globex.example:8421",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return usage("%s needs an organisation or a peering id, and at least one HOST:PORT", cmd.CommandPath())
+				return usage("%s needs an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
 			}
 			return nil
 		},

@@ -33,6 +33,8 @@ var importers = []struct{ library, pkg, why string }{
 	{"github.com/hashicorp/raft", "storage/replica", "terms and indexes mean nothing outside of the replica"},
 	{"github.com/cockroachdb/pebble", "storage/replica", "the engine can be replaced only while everything else sees storage.Store"},
 	{"github.com/hashicorp/memberlist", "peer/gossip", "gossip is unproven, and whoever imports it is tempted to believe it"},
+	{"github.com/coder/websocket", "peer/carrier", "its deadlines close the connection, so others get a net.Conn that behaves like TCP"},
+	{"github.com/hashicorp/yamux", "peer/tunnel", "its streams differ from TCP in timeouts and closing, which is corrected in one place"},
 	{"github.com/julienschmidt/httprouter", "api", "routes are registered in one place, with their limits, authentication and audit"},
 	{"github.com/minio/minio-go/v7", "backup", "its defaults don't suit every server, so that its options are chosen in one place"},
 	{"github.com/spf13/cobra", "cmd/agentos", "flags belong to the command line; packages take Options"},

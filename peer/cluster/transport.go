@@ -34,6 +34,8 @@ const (
 	// Inquiry is for members that the other protocols refuse. They learn what the member list says about them. If only their certificate is of a
 	// CA that was replaced, they get a new one.
 	Inquiry Protocol = "agentos-inquiry/1"
+	// Tunnels is for members that borrow a stream of a peer's tunnel; see package tunnel.
+	Tunnels Protocol = "agentos-borrow/1"
 	// Join is the only protocol for callers without a certificate: HTTP/1.1, one call.
 	Join Protocol = "agentos-join/1"
 )
@@ -89,7 +91,7 @@ func NewTransport(o TransportOptions) *Transport {
 	t := &Transport{o: o, log: o.Logger, lastSeen: addresses{at: make(map[string]string)}}
 	t.listener = listener.New(listener.Options{
 		Listener: o.Listener, Name: "cluster listener", TLS: t.serverConfig(), Check: t.check, Logger: o.Logger,
-		Protocols: []string{string(Raft), string(Commands), string(Requests), string(Inquiry), string(Join)},
+		Protocols: []string{string(Raft), string(Commands), string(Requests), string(Tunnels), string(Inquiry), string(Join)},
 	})
 	return t
 }
@@ -97,7 +99,7 @@ func NewTransport(o TransportOptions) *Transport {
 // serverConfig requires a certificate from members, and none from joining nodes.
 func (t *Transport) serverConfig() *tls.Config {
 	member := t.o.Credentials.ClusterServer(t.o.Admit)
-	member.NextProtos = []string{string(Raft), string(Commands), string(Requests)}
+	member.NextProtos = []string{string(Raft), string(Commands), string(Requests), string(Tunnels)}
 	refused := t.o.Credentials.InquiryServer(t.o.RetiredCAs)
 	refused.NextProtos = []string{string(Inquiry)}
 	joiner := t.o.Credentials.JoinServer()
@@ -109,7 +111,7 @@ func (t *Transport) serverConfig() *tls.Config {
 				return nil, fault.New(fault.Unauthorized, "A caller of the cluster listener names exactly one protocol.")
 			}
 			switch Protocol(hello.SupportedProtos[0]) {
-			case Raft, Commands, Requests:
+			case Raft, Commands, Requests, Tunnels:
 				return member, nil
 			case Inquiry:
 				return refused, nil
@@ -196,6 +198,7 @@ func (d Dial) dial(ctx context.Context, addr string, conf *tls.Config) (*tls.Con
 	if err != nil {
 		return nil, fmt.Errorf("cluster: TCP %s: %w", addr, err)
 	}
+	conf.ServerName, _, _ = net.SplitHostPort(addr) // for load balancers that route by SNI
 	t := tls.Client(conn, conf)
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()

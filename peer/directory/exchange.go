@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -51,7 +52,7 @@ func (p *poller) exchange(ctx context.Context) (*answer, error) {
 		case !errors.Is(err, link.ErrOtherNode):
 			return a, err
 		case tries == exchangeTries:
-			return nil, fault.New(fault.Unavailable, "A node at TCP %s says that it is %.64q, and its certificate doesn't.", p.address, p.stackID).Because(err)
+			return nil, fault.New(fault.Unavailable, "A node at %s says that it is %.64q, and its certificate doesn't.", carrier.Describe(p.address), p.stackID).Because(err)
 		}
 	}
 }
@@ -72,9 +73,9 @@ func (p *poller) identify(ctx context.Context) (*answer, error) {
 	peering := p.peering.Load()
 	switch i := &who.Peer; {
 	case i.TrustDomain != peering.TrustDomain || i.ClusterID != peering.ClusterID || i.Organization != peering.Organization:
-		return nil, fault.New(fault.Unavailable, "At TCP %s answers a node of the cluster %.64q of %.64q, not of %s of %s.", p.address, i.ClusterID, i.Organization, peering.ClusterID, peering.Organization)
+		return nil, fault.New(fault.Unavailable, "At %s answers a node of the cluster %.64q of %.64q, not of %s of %s.", carrier.Describe(p.address), i.ClusterID, i.Organization, peering.ClusterID, peering.Organization)
 	case !id.Valid(i.StackID):
-		return nil, fault.New(fault.Unavailable, "At TCP %s answers a node of %s without a proper name.", p.address, peering.Organization)
+		return nil, fault.New(fault.Unavailable, "At %s answers a node of %s without a proper name.", carrier.Describe(p.address), peering.Organization)
 	}
 	p.info, p.infoTag, p.stackID = who.Peer, a.tag, who.Peer.StackID
 	return a, nil
@@ -192,7 +193,7 @@ func get(ctx context.Context, links Links, to link.Target, r link.Request, v any
 	a := &answer{tag: resp.Header.Get("ETag"), head: resp.Header}
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "The answer of TCP %s to GET %s broke off: %v.", to.Address, r.Path, err).Because(err)
+		return nil, fault.New(fault.Unavailable, "The answer at %s to GET %s broke off: %v.", carrier.Describe(to.Address), r.Path, err).Because(err)
 	}
 	switch resp.StatusCode {
 	case http.StatusNotModified:
@@ -206,7 +207,7 @@ func get(ctx context.Context, links Links, to link.Target, r link.Request, v any
 		return nil, refusal(to.Address, r.Path, resp.StatusCode, body)
 	}
 	if err := strictjson.Decode(body, v); err != nil {
-		return nil, fault.New(fault.Unavailable, "The answer of TCP %s to GET %s can't be read: %s", to.Address, r.Path, fault.Of(err).Message).Because(err)
+		return nil, fault.New(fault.Unavailable, "The answer at %s to GET %s can't be read: %s", carrier.Describe(to.Address), r.Path, fault.Of(err).Message).Because(err)
 	}
 	return a, nil
 }
@@ -220,5 +221,5 @@ func refusal(address, path string, status int, body []byte) error {
 		} `json:"error"`
 	}
 	_ = strictjson.Decode(body, &said)
-	return fault.New(fault.Unavailable, "TCP %s answers %d to GET %s: %.64s %.200s", address, status, path, said.Error.Code, said.Error.Message)
+	return fault.New(fault.Unavailable, "The listener at %s answers %d to GET %s: %.64s %.200s", carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -161,6 +162,6 @@ func (p *poller) publish(a *answer, err error, next time.Time) {
 	}
 	peeringID := p.peering.Load().ID
 	if omitted, log := p.d.warnings.Allow(peeringID + " " + p.address); log {
-		p.d.log.Warn("a peer's federation listener can't be used at the moment", zap.String("peering_id", peeringID), zap.String("address", "TCP "+p.address), zap.Int("left_out", omitted), zap.String("reason", l.reason))
+		p.d.log.Warn("a peer's federation listener can't be used at the moment", zap.String("peering_id", peeringID), zap.String("address", carrier.Describe(p.address)), zap.Int("left_out", omitted), zap.String("reason", l.reason))
 	}
 }

@@ -37,6 +37,9 @@ const maxAddresses = 128
 // that its nodes have named in their calls. A list with an invalid address is skipped.
 func (r *relation) addresses() []string {
 	all := slices.Clone(r.peering.Addresses)
+	if r.peering.BehindIngress() {
+		return all
+	}
 	add := func(list []string) {
 		if trust.ValidAddresses(list) != nil {
 			return

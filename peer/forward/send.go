@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -63,7 +64,7 @@ func (r *relay) send() error {
 		return r.giveUp(r.errDeleted())
 	case !refused && r.f.o.Wire.Unsent(err) && r.outstanding == 0:
 		r.f.observe(target.Organization, "unreachable", began)
-		return r.withdraw(peer.StackID, fault.Unavailable, fmt.Sprintf("TCP %s could not be reached.", peer.Address), false)
+		return r.withdraw(peer.StackID, fault.Unavailable, fmt.Sprintf("It could not be reached at %s.", carrier.Describe(peer.Address)), false)
 	case refused && !no.sure(), !refused && !r.f.o.Wire.Unsent(err):
 		r.outstanding++
 	}

@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"io"
 	"maps"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -25,7 +27,7 @@ const DefaultMaxResponse = 4 << 20
 // Target is a peer's federation listener.
 type Target struct {
 	PeeringID string
-	// Address is HOST:PORT.
+	// Address is a HOST:PORT, the URL of a web listener, or trust.TunnelAddress.
 	Address string
 	// StackID, unless "", is the node that must answer there. If another node of the same organisation does, which is common
 	// behind a load balancer, nothing is sent, and the error is ErrOtherNode.
@@ -68,8 +70,10 @@ type Options struct {
 	Peerings    Peerings
 	// ClusterID is the id of this cluster.
 	ClusterID string
-	// Dial opens TCP connections; nil means net.Dialer.
-	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Carrier opens connections; nil dials directly.
+	Carrier *carrier.Dialer
+	// Tunnel opens a stream to a peer that only dials out; nil means that such peers are unreachable.
+	Tunnel func(ctx context.Context, peeringID string) (net.Conn, error)
 	Logger *zap.Logger
 }
 
@@ -91,8 +95,8 @@ func New(o Options) *Links {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	if o.Dial == nil {
-		o.Dial = new(net.Dialer).DialContext
+	if o.Carrier == nil {
+		o.Carrier = carrier.New(carrier.Options{})
 	}
 	l := &Links{o: o, log: o.Logger, pools: make(map[Target]*pool)}
 	o.Peerings.Subscribe(l.cut)
@@ -134,6 +138,33 @@ func (l *Links) cut() {
 // Do makes one call and returns the answer, whatever its status. The caller must close the body; reading it fails if it exceeds
 // the limit. An error means that there is no answer; see Unsent.
 func (l *Links) Do(ctx context.Context, to Target, r Request) (*http.Response, error) {
+	p, err := l.activePool(to)
+	if err != nil {
+		return nil, &callError{unsent: true, err: err}
+	}
+	return p.do(ctx, &r, to.StackID)
+}
+
+// Probe opens a new connection to any node at the target's address, and closes it. It returns the
+// steps of the path, also after a failure, and the certificates that the node has shown.
+func (l *Links) Probe(ctx context.Context, to Target) ([]carrier.Step, []*x509.Certificate, error) {
+	p, err := l.activePool(to)
+	if err != nil {
+		return nil, nil, err
+	}
+	conn, steps, err := p.handshake(ctx)
+	if failed, ok := errors.AsType[*carrier.Error](err); ok {
+		steps = failed.Steps
+	}
+	if err != nil {
+		return steps, nil, err
+	}
+	defer conn.Close()
+	return steps, conn.ConnectionState().PeerCertificates, nil
+}
+
+// activePool returns the pool of a target whose peering is active.
+func (l *Links) activePool(to Target) (*pool, error) {
 	peering, ok := l.o.Peerings.ByID(to.PeeringID)
 	if !ok || peering.State != registry.PeeringActive {
 		state := registry.PeeringState("unknown")
@@ -141,13 +172,9 @@ func (l *Links) Do(ctx context.Context, to Target, r Request) (*http.Response, e
 			state = peering.State
 		}
 		err := fault.New(fault.Unavailable, "Nothing goes to the peering %s: it is %s.", to.PeeringID, state)
-		return nil, &callError{unsent: true, err: err.With("service", "federation").With("peer", peering.Organization)}
+		return nil, err.With("service", "federation").With("peer", peering.Organization)
 	}
-	p, err := l.pool(to, &peering)
-	if err != nil {
-		return nil, &callError{unsent: true, err: err}
-	}
-	return p.do(ctx, &r, to.StackID)
+	return l.pool(to, &peering)
 }
 
 // pool returns the connections to a listener that use the current certificates of both sides, whichever nodes they lead to.

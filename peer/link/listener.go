@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/peer/listener"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/peer/tunnel"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -40,8 +41,10 @@ type ListenerOptions struct {
 // current bundles: their peering is no longer active, or was revoked and created anew with another CA before this node learned of
 // either.
 func Listen(o ListenerOptions) *listener.Listener {
+	conf := o.Credentials.FederationServer(o.Bundles)
+	conf.NextProtos = append([]string{tunnel.Protocol}, conf.NextProtos...)
 	lo := listener.Options{
-		Listener: o.Listener, Name: "federation listener", TLS: o.Credentials.FederationServer(o.Bundles), Logger: o.Logger,
+		Listener: o.Listener, Name: "federation listener", TLS: conf, Protocols: []string{tunnel.Protocol}, Logger: o.Logger,
 		Check: func(c *listener.Caller) error { return check(c, o.KnownBundles) },
 	}
 	if o.Denials != nil {

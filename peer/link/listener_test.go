@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -92,9 +93,9 @@ func TestLinks_balancer(t *testing.T) {
 	}}}
 	links := link.New(link.Options{
 		Credentials: acme.Node("stk_a"), Peerings: ours, ClusterID: "clu_acme",
-		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		Carrier: carrier.New(carrier.Options{Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, addresses[int(dialled.Add(1)-1)%len(addresses)])
-		},
+		}}),
 	})
 	defer links.Close()
 	call := func(stackID string, r link.Request) (string, error) {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -36,10 +37,11 @@ const (
 // pool holds the connections to one listener, all with the same client certificate.
 type pool struct {
 	target    Target
-	clusterID string
 	peering   registry.Peering
 	signer    *trust.ForwardSigner
-	connect   func(ctx context.Context, network, addr string) (net.Conn, error)
+	o         *Options
+	host      string // of the requests
+	tls       *tls.Config
 	transport *http.Transport
 	used      time.Time // guarded by Links.mu
 
@@ -77,10 +79,11 @@ func newPool(o *Options, to Target, peering *registry.Peering) (*pool, error) {
 		}
 	}
 	p := &pool{
-		target: to, connect: o.Dial, clusterID: o.ClusterID, peering: *peering, signer: signer, used: time.Now(), conns: make(map[*conn]struct{}), tokens: make(map[string]token),
+		target: to, o: o, host: carrier.Host(to.Address), tls: conf, peering: *peering, signer: signer, used: time.Now(),
+		conns: make(map[*conn]struct{}), tokens: make(map[string]token),
 	}
 	p.transport = &http.Transport{
-		DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return p.dial(ctx, addr, conf) },
+		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dial(ctx) },
 		TLSNextProto:   map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/1.1 only
 		MaxIdleConns:   keptIdle, MaxIdleConnsPerHost: keptIdle, IdleConnTimeout: idleFor, ResponseHeaderTimeout: headWait,
 		MaxResponseHeaderBytes: maxHeader, DisableCompression: true,
@@ -181,7 +184,7 @@ func (p *pool) request(ctx context.Context, r *Request) (*http.Request, error) {
 	if r.Body != nil {
 		body = struct{ io.Reader }{bytes.NewReader(r.Body)}
 	}
-	req, err := http.NewRequestWithContext(ctx, r.Method, "https://"+p.target.Address+r.Path, body)
+	req, err := http.NewRequestWithContext(ctx, r.Method, "https://"+p.host+r.Path, body)
 	if err != nil {
 		return nil, fmt.Errorf("link: %w", err)
 	}
@@ -225,7 +228,7 @@ func (p *pool) token(r *Request) (string, error) {
 	if claims.ID == "" {
 		claims.ID = newJTI()
 	}
-	text, _, err := p.signer.Sign(claims, p.clusterID, now)
+	text, _, err := p.signer.Sign(claims, p.o.ClusterID, now)
 	if err != nil || !reads {
 		return text, err
 	}
@@ -247,27 +250,9 @@ func (p *pool) unanswered(ctx context.Context, err error, unsent bool) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		code = fault.Timeout
 	}
-	f := fault.New(code, "The peer %s does not answer at TCP %s: %v.", p.peering.Organization, p.target.Address, reason(err)).Because(err)
+	f := fault.New(code, "The peer %s does not answer at %s: %v.",
+		p.peering.Organization, carrier.Describe(p.target.Address), carrier.Reason(err)).Because(err)
 	return &callError{unsent: unsent, err: f.With("service", "federation").With("peer", p.peering.Organization)}
-}
-
-// reason returns the most specific description of an error.
-func reason(err error) string {
-	if f, ok := errors.AsType[*fault.Error](err); ok {
-		return f.Message
-	}
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
-		return "nothing came back in time"
-	case errors.Is(err, net.ErrClosed):
-		return "the connection fell silent and was closed"
-	}
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return "it does not accept this node's certificate (" + op.Err.Error() + "): the peering may be suspended or revoked there"
-	} else if ok && op.Err != nil {
-		return op.Op + ": " + op.Err.Error()
-	}
-	return err.Error()
 }
 
 // closingBody closes the connection together with the body. Behind a load balancer, the next call may then reach a node that is able to
@@ -364,26 +349,30 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// dial opens a connection and makes one request on it. In TLS 1.3, the client learns only by reading that the server has refused
+// handshake opens a connection and makes one request on it. In TLS 1.3, the client learns only by reading that the server has refused
 // its certificate, and that must not happen to a real call.
-func (p *pool) dial(ctx context.Context, addr string, conf *tls.Config) (net.Conn, error) {
+func (p *pool) handshake(ctx context.Context) (*tls.Conn, []carrier.Step, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	tcp, err := p.connect(ctx, "tcp", addr)
+	var c *carrier.Conn
+	var err error
+	if p.target.Address == trust.TunnelAddress && p.o.Tunnel != nil {
+		c, err = carrier.Through(func() (net.Conn, error) { return p.o.Tunnel(ctx, p.target.PeeringID) })
+	} else {
+		c, err = p.o.Carrier.Dial(ctx, p.target.Address)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	raw, err := c.Handshake(ctx, p.tls, func(raw *tls.Conn) error { return checkAccepted(raw, p.host) })
+	return raw, c.Steps(), err
+}
+
+// dial opens a connection for the pool.
+func (p *pool) dial(ctx context.Context) (net.Conn, error) {
+	raw, _, err := p.handshake(ctx)
 	if err != nil {
 		return nil, err
-	}
-	raw := tls.Client(tcp, conf)
-	if err := raw.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(err, tcp.Close())
-	}
-	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
-	err = checkAccepted(raw, addr)
-	if !stop() && err == nil {
-		err = context.Cause(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, raw.Close())
 	}
 	shown := raw.ConnectionState().PeerCertificates // verified by the handshake
 	who, err := trust.IDOf(shown[0])
@@ -395,7 +384,7 @@ func (p *pool) dial(ctx context.Context, addr string, conf *tls.Config) (net.Con
 		return nil, errors.Join(fault.New(fault.Forbidden, "The peering %s is not active.", p.target.PeeringID), raw.Close())
 	}
 	// Its CA may have been given up since the handshake, before serves could find the connection.
-	if err := conf.VerifyConnection(raw.ConnectionState()); err != nil {
+	if err := p.tls.VerifyConnection(raw.ConnectionState()); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil

@@ -73,15 +73,16 @@ type Options struct {
 
 // Listener accepts callers until Close. It is a net.Listener, whose connections are *tls.Conn. It is safe for concurrent use.
 type Listener struct {
-	o        Options
-	ctx      context.Context
-	cancel   context.CancelFunc
-	refusals *zaplog.Limiter
-	refused  atomic.Int64
-	work     sync.WaitGroup
-	others   *queue            // callers of no protocol in queues
-	queues   map[string]*queue // by protocol
-	checking sync.Mutex        // held while Check runs
+	o         Options
+	ctx       context.Context
+	cancel    context.CancelFunc
+	refusals  *zaplog.Limiter
+	refused   atomic.Int64
+	work      sync.WaitGroup
+	others    *queue            // callers of no protocol in queues
+	queues    map[string]*queue // by protocol
+	checking  sync.Mutex        // held while Check runs
+	admitting sync.Mutex        // held to begin a handshake, and to cancel ctx
 
 	mu      sync.Mutex
 	pending *list.List // of net.Conn, the oldest in front
@@ -139,7 +140,9 @@ func (l *Listener) Refused() int64 { return l.refused.Load() }
 // Close closes the port, aborts pending handshakes, and closes the connections that nobody has accepted. Accepted connections
 // stay open; see CloseConnections.
 func (l *Listener) Close() error {
+	l.admitting.Lock()
 	l.cancel()
+	l.admitting.Unlock()
 	err := l.o.Listener.Close()
 	l.work.Wait()
 	_ = l.others.Close()
@@ -178,12 +181,24 @@ func (l *Listener) check(c *conn) error {
 	return l.o.Check(&c.caller)
 }
 
+// Admit takes over a connection that has arrived by another way than the port, such as a WebSocket
+// or a tunnel, and treats it like any other. It doesn't wait for the handshake.
+func (l *Listener) Admit(raw net.Conn) {
+	l.admitting.Lock()
+	defer l.admitting.Unlock()
+	if l.ctx.Err() != nil {
+		_ = raw.Close()
+		return
+	}
+	done := l.wait(raw)
+	l.work.Go(func() { l.handshake(raw, done) })
+}
+
 func (l *Listener) accept() {
 	for {
 		raw, err := l.o.Listener.Accept()
 		if err == nil {
-			done := l.wait(raw)
-			l.work.Go(func() { l.handshake(raw, done) })
+			l.Admit(raw)
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
@@ -275,9 +290,11 @@ func (l *Listener) refuse(remote net.Addr, why error) {
 // it, and the TLS alert would be lost.
 func closeAfterAlert(raw net.Conn) {
 	defer raw.Close()
-	t, ok := raw.(*net.TCPConn)
-	if !ok || t.SetDeadline(time.Now().Add(alertTimeout)) != nil || t.CloseWrite() != nil {
+	if raw.SetDeadline(time.Now().Add(alertTimeout)) != nil {
 		return
 	}
-	_, _ = io.CopyN(io.Discard, t, maxUnread)
+	if t, ok := raw.(*net.TCPConn); ok && t.CloseWrite() != nil {
+		return
+	}
+	_, _ = io.CopyN(io.Discard, raw, maxUnread)
 }

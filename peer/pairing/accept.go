@@ -2,6 +2,7 @@ package pairing
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -10,14 +11,17 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
@@ -32,13 +36,24 @@ const (
 	callTimeout     = 15 * time.Second
 )
 
-// Accept accepts an invitation from another cluster. fingerprint, unless "", is the expected fingerprint of the inviter's CA,
-// which the operator has obtained through another channel. The inviter is asked first, and the peering is recorded here after it
+// AcceptRequest contains the parameters for accepting an invitation.
+type AcceptRequest struct {
+	Token string
+	// Fingerprint, unless "", is the expected one of the inviter's CA, obtained through another channel.
+	Fingerprint string
+	// URL, unless "", is that of the inviter's web listener, and replaces what the invitation names.
+	URL string
+}
+
+// Accept accepts an invitation from another cluster. The inviter is asked first, and the peering is recorded here after it
 // has agreed. A lost answer does no harm, because the same cluster may repeat the request.
-func (s *Service) Accept(ctx context.Context, by tenancy.Actor, token, fingerprint string) (p *registry.Peering, replayed bool, index uint64, err error) {
-	inv, err := trust.ParseInvitation(token)
+func (s *Service) Accept(ctx context.Context, by tenancy.Actor, r AcceptRequest) (p *registry.Peering, replayed bool, index uint64, err error) {
+	inv, err := trust.ParseInvitation(r.Token)
+	if err == nil && r.URL != "" {
+		_, err = trust.ParseURL("url", r.URL)
+	}
 	if err == nil {
-		p, replayed, index, err = s.accept(ctx, by, inv, fingerprint)
+		p, replayed, index, err = s.accept(ctx, by, inv, r)
 	}
 	s.recordRefusal(by, &inv, err)
 	return p, replayed, index, err
@@ -62,11 +77,23 @@ func (s *Service) recordRefusal(by tenancy.Actor, inv *trust.Invitation, err err
 	})
 }
 
-func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invitation, fingerprint string) (*registry.Peering, bool, uint64, error) {
-	record := registry.PeeringAccept{
-		ID: id.New(id.Command), PeeringID: inv.PeeringID, Inviter: inv.Party, By: by.ForPlatform(), Request: registry.NewRequest(by, "accept", inv.Encode(), fingerprint),
+func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invitation, r AcceptRequest) (*registry.Peering, bool, uint64, error) {
+	request := []any{"accept", inv.Encode(), r.Fingerprint}
+	if r.URL != "" {
+		request = append(request, r.URL)
 	}
-	if want := trust.PlainFingerprint(fingerprint); want != "" && want != inv.CA {
+	record := registry.PeeringAccept{
+		ID: id.New(id.Command), PeeringID: inv.PeeringID, Inviter: inv.Party, By: by.ForPlatform(), Request: registry.NewRequest(by, request...),
+		URL: cmp.Or(r.URL, inv.URL),
+	}
+	addresses := slices.DeleteFunc(slices.Clone(inv.Addresses), func(address string) bool { return !dialable(address) })
+	if record.URL != "" {
+		addresses = []string{record.URL}
+	}
+	if len(addresses) == 0 {
+		return nil, false, 0, fault.Invalid("token", "The inviter only dials out: let it accept an invitation from this cluster.")
+	}
+	if want := trust.PlainFingerprint(r.Fingerprint); want != "" && want != inv.CA {
 		return nil, false, 0, fault.New(fault.Forbidden, "The invitation is for a CA with the fingerprint %s, which is not the one that was expected (%.64s): ask the other organisation which is right.", inv.CA, want)
 	}
 	self, err := s.self()
@@ -74,13 +101,18 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 		return nil, false, 0, err
 	}
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(snap storage.Snapshot) error {
+		if record.URL != "" { // before the inviter spends the invitation
+			if err := feature.Tunnels.Require(snap); err != nil {
+				return err
+			}
+		}
 		return registry.CanAccept(snap, inv.PeeringID, inv.Party)
 	})
 	switch {
 	case err == nil && !s.o.Now().Before(inv.ExpiresAt):
 		return nil, false, 0, fault.New(fault.Forbidden, "The invitation has expired at %s: ask %s for a new one.", inv.ExpiresAt.Format(time.RFC3339), inv.Organization)
 	case err == nil:
-		answer, err := s.request(ctx, inv, self)
+		answer, err := s.request(ctx, inv, self, addresses)
 		if err != nil {
 			return nil, false, 0, err
 		}
@@ -97,7 +129,7 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 }
 
 // request sends the pairing request to the inviter, trying its listeners in order until one answers.
-func (s *Service) request(ctx context.Context, inv trust.Invitation, self trust.Party) (*JoinResponse, error) {
+func (s *Service) request(ctx context.Context, inv trust.Invitation, self trust.Party, addresses []string) (*JoinResponse, error) {
 	nonce := rand.Text()
 	terms := trust.Terms{PeeringID: inv.PeeringID, InviterCA: inv.CA, InviterCluster: inv.ClusterID, Accepter: self, Nonce: nonce}
 	body, err := json.Marshal(JoinRequest{
@@ -108,7 +140,7 @@ func (s *Service) request(ctx context.Context, inv trust.Invitation, self trust.
 		return nil, fmt.Errorf("pairing: %w", err)
 	}
 	var faults []error
-	for _, addr := range inv.Addresses {
+	for _, addr := range addresses {
 		answer, err := s.requestAt(ctx, addr, inv.CA, body)
 		if err == nil {
 			err = answer.check(inv, self, addr)
@@ -117,7 +149,7 @@ func (s *Service) request(ctx context.Context, inv trust.Invitation, self trust.
 			return answer, nil
 		}
 		if !fault.CodeOf(err).Retryable() || ctx.Err() != nil {
-			return nil, err
+			return nil, withSteps(fault.Of(err), err)
 		}
 		faults = append(faults, err)
 	}
@@ -125,7 +157,8 @@ func (s *Service) request(ctx context.Context, inv trust.Invitation, self trust.
 	for i, err := range faults {
 		messages[i] = fault.Of(err).Message
 	}
-	return nil, fault.New(fault.Unavailable, "%s", strings.Join(messages, " ")).With("service", "federation").With("peer", inv.TrustDomain).Because(errors.Join(faults...))
+	all := fault.New(fault.Unavailable, "%s", strings.Join(messages, " ")).With("service", "federation").With("peer", inv.TrustDomain)
+	return nil, withSteps(all.Because(errors.Join(faults...)), faults...)
 }
 
 // check verifies that the answer comes from the cluster that issued the invitation.
@@ -138,29 +171,34 @@ func (a *JoinResponse) check(inv trust.Invitation, self trust.Party, addr string
 	return trust.ValidAddresses(a.Addresses)
 }
 
-func place(addr string) string { return "TCP " + addr + " (TLS 1.3)" }
+func place(addr string) string { return carrier.Describe(addr) + " (TLS 1.3)" }
 
 // requestAt sends the request to one listener. Its errors name the protocol, the address and the reason.
 func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body []byte) (*JoinResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	conn, err := s.dial(ctx, addr, fingerprint)
+	if err != nil {
+		if fault.Is(err, fault.Unauthorized) { // the pinned fingerprint doesn't match
+			return nil, fault.New(fault.Forbidden, "The federation listener at %s is not the inviter's: %s.", place(addr), carrier.Reason(err)).Because(err)
+		}
+		return nil, unreachable(addr, err)
+	}
+	defer conn.Close()
 	tr := &http.Transport{
-		DialContext: s.dial, TLSClientConfig: trust.PinnedClient(fingerprint, s.o.Now),
-		TLSHandshakeTimeout: dialTimeout, DisableKeepAlives: true,
+		DialTLSContext:    func(context.Context, string, string) (net.Conn, error) { return conn, nil },
+		DisableKeepAlives: true,
 	}
 	defer tr.CloseIdleConnections()
 	client := &http.Client{Transport: tr, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+addr+JoinPath, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+carrier.Host(addr)+JoinPath, bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("pairing: %w", err)
 	}
 	r.Header.Set("Content-Type", "application/json")
 	resp, err := client.Do(r)
 	if err != nil {
-		if f := fault.Of(err); f.Code == fault.Unauthorized { // the pinned fingerprint doesn't match
-			return nil, fault.New(fault.Forbidden, "The federation listener at %s is not the inviter's: %s", place(addr), f.Message).Because(err)
-		}
-		return nil, fault.New(fault.Unavailable, "The federation listener at %s can't be reached: %v.", place(addr), bare(err)).Because(err)
+		return nil, unreachable(addr, bare(err))
 	}
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxJoinResponse))
@@ -179,10 +217,48 @@ func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body 
 	return answer.Peering, nil
 }
 
-func (s *Service) dial(ctx context.Context, network, address string) (net.Conn, error) {
+// dial connects to a listener that shows the CA with this fingerprint.
+func (s *Service) dial(ctx context.Context, addr, fingerprint string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	return s.o.Dial(ctx, network, address)
+	c, err := s.o.Carrier.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return c.Handshake(ctx, trust.PinnedClient(fingerprint, s.o.Now), nil)
+}
+
+func unreachable(addr string, err error) error {
+	return fault.New(fault.Unavailable, "The federation listener at %s can't be reached: %s.", place(addr), carrier.Reason(err)).Because(err)
+}
+
+// pathStep is one element of details.steps.
+type pathStep struct {
+	Step    carrier.StepName `json:"step"`
+	Status  string           `json:"status"` // ok or failed
+	Address string           `json:"address"`
+	TookMS  float64          `json:"took_ms"`
+	Reason  string           `json:"reason,omitempty"`
+	Remedy  string           `json:"remedy,omitempty"`
+}
+
+// withSteps adds to f the steps of the attempts that failed on the path.
+func withSteps(f *fault.Error, attempts ...error) error {
+	var steps []pathStep
+	for _, err := range attempts {
+		failed, ok := errors.AsType[*carrier.Error](err)
+		if !ok {
+			continue
+		}
+		for _, s := range failed.Steps {
+			steps = append(steps, pathStep{s.Name, "ok", s.Address, float64(s.Took.Microseconds()) / 1000, s.Reason, s.Remedy})
+		}
+		steps[len(steps)-1].Status = "failed"
+	}
+	if steps == nil {
+		return f
+	}
+	return f.With("steps", steps)
 }
 
 // bare returns err without the URL that net/http puts in front.
@@ -212,20 +288,5 @@ func refusal(addr string, status int, raw []byte) error {
 	default:
 		code = fault.Unavailable
 	}
-	return fault.New(code, "The federation listener at %s refused: %s", place(addr), printable(e.Error.Message))
-}
-
-// printable returns text from an untrusted source in a form that is safe to display.
-func printable(s string) string {
-	const most = 400
-	s = strings.Map(func(c rune) rune {
-		if c < ' ' || c == 0x7f || 0x80 <= c && c < 0xa0 || 0x2028 <= c && c <= 0x202e || 0x2066 <= c && c <= 0x2069 {
-			return ' '
-		}
-		return c
-	}, s)
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "") + "…"
-	}
-	return s
+	return fault.New(code, "The federation listener at %s refused: %s", place(addr), carrier.Printable(e.Error.Message))
 }

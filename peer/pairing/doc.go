@@ -6,5 +6,5 @@
 // the same command that records the peering. An invitation therefore serves one cluster, whichever of its nodes are
 // asked.
 //
-// It imports peer/listener, peer/registry, peer/trust, tenancy, storage and internal/….
+// It imports peer/carrier, peer/listener, peer/registry, peer/trust, tenancy, storage and internal/….
 package pairing

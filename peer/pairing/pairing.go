@@ -3,7 +3,7 @@ package pairing
 import (
 	"cmp"
 	"context"
-	"net"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/listener"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -35,8 +36,8 @@ type Options struct {
 	Addresses func() []string
 	// Denials records refusals in the audit log; nil disables that.
 	Denials interface{ Refused(audit.Record) }
-	// Dial opens the connection to an inviter's listener; nil means the machine's own network.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Carrier opens the connection to an inviter's listener; nil dials directly.
+	Carrier *carrier.Dialer
 	// Now is the clock; nil means time.Now.
 	Now    func() time.Time
 	Logger *zap.Logger
@@ -58,8 +59,8 @@ func New(o Options) *Service {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	if o.Dial == nil {
-		o.Dial = new(net.Dialer).DialContext
+	if o.Carrier == nil {
+		o.Carrier = carrier.New(carrier.Options{})
 	}
 	return &Service{o: o, log: o.Logger, RateLimit: listener.NewRateLimit()}
 }
@@ -77,6 +78,8 @@ type InvitationRequest struct {
 	// PeeringID may be chosen by the operator; "" generates one.
 	PeeringID string
 	TTL       time.Duration
+	// URL is that of this cluster's web listeners at their ingress; "" means that the nodes are dialled directly.
+	URL string
 }
 
 // Invite creates an invitation. A replay of a request with an idempotency key returns the peering without the invitation's text.
@@ -92,17 +95,25 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	if err != nil {
 		return nil, false, 0, err
 	}
+	if w.URL == "" && !slices.ContainsFunc(self.Addresses, dialable) {
+		return nil, false, 0, fault.Invalid("url", "Nobody could accept the invitation: this cluster only dials out "+
+			"(--federation-advertise none). Let the other organisation invite, or give the URL of an ingress with --url.")
+	}
+	request := []any{"invite", w.PeeringID, ttl}
+	if w.URL != "" {
+		request = append(request, w.URL)
+	}
 	peeringID := w.PeeringID
 	if peeringID == "" {
 		peeringID = id.New(id.Peering)
 	}
-	inv, err := trust.NewInvitation(trust.Invitation{PeeringID: peeringID, Party: self, ExpiresAt: s.o.Now().Add(ttl)})
+	inv, err := trust.NewInvitation(trust.Invitation{PeeringID: peeringID, Party: self, URL: w.URL, ExpiresAt: s.o.Now().Add(ttl)})
 	if err != nil {
 		return nil, false, 0, err
 	}
 	changeID := id.New(id.Command)
 	done, index, err := s.o.Commands.Invite.Do(ctx, s.o.Store, "", registry.NewInvitation{
-		ID: changeID, PeeringID: peeringID, Key: inv.Key(), ExpiresAt: inv.ExpiresAt, By: by.ForPlatform(), Request: registry.NewRequest(by, "invite", w.PeeringID, ttl),
+		ID: changeID, PeeringID: peeringID, Key: inv.Key(), ExpiresAt: inv.ExpiresAt, By: by.ForPlatform(), Request: registry.NewRequest(by, request...),
 	})
 	if err != nil {
 		return nil, false, 0, err
@@ -118,6 +129,8 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	s.log.Info("an invitation was made", zap.String("peering_id", peeringID), zap.Time("expires_at", inv.ExpiresAt))
 	return out, false, index, nil
 }
+
+func dialable(address string) bool { return address != trust.TunnelAddress }
 
 // self returns this cluster's details as sent to others.
 func (s *Service) self() (trust.Party, error) {

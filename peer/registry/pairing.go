@@ -220,6 +220,7 @@ type PeeringAccept struct {
 	Inviter   trust.Party `json:"inviter"`
 	Bundle    []byte      `json:"bundle"` // the inviter's CA, PEM
 	Imports   []Grant     `json:"imports"`
+	URL       string      `json:"url,omitempty"` // replaces the inviter's addresses
 	By        tenancy.By  `json:"by"`
 	Request   Request     `json:"asked"`
 }
@@ -241,6 +242,12 @@ func (a *PeeringAccept) apply(tx storage.Tx) error {
 	}
 	if err := pair(tx, &p, a.Inviter, a.Bundle); err != nil {
 		return err
+	}
+	if a.URL != "" {
+		p.Addresses = []string{a.URL}
+		if err := validEndpoints(tx, p.Addresses); err != nil {
+			return err
+		}
 	}
 	return putPeering(tx, &p, a.By, "peering.accept", pairDetails(&p))
 }

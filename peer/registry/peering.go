@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -36,7 +37,8 @@ type Peering struct {
 	Fingerprints Fingerprints `json:"fingerprints"`
 	Exports      []Grant      `json:"exports"`
 	Imports      []Grant      `json:"imports"`
-	// Addresses are the HOST:PORT of their federation listeners; any of them reaches their cluster.
+	// Addresses are the HOST:PORT of their federation listeners, or the URLs of their web listeners; any of
+	// them reaches their cluster.
 	Addresses []string  `json:"addresses"`
 	Gossip    bool      `json:"gossip"`
 	CreatedAt time.Time `json:"created_at"`
@@ -58,6 +60,10 @@ type Fingerprints struct {
 // Live reports whether the peering is in force: active, or suspended and therefore able to become active again. There is at most
 // one live peering per trust domain.
 func (p *Peering) Live() bool { return p.State == PeeringActive || p.State == PeeringSuspended }
+
+// BehindIngress reports whether the other side is reached by a URL. The addresses that it reports
+// for itself are then internal ones, and are ignored.
+func (p *Peering) BehindIngress() bool { return slices.ContainsFunc(p.Addresses, trust.IsURL) }
 
 // GetPeering reads one peering.
 func GetPeering(r storage.Reader, peeringID string) (Peering, error) {

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
@@ -187,13 +188,21 @@ func setImports(tx storage.Tx, c PeeringChange) (Peering, error) {
 }
 
 func setAddresses(tx storage.Tx, c PeeringChange) (Peering, error) {
-	if err := trust.ValidAddresses(c.Addresses); err != nil {
+	if err := validEndpoints(tx, c.Addresses); err != nil {
 		return Peering{}, err
 	}
 	if p, err := GetPeering(tx, c.PeeringID); err == nil && p.State == PeeringInvited {
 		return Peering{}, fault.New(fault.Conflict, "Nobody has accepted the invitation of %s yet; who does will name its addresses.", p.ID)
 	}
 	return set(tx, &c, "peering.addresses", func(p *Peering) *[]string { return &p.Addresses }, c.Addresses)
+}
+
+// validEndpoints checks the addresses of a peering. Earlier releases can't dial a URL.
+func validEndpoints(r storage.Reader, addresses []string) error {
+	if err := trust.ValidEndpoints(addresses); err != nil || !slices.ContainsFunc(addresses, trust.IsURL) {
+		return err
+	}
+	return feature.Tunnels.Require(r)
 }
 
 func (c *PeeringChange) grants() []Grant {

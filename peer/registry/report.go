@@ -94,7 +94,7 @@ func putReport(tx storage.Tx, r Report) (changed bool, err error) {
 	// The reported listeners are adopted only if the peer was reached at one of them: the address in an invitation may be the
 	// only one that works.
 	listeners := slices.Compact(slices.Clone(r.Capabilities.Members)) // the nodes of a cluster may share one
-	adopt := slices.Contains(listeners, r.Address) && trust.ValidAddresses(listeners) == nil
+	adopt := !p.BehindIngress() && slices.Contains(listeners, r.Address) && trust.ValidAddresses(listeners) == nil
 	nodes := r.Capabilities.Nodes
 	for _, o := range old {
 		left := slices.Contains(nodes, r.StackID) && !slices.Contains(nodes, o.StackID) ||

@@ -27,6 +27,8 @@ const (
 	// MaxAddress is the maximum length of a HOST:PORT, in bytes.
 	MaxAddress     = 255 + 1 + 5
 	invitationForm = 1
+	// urlForm is the form of an invitation with a URL, which earlier releases refuse as another version.
+	urlForm = 2
 )
 
 // Labels separate the HMACs in this file from each other, and from those of a later format.
@@ -40,6 +42,8 @@ const (
 type Invitation struct {
 	PeeringID string
 	Party     // the inviter
+	// URL, unless "", is that of the inviter's web listener, which is dialled instead of its addresses.
+	URL string
 	// ExpiresAt has a precision of one second.
 	ExpiresAt time.Time
 	secret    [32]byte
@@ -55,6 +59,7 @@ type invitationText struct {
 	Addresses    []string `json:"a"`
 	CA           string   `json:"f"`
 	ExpiresAt    int64    `json:"e"`
+	URL          string   `json:"u,omitempty"`
 	Secret       string   `json:"s,omitempty"`
 }
 
@@ -83,9 +88,13 @@ func (i Invitation) Encode() string {
 }
 
 func (i Invitation) text() invitationText {
+	form := invitationForm
+	if i.URL != "" {
+		form = urlForm
+	}
 	return invitationText{
-		Form: invitationForm, PeeringID: i.PeeringID, Organization: i.Organization, TrustDomain: i.TrustDomain, ClusterID: i.ClusterID,
-		Addresses: i.Addresses, CA: i.CA, ExpiresAt: i.ExpiresAt.Unix(),
+		Form: form, PeeringID: i.PeeringID, Organization: i.Organization, TrustDomain: i.TrustDomain, ClusterID: i.ClusterID,
+		Addresses: i.Addresses, CA: i.CA, ExpiresAt: i.ExpiresAt.Unix(), URL: i.URL,
 	}
 }
 
@@ -110,7 +119,7 @@ func ParseInvitation(s string) (Invitation, error) {
 	if err := strictjson.Decode(raw, &t); err != nil {
 		return bad("it is damaged")
 	}
-	if t.Form != invitationForm {
+	if t.Form != invitationForm && t.Form != urlForm {
 		return bad("it is of another version")
 	}
 	secret, err := base64.RawURLEncoding.Strict().DecodeString(t.Secret)
@@ -121,11 +130,11 @@ func ParseInvitation(s string) (Invitation, error) {
 		return bad("it is damaged")
 	}
 	i := Invitation{
-		PeeringID: t.PeeringID, ExpiresAt: time.Unix(t.ExpiresAt, 0).UTC(),
+		PeeringID: t.PeeringID, ExpiresAt: time.Unix(t.ExpiresAt, 0).UTC(), URL: t.URL,
 		Party: Party{Organization: t.Organization, TrustDomain: t.TrustDomain, ClusterID: t.ClusterID, CA: t.CA, Addresses: t.Addresses},
 	}
 	copy(i.secret[:], secret)
-	if i.validate() != nil {
+	if i.validate() != nil || i.text().Form != t.Form {
 		return bad("it is damaged")
 	}
 	return i, nil
@@ -134,6 +143,11 @@ func ParseInvitation(s string) (Invitation, error) {
 func (i *Invitation) validate() error {
 	if !id.Valid(i.PeeringID) {
 		return fault.Invalid("peering_id", "A peering id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+	}
+	if i.URL != "" {
+		if _, err := ParseURL("url", i.URL); err != nil {
+			return err
+		}
 	}
 	return i.Party.Validate()
 }
