@@ -52,6 +52,7 @@ func (b *bench) measures() []measure {
 		{"create3", b.createThree, true},
 		{"runs3", b.completeThree, true},
 		{"forward", b.forward, false},
+		{"tunnel", b.tunnel, false},
 		{"watch2", b.watchTwo, false},
 		{"raft", b.raft, false},
 		{"gossip", b.gossip, false},

@@ -20,32 +20,37 @@ type two struct {
 }
 
 func (b *bench) organisations() *two {
-	if b.two != nil {
-		return b.two
+	if b.two == nil {
+		b.two = b.newTwo(nil, nil, "")
 	}
+	return b.two
+}
+
+// newTwo starts and pairs two organisations, with further flags for their nodes. url is that of acme's web listener, or "".
+func (b *bench) newTwo(acme, globex []string, url string) *two {
 	t, starter := &two{}, &harness.Starter{}
 	for _, o := range []struct {
 		name    string
+		args    []string
 		cluster **harness.Cluster
 		tenant  **harness.Tenant
-	}{{"acme", &t.acme, &t.tenant}, {"globex", &t.globex, &t.theirs}} {
+	}{{"acme", acme, &t.acme, &t.tenant}, {"globex", globex, &t.globex, &t.theirs}} {
 		c := harness.NewOrganization(b.stage, b.build.Binary(b.stage), starter, o.name)
-		c.AddNode(b.stage, "stk_"+o.name)
+		c.AddNode(b.stage, "stk_"+o.name, o.args...)
 		*o.cluster = c
 		var err error
 		*o.tenant, err = harness.MakeTenant(c.Admin(b.stage, 0), nil)
 		b.check(err)
 	}
-	t.pair(b)
-	b.two = t
+	t.pair(b, url)
 	return t
 }
 
 // pair pairs the two organisations and waits until a run can be forwarded.
-func (t *two) pair(b *bench) {
+func (t *two) pair(b *bench, url string) {
 	const peerings = "/v1/federation/peerings"
 	ours, theirs := t.acme.Admin(b.stage, 0), t.globex.Admin(b.stage, 0)
-	invited := ours.Want(b.stage, 201, "POST", peerings, map[string]any{})
+	invited := ours.Want(b.stage, 201, "POST", peerings, harness.JSON(`{"url":%q}`, url))
 	id := invited.Str("peering.peering_id")
 	theirs.Want(b.stage, 201, "POST", peerings, map[string]any{"token": invited.Str("token"), "expect_fingerprint": invited.Str("peering.fingerprints.ours")})
 	theirs.Want(b.stage, 200, "PUT", peerings+"/"+id+"/exports", map[string]any{"exports": []any{map[string]any{

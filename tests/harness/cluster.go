@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,6 +27,8 @@ type Cluster struct {
 	Nodes        []*Node
 	// secret is the file of the join secret of a standing cluster; see NewSecretCluster.
 	secret string
+	// apiTLS verifies the API of a cluster in mode prod; see Site.
+	apiTLS *tls.Config
 }
 
 // Node is one node of a Cluster.
@@ -121,7 +124,11 @@ func (n *Node) Launch(tb testing.TB) {
 			for _, o := range others {
 				addresses = append(addresses, fmt.Sprintf("%s:%d", o.Host, o.Port+2))
 			}
-			argv = append(argv, "--join="+strings.Join(addresses, ","), "--join-token="+n.c.Token(tb))
+			token := "--join-token=" + n.c.Token(tb)
+			if n.c.apiTLS != nil { // prod takes no secret on the command line
+				token = "--join-token-file=" + writeFile(tb, n.c.dir, n.Name+".token", strings.TrimPrefix(token, "--join-token="))
+			}
+			argv = append(argv, "--join="+strings.Join(addresses, ","), token)
 		}
 	}
 	if n.Machine != nil {
@@ -189,6 +196,9 @@ func (n *Node) AwaitReady(tb testing.TB) {
 
 // Client returns an API client for the node that uses key.
 func (n *Node) Client(key string) *Client {
+	if n.c.apiTLS != nil {
+		return n.prodClient(key)
+	}
 	if n.Machine != nil {
 		return n.Machine.Client(n.URL(), key)
 	}

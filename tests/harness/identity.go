@@ -9,6 +9,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"math/big"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -67,7 +68,9 @@ func must(tb testing.TB) func(*ecdsa.PrivateKey, error) *ecdsa.PrivateKey {
 
 // Identity describes the contents of a certificate.
 type Identity struct {
-	URIs   []string
+	URIs []string
+	// Hosts are DNS names and IP addresses.
+	Hosts  []string
 	Usages []x509.ExtKeyUsage
 	// Until is the expiry time; zero means in an hour.
 	Until time.Time
@@ -92,6 +95,13 @@ func (a *Authority) Issue(tb testing.TB, id Identity) *tls.Certificate {
 			tb.Fatal(err)
 		}
 		tmpl.URIs = append(tmpl.URIs, u)
+	}
+	for _, host := range id.Hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			tmpl.IPAddresses = append(tmpl.IPAddresses, ip)
+		} else {
+			tmpl.DNSNames = append(tmpl.DNSNames, host)
+		}
 	}
 	parent, signer := a.cert, a.key
 	if id.Self {

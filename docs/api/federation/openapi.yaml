@@ -1147,7 +1147,8 @@ paths:
       summary: Replace the addresses at which the other organisation is reached
       description: >-
         Those of its federation listeners, or one of a load balancer in front of them. Nothing is sent there before who answers has shown
-        a certificate of that organisation. Once it answers at an address that it names itself, its own list takes the place of this one.
+        a certificate of that organisation. Once it answers at an address that it names itself, its own list takes the place of this one,
+        unless this one contains the URL of an ingress.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -1921,7 +1922,7 @@ components:
         capabilities: {$ref: "#/components/schemas/KnownCapabilities"}
         agreement: {$ref: "#/components/schemas/Agreement"}
         peering_id: {type: string, description: The relation through which it is known; absent for members.}
-        address: {type: string, description: "HOST:PORT of its federation listener."}
+        address: {type: string, description: "HOST:PORT of its federation listener, or the URL of its ingress; `tunnel.invalid:1` if it only dials out."}
         ready: {type: boolean, description: "It takes new runs, as far as it has said so lately."}
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
         reason: {type: string, description: Why it is not reachable or not usable.}
@@ -2328,7 +2329,7 @@ components:
         organization: {type: string, description: "The other side's, as are the three below; empty until the invitation is accepted."}
         trust_domain: {type: string}
         cluster_id: {type: string, description: Absent until then.}
-        addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners."}
+        addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress; `tunnel.invalid:1` if it only dials out."}
         state: {type: string, enum: [invited, active, suspended, revoked]}
         fingerprints:
           type: object
@@ -2348,7 +2349,12 @@ components:
       type: object
       description: An invitation, when there is no token, or its acceptance.
       properties:
-        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint alone."}
+        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint and url alone."}
+        url:
+          type: string
+          description: >-
+            The URL at which an ingress passes WebSockets to the inviter's web listeners: http or https, at most 512 bytes, without user, query
+            or fragment. It is dialled instead of the inviter's addresses. With a token, it replaces the URL in the invitation.
         expect_fingerprint:
           type: string
           description: "What the inviter's CA must be, as its operator has told by another way; hex, with or without colons."
@@ -2457,7 +2463,7 @@ components:
         cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
         fingerprint: {type: string, pattern: "^[0-9a-f]{64}$", description: SHA-256 of its CA certificate.}
         bundle: {type: string, description: "Its CA certificate, PEM."}
-        addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners."}
+        addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress."}
         nonce: {type: string, minLength: 1, maxLength: 128}
         proof: {type: string, description: "HMAC-SHA-256 in hex, with the invitation's key, over all of the above."}
     PeeringJoinAnswer:
