@@ -197,7 +197,11 @@ func (c *Client) outdated(k *keeper, t *outbound) bool {
 func (c *Client) retire(k *keeper, t *outbound) {
 	defer t.session.Close()
 	_ = t.session.GoAway()
-	_ = t.control.Close()
+	select {
+	case <-t.evicted:
+		_ = t.control.Close() // the member waits for this before it stops
+	default:
+	}
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for valid := time.Now(); t.session.NumStreams() > 1 && time.Since(valid) < drainTimeout; {
