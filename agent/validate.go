@@ -103,6 +103,14 @@ func (a *Agent) normalize() error {
 	return err
 }
 
+// configLimit returns how many bytes t's config may have. That of an agent has room for an output schema.
+func (t *Tool) configLimit() int {
+	if t.Kind == "agent" {
+		return maxConfig + maxSchema
+	}
+	return maxConfig
+}
+
 // waits reports whether a, which is valid, has runs that may wait for calls.
 func (a *Agent) waits() bool {
 	d, _ := ParseRunDefaults(a.RunDefaults)
@@ -179,8 +187,8 @@ func (t *Tool) normalize() error {
 		return fault.Invalid("tool.description", "The text has to be UTF-8 of at most %d bytes.", maxDescription)
 	case !isObject(t.InputSchema) || len(t.InputSchema) > maxSchema:
 		return fault.Invalid("tool.input_schema", "The input schema has to be a JSON Schema object of at most %d bytes.", maxSchema)
-	case len(t.Config) > 0 && !isObject(t.Config) || len(t.Config) > maxConfig:
-		return fault.Invalid("tool.config", "The configuration has to be a JSON object of at most %d bytes.", maxConfig)
+	case len(t.Config) > 0 && !isObject(t.Config) || len(t.Config) > t.configLimit():
+		return fault.Invalid("tool.config", "The configuration has to be a JSON object of at most %d bytes.", t.configLimit())
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/pairing"
@@ -55,6 +56,7 @@ var federationRoutes = []Route{
 	at("POST", "/v1/federation/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelForwarded),
 	at("POST", "/v1/federation/runs/{run_id}:conclude", tenancy.RunsRead, (*call).concludeForwarded),
 	at("POST", "/v1/federation/runs/{run_id}/calls/{tool_call_id}:resolve", tenancy.RunsRead, (*call).resolveForwarded),
+	{Method: "PUT", Template: "/v1/federation/runs/{run_id}/files/{file_id}", Scope: tenancy.RunsCreate, MaxBody: file.PieceBytes, serve: (*call).receivePiece},
 	{Method: "POST", Template: "/v1/federation/runs:notify", Node: true, serve: (*call).notifyRuns},
 	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: health("federation")},
 	{Method: "POST", Template: pairing.JoinPath, Open: true, MaxBody: pairing.MaxJoinBody, serve: (*call).joinPeering},

@@ -158,6 +158,11 @@ type FileRules interface {
 	Files() (PolicyOutcome, error)
 }
 
+// RulesOf returns the rules that apply to the caller's calls.
+func (g *Gateway) RulesOf(ctx context.Context, caller Caller) (Rules, error) {
+	return g.o.Policy.Rules(ctx, caller.Tenant.ID, caller.policyID())
+}
+
 // govern applies the rules to a request, with the texts of its files.
 func (g *Gateway) govern(ctx context.Context, caller Caller, rules Rules, asked *ChatRequest) (*ChatRequest, PolicyOutcome, error) {
 	asked, err := g.describeFiles(ctx, caller, asked)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/secret"
@@ -24,6 +25,11 @@ func (n *Node) gate(f feature.Feature) func() error {
 	return func() error {
 		return f.Check(context.Background(), n.w.store, storage.Read{Consistency: storage.Stale})
 	}
+}
+
+// checkValue returns an error unless value fits schema.
+func (n *Node) checkValue(schema, value json.RawMessage) error {
+	return n.w.tools.CheckInput(&agent.Tool{InputSchema: schema}, value)
 }
 
 // checkOutputSchema returns an error if answers can't be checked against schema.

@@ -10,7 +10,9 @@ import (
 // because a peer may send its next request to any of them.
 func gatedFeatures() map[string]feature.Feature {
 	return map[string]feature.Feature{
-		"tunnel": feature.Tunnels,
+		"tunnel":        feature.Tunnels,
+		"input_files":   feature.RemoteFiles,
+		"output_schema": feature.RemoteSchemas,
 	}
 }
 

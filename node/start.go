@@ -240,7 +240,7 @@ func (n *Node) openAgents(context.Context) error {
 			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.public),
 			tool.KindHTTP:    tool.NewWebhook(w.outside),
 			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
-			tool.KindAgent:   tool.Agents{},
+			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
 		},
 		Logger: n.log.Named("tool"),
@@ -272,6 +272,8 @@ func (n *Node) openAgents(context.Context) error {
 		Policy:            w.gateway,
 		Placer:            w.placer,
 		Files:             w.files,
+		FilePolicy:        w.gateway,
+		CheckValue:        n.checkValue,
 		Principals:        w.directory,
 		Peerings:          forward.Grants{},
 		CheckAnswer:       w.tools.CheckAnswer,
@@ -295,6 +297,7 @@ func (n *Node) openAgents(context.Context) error {
 	})
 	w.forwarder = forward.New(forward.Options{
 		Runs: w.runs, Leases: w.sessions, Peers: n.federation.peers, Peerings: n.cluster.peerings, Wire: wire{n.federation.links},
+		Files: w.runs, CheckOutput: w.runs.CheckOutput,
 		ClusterID: n.dir.id.ClusterID, StackID: who.StackID, Deltas: w.hub.Delta, Now: w.running.Now, Observer: w.metrics, Logger: n.log.Named("forward"),
 	})
 	notifier := forward.NewNotifier(forward.NotifierOptions{

@@ -16,6 +16,8 @@ func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
 	}
 	var out *fault.Error
 	switch {
+	case err.Details["reason"] == "file_quota": // it was worded for the peer
+		return err
 	case err.Code == fault.QuotaExceeded:
 		if until, ok := err.Details["resets_at"].(string); ok {
 			out = fault.New(err.Code, "%s has used up its own quota for this until %s.", organization, until).With("resets_at", until)

@@ -18,6 +18,8 @@ const (
 	Gap            Reason = "gap"
 	AfterFinal     Reason = "after_final"
 	TypeNotAllowed Reason = "type_not_allowed"
+	// OutputSchema says that an answer doesn't fit the run's schema. At ingest it is reported as TypeNotAllowed.
+	OutputSchema Reason = "output_schema"
 	// Malformed is reported as an error of the whole request at ingest. A relay that receives a malformed event gives up on the
 	// executor.
 	Malformed Reason = "malformed"

@@ -28,6 +28,7 @@ type Commands struct {
 	drop   storage.Call[dropArgs, struct{}]
 	remove storage.Call[removeArgs, struct{}]
 	touch  storage.Call[dropArgs, struct{}]
+	append storage.Call[appendArgs, int64]
 }
 
 // Define registers the commands with reg.
@@ -38,6 +39,7 @@ func Define(reg *storage.Registry) *Commands {
 	c.drop = storage.Define(reg, "file.drop", c.evalDrop)
 	c.remove = storage.Define(reg, "file.delete", c.evalRemove)
 	c.touch = storage.Define(reg, "file.touch", c.evalTouch)
+	c.append = storage.Define(reg, "file.append", evalAppend)
 	c.table.Declare(reg, "file", tenancy.ExportJSON(tenancy.Whole[File]))
 	tenancy.DeclareExported(reg, "file_content", "tenant/{tenant}/file-pieces/{file}/{piece}", c.exportPiece)
 	tenancy.Derived.Declare(reg,
@@ -99,6 +101,11 @@ type upload struct {
 	Pieces  int   `json:"pieces"`
 	Bytes   int64 `json:"bytes"`
 	Charged int64 `json:"charged"` // towards the tenant's quota
+	// The other fields are set only by Reserve. Token tells the upload from an earlier one of the same file.
+	Size   int64     `json:"size,omitempty"`
+	SHA256 string    `json:"sha256,omitempty"`
+	Token  string    `json:"token,omitempty"`
+	Due    time.Time `json:"due,omitzero"`
 }
 
 func readUpload(r storage.Reader, tenantID, fileID string) (*upload, error) {
@@ -179,7 +186,7 @@ func (c *Commands) evalCommit(tx storage.Tx, a commitArgs) (committed, error) {
 			return committed{}, err
 		}
 		if former != nil {
-			return committed{former.File, true}, c.giveUp(tx, a.TenantID, f.ID)
+			return committed{former.File, true}, Discard(tx, a.TenantID, f.ID)
 		}
 		tx.Set(f.Key, []byte(f.ID))
 	}
@@ -267,7 +274,7 @@ func Release(tx storage.Tx, tenantID, runID string) error {
 	for _, fileID := range fileIDs {
 		tx.Delete(namedKey(tenantID, runID, fileID))
 		tx.Delete(runKey(tenantID, fileID, runID))
-		if err := use(tx, tenantID, fileID); err != nil && !fault.Is(err, fault.NotFound) {
+		if err := released(tx, tenantID, fileID); err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}
 	}
@@ -291,16 +298,20 @@ type dropArgs struct {
 
 // evalDrop gives an upload up.
 func (c *Commands) evalDrop(tx storage.Tx, a dropArgs) (none struct{}, err error) {
-	return none, c.giveUp(tx, a.TenantID, a.FileID)
+	return none, Discard(tx, a.TenantID, a.FileID)
 }
 
-func (c *Commands) giveUp(tx storage.Tx, tenantID, fileID string) error {
+// Discard removes an unfinished upload, if there is one, and returns its quota.
+func Discard(tx storage.Tx, tenantID, fileID string) error {
 	u, err := readUpload(tx, tenantID, fileID)
 	if err != nil || u == nil {
 		return err
 	}
 	tx.Delete(uploadKey(tenantID, fileID))
 	tx.DeleteRange(piecesOf(tenantID, fileID))
+	if !u.Due.IsZero() {
+		tx.Delete(tenancy.DueKey(tenancy.DueFile, u.Due, tenantID, fileID))
+	}
 	return quota.ReturnFileBytes(tx, tenantID, u.Charged)
 }
 
@@ -350,7 +361,7 @@ const again = 24 * time.Hour
 // sweep's command, and its errors are those of tenancy.ExpireDue.
 func (c *Commands) Expire(tx storage.Tx, limit int) (int, error) {
 	return tenancy.ExpireDue(tx, tenancy.DueFile, limit, func(d tenancy.DueItem) error {
-		if err := c.giveUp(tx, d.TenantID, d.What); err != nil {
+		if err := Discard(tx, d.TenantID, d.What); err != nil {
 			return err
 		}
 		f, err := c.table.Get(tx, d.TenantID, d.What)

@@ -16,6 +16,8 @@ const (
 	Kept = 30 * 24 * time.Hour
 	// MaxName is the length of the longest name, in bytes.
 	MaxName = 255
+	// maxMediaType is the length of the longest media type, in bytes.
+	maxMediaType = 100
 	// pieceBytes is how much of a file one command stores. Other commands wait that long.
 	pieceBytes = 256 << 10
 	// leastBytes is what a file counts at least towards the tenant's quota, because its record takes space, too.
@@ -39,6 +41,8 @@ type stored struct {
 	File
 	// Key is the key of the idempotency record, or "" for none.
 	Key string `json:"key,omitempty"`
+	// Received is set if the file came with a run of another organisation.
+	Received bool `json:"received,omitempty"`
 }
 
 // charged returns how many bytes a file of n bytes counts towards the quota.

@@ -93,7 +93,7 @@ func (i *inspector) mediaType(declared, name string) string {
 func typeOf(declared, name string) string {
 	media, _, err := mime.ParseMediaType(declared)
 	switch {
-	case err != nil, len(media) > 100, media == anyBytes, media == "application/x-www-form-urlencoded": // the last is what curl says of everything
+	case err != nil, len(media) > maxMediaType, media == anyBytes, media == "application/x-www-form-urlencoded": // the last is what curl says of everything
 	case strings.Count(media, "/") == 1:
 		return media
 	}

@@ -154,14 +154,21 @@ func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (
 
 // send stores one piece, when it is its turn.
 func (s *Service) send(ctx context.Context, piece writeArgs) error {
+	return s.inTurn(ctx, func() error {
+		_, _, err := s.c.write.Do(ctx, s.store, "", piece)
+		return err
+	})
+}
+
+// inTurn calls write as soon as fewer than maxWriting others are in progress.
+func (s *Service) inTurn(ctx context.Context, write func() error) error {
 	select {
 	case s.writing <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	defer func() { <-s.writing }()
-	_, _, err := s.c.write.Do(ctx, s.store, "", piece)
-	return err
+	return write()
 }
 
 // fill reads until piece is full, or returns the reader's error. Unlike io.ReadFull, it tells the end of a body from one that broke off.
@@ -195,17 +202,9 @@ func (s *Service) Delete(ctx context.Context, by tenancy.Actor, fileID string) (
 // caller.
 func (s *Service) Content(ctx context.Context, f *File, visit func(piece []byte) error) error {
 	for n, left := 0, f.Bytes; left > 0; n++ {
-		var piece []byte
-		err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-			raw, err := r.Get(pieceKey(f.TenantID, f.ID, n))
-			piece = append(piece, raw...)
-			return err
-		})
+		piece, err := s.Piece(ctx, f.TenantID, f.ID, n)
 		if err != nil {
 			return err
-		}
-		if len(piece) == 0 {
-			return s.c.table.NotFound() // it was deleted meanwhile
 		}
 		left -= int64(len(piece))
 		if err := visit(piece); err != nil {
@@ -213,4 +212,17 @@ func (s *Service) Content(ctx context.Context, f *File, visit func(piece []byte)
 		}
 	}
 	return nil
+}
+
+// Piece returns the piece of a file with the number n, counted from 0, or fault.NotFound.
+func (s *Service) Piece(ctx context.Context, tenantID, fileID string, n int) (piece []byte, err error) {
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		raw, err := r.Get(pieceKey(tenantID, fileID, n))
+		piece = append(piece, raw...)
+		return err
+	})
+	if err == nil && len(piece) == 0 {
+		err = s.c.table.NotFound() // it was deleted meanwhile
+	}
+	return piece, err
 }

@@ -79,7 +79,7 @@ func (w *worker) plan() (*Plan, error) {
 		w.memoryOwner = a.MemoryOwner
 		w.caller = model.Caller{Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID}
 		p.ModelRef, p.Instructions, p.AgentRevision = a.ModelRef, a.Instructions, a.Revision
-		p.OutputSchema, p.TextOnly = work.Request.OutputSchema, !work.CanPark
+		p.OutputSchema, p.TextOnly = work.Request.OutputSchema, !work.CanPark && len(work.Request.OutputSchema) == 0
 		if len(p.OutputSchema) == 0 {
 			p.OutputSchema = a.OutputSchema
 		}

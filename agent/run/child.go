@@ -20,6 +20,8 @@ type Child struct {
 	RunID   string `json:"run_id"`
 	AgentID string `json:"agent_id,omitempty"`
 	Text    string `json:"-"`
+	// Options are those of the call's tool.
+	Options ChildOptions `json:"-"`
 	// EventID is the id of the event that will end the call.
 	EventID string      `json:"event_id,omitempty"`
 	Create  *createArgs `json:"create,omitempty"`
@@ -51,10 +53,13 @@ func (s *Service) PrepareChild(ctx context.Context, by *Assignment, spanID strin
 		Traceparent: event.WithSpan(by.Traceparent, event.SpanOf(event.NewTraceparent())), ParentSpan: spanID,
 		CorrelationID: by.CorrelationID, Constraints: by.constraints(),
 	}
+	if err := s.applyOptions(ctx, by, &c.Options, &req, &meta); err != nil {
+		return err
+	}
 	auth := by.Auth
 	args, err := s.prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)
 	if err == nil {
-		args.RunID = c.RunID
+		args.RunID, args.Continues = c.RunID, req.Conversation != nil
 		err = s.placeChild(ctx, args, &auth, &req, &meta)
 	}
 	switch {
@@ -139,7 +144,7 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state, callID string, a *cr
 	}
 	st := a.newState(tx, tenant, &options)
 	st.ParentID, st.CallID, st.Generation = parent.runID, callID, parent.Generation+1
-	if err := parent.admitChild(tx, tenant, st); err != nil {
+	if err := parent.admitTurn(tx, tenant, a, st); err != nil {
 		return err
 	}
 	if err := st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {

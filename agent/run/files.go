@@ -12,25 +12,42 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// Files describes uploaded files. A file.Service is one.
+// Files reads uploaded files, and receives those of other organisations. A file.Service is one.
 type Files interface {
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)
+	Load(ctx context.Context, tenantID, fileID string) ([]byte, error)
+	Piece(ctx context.Context, tenantID, fileID string, n int) ([]byte, error)
+	Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, err error)
+	Verify(ctx context.Context, tenantID string, f *file.Incoming) (text []byte, err error)
 }
 
-// inputFiles is the feature that another organisation would need to take runs that name files. None has it yet: the files are here.
+// inputFiles is the feature of organisations that take runs with files.
 const inputFiles = "input_files"
 
 // checkFiles returns an error if the input names a file that doesn't exist, or that no model could get.
 func (s *Service) checkFiles(ctx context.Context, tenantID string, in *Input) error {
-	ids := in.fileIDs()
-	if len(ids) == 0 {
+	if !in.hasFiles() {
 		return nil
 	}
 	if s.files == nil {
 		return errNoFiles()
 	}
-	known := make(map[string]*file.File, len(ids))
-	var binary, text int64
+	return in.checkFiles(func(fileID string) (*file.File, error) {
+		f, _, err := s.files.Get(ctx, storage.Read{}, tenantID, fileID)
+		return f, err
+	})
+}
+
+func (in *Input) hasFiles() bool {
+	return slices.ContainsFunc(in.Messages, func(m InputMessage) bool {
+		return slices.ContainsFunc(m.Content, func(p Part) bool { return p.Type != textPart })
+	})
+}
+
+// checkFiles checks the types and sizes of the files that the input names. get is called once for each.
+func (in *Input) checkFiles(get func(fileID string) (*file.File, error)) error {
+	known := make(map[string]*file.File)
+	var total fileBytes
 	for i := range in.Messages {
 		for j, p := range in.Messages[i].Content {
 			if p.Type == textPart {
@@ -40,7 +57,7 @@ func (s *Service) checkFiles(ctx context.Context, tenantID string, in *Input) er
 			f := known[p.FileID]
 			if f == nil {
 				var err error
-				if f, _, err = s.files.Get(ctx, storage.Read{}, tenantID, p.FileID); err != nil {
+				if f, err = get(p.FileID); err != nil {
 					return withField(err, field+".file_id")
 				}
 				known[p.FileID] = f
@@ -48,22 +65,30 @@ func (s *Service) checkFiles(ctx context.Context, tenantID string, in *Input) er
 			if err := fits(p.Type, f, field); err != nil {
 				return err
 			}
-			if file.IsText(f.MediaType) {
-				text += f.Bytes
-			} else {
-				binary += f.Bytes
-			}
+			total = total.plus(f)
 		}
 	}
-	if binary > model.MaxFileBytes || text > model.MaxFileText {
+	if !total.fits() {
 		return fault.New(fault.PayloadTooLarge, "The images and PDFs of the messages have %d bytes, and the texts %d; there may be %d and %d. Leave some out.",
-			binary, text, model.MaxFileBytes, model.MaxFileText).With("field", "input.messages")
+			total.binary, total.text, model.MaxFileBytes, model.MaxFileText).With("field", "input.messages")
 	}
 	return nil
 }
 
+// fileBytes sums up the sizes of images and PDFs, and those of texts.
+type fileBytes struct{ binary, text int64 }
+
+func (b fileBytes) plus(f *file.File) fileBytes {
+	if file.IsText(f.MediaType) {
+		return fileBytes{b.binary, b.text + f.Bytes}
+	}
+	return fileBytes{b.binary + f.Bytes, b.text}
+}
+
+func (b fileBytes) fits() bool { return b.binary <= model.MaxFileBytes && b.text <= model.MaxFileText }
+
 func errNoFiles() error {
-	return fault.New(fault.UnsupportedCapability, "The input names files, and those stay at the organisation that has them; send their text.").
+	return fault.New(fault.UnsupportedCapability, "The input names files, and this node takes none; send their text.").
 		With("missing", []string{inputFiles}).With("candidates", []string{})
 }
 
@@ -74,7 +99,8 @@ func (a *createArgs) keptByFiles(err error) error {
 	if len(a.Files) == 0 || !slices.ContainsFunc(missing, func(what string) bool { return strings.HasSuffix(what, inputFiles) }) {
 		return err
 	}
-	told.Message = "The run names files, and those stay in their organisation, which doesn't host this agent; send their text, or choose another agent."
+	told.Message = "The run names files, and the organisation that hosts this agent takes none (feature input_files): " +
+		"one of the two clusters has to finish its upgrade. Send their text, or choose another agent."
 	return &told
 }
 

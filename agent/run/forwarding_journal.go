@@ -136,6 +136,8 @@ func (a *Relay) inJournal(r storage.Reader, st *state) bool {
 type Pushed struct {
 	RunID string `json:"run_id"`
 	Raw   []byte `json:"raw"`
+	// Misfit marks a run.completed whose answer doesn't fit the run's output schema.
+	Misfit bool `json:"misfit,omitempty"`
 }
 
 // Verdict is the result for a pushed event: accepted (Reason is ""), or the reason why not.
@@ -236,6 +238,8 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 		return verdict, nil
 	case st.Status.Final() || event.Type(v.Type) == event.RunCompleted && st.completedLate(in.tx, &v):
 		return Verdict{Reason: event.AfterFinal}, nil
+	case p.Misfit:
+		return Verdict{Reason: event.TypeNotAllowed}, nil
 	}
 	if err := st.copyEvent(in.tx, r.fwd, kept); err != nil {
 		return Verdict{Reason: event.TypeNotAllowed}, nil //nolint:nilerr // the verdict is the answer

@@ -69,7 +69,9 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 		if err != nil {
 			return err
 		}
-		f.Input = f.Request.Input.After(before.Messages)
+		if f.Input, err = f.input(r, before.Messages); err != nil {
+			return err
+		}
 		f.Unsent = f.Phase == Offered && f.Attempt == 1 && f.FirstEpoch == l.Epoch
 		if f.Waits = st.phase() == awaitingCalls; !st.Status.Final() {
 			if f.Outcomes, err = st.unsentOutcomes(r); err != nil {

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -77,6 +78,9 @@ func (st *state) history(r storage.Reader, policy tenancy.PolicyContext, limit i
 			t.dropRefused()
 			refused = t.accepted == 0
 		}
+		if st.ParentID != "" || one.Remote.out() && one.StartedMS == 0 {
+			t.dropFiles()
+		}
 		turns, previous, limit = append(turns, t.messages), one.Previous, limit-t.size
 	}
 	h.Dropped = st.Earlier - int64(len(turns))
@@ -127,6 +131,16 @@ func (t *transcript) dropRefused() {
 	if t.messages = t.messages[:t.accepted]; t.accepted > 0 {
 		const note = "(The rest of this turn is left out, because policy refused it. Tool calls in it may have had their effect.)"
 		t.messages = append(t.messages, model.Message{Role: "assistant", Content: note})
+	}
+}
+
+// dropFiles removes the files of a turn that later turns don't get them from: each call of a tool
+// brings all files anew, and a run that no peer took may have been refused because of them.
+func (t *transcript) dropFiles() {
+	for i := range t.messages {
+		if m := &t.messages[i]; len(m.Files) > 0 {
+			m.Files, m.Content = nil, cmp.Or(m.Content, "[Files were here.]")
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -49,6 +50,7 @@ type Inbound struct {
 	// Hops is how many more organisations the run may cross.
 	Hops   int        `json:"hops,omitempty"`
 	Create createArgs `json:"create"`
+	inboundFiles
 }
 
 // InboundResult is the answer to an inbound run.
@@ -56,6 +58,9 @@ type InboundResult struct {
 	RunID    string   `json:"run_id"`
 	Replayed bool     `json:"replayed"`
 	Refused  *Refused `json:"refused,omitempty"`
+	// Received is set if the run is neither accepted nor refused, because its files are missing. It
+	// says how many bytes of each are there.
+	Received []int64 `json:"received,omitempty"`
 }
 
 // Refused is a recorded refusal: the same run in the same attempt is refused again, however late it arrives.
@@ -105,6 +110,8 @@ type Arrival struct {
 	// token give.
 	By      tenancy.Actor
 	Request Request
+	// Described are the files of the input, with the sender's ids.
+	Described []file.Description
 	// Journal is the journal so far, as received.
 	Journal []json.RawMessage
 	Meta    Meta
@@ -120,12 +127,12 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	}
 	a.Request.Conversation = nil // it belongs to the origin
 	a.Meta.Origin = a.Origin.name()
+	if err := s.localizeFiles(ctx, a); err != nil {
+		return nil, err
+	}
 	args, err := s.prepare(a.By, a.AgentID, &a.Request, a.Meta)
 	if err != nil {
 		return nil, err
-	}
-	if len(args.Files) > 0 {
-		return nil, errNoFiles()
 	}
 	if err := s.checkConversations(ctx, args); err != nil {
 		return nil, err
@@ -161,7 +168,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		}
 		a.Prefix = append(a.Prefix, kept)
 	}
-	return &a.Inbound, nil
+	return &a.Inbound, s.inspectFiles(ctx, a)
 }
 
 // OriginOf returns the origin of a run that came from another organisation; ok is false for one of our own. The error is

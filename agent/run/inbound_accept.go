@@ -32,7 +32,10 @@ func (c *Commands) Accept(tx storage.Tx, in Inbound) (InboundResult, error) {
 	} else if raw != nil {
 		return c.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, errForeignRun())
 	}
-	err = c.admitInbound(tx, &in)
+	received, err := c.admitWithFiles(tx, &in)
+	if err == nil && received != nil {
+		return InboundResult{RunID: in.Create.RunID, Received: received}, nil
+	}
 	if err == nil {
 		return InboundResult{RunID: in.Create.RunID}, (&knownRun{TenantID: in.Create.TenantID}).save(tx, key)
 	}
@@ -62,6 +65,7 @@ func (c *Commands) Refuse(tx storage.Tx, o *Origin, runID string, attempt uint64
 		attempt = max(attempt, k.Refused.Attempt)
 	}
 	f := fault.Of(why)
+	k.Expected = nil
 	k.Refused = &Refused{Attempt: attempt, Error: Error{Code: string(f.Code), Message: f.Message, Retryable: f.Retryable(), Details: f.Details}}
 	return InboundResult{Refused: k.Refused}, k.save(tx, key)
 }
@@ -102,7 +106,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		return fault.New(fault.Timeout, "The run's time is over.")
 	}
 	st := a.newState(tx, tenant, &options)
-	st.Remote = inward
+	st.Remote, st.HasFiles = inward, len(a.Files) > 0
 	if err := in.prefix(st); err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ type knownRun struct {
 	Canceled bool     `json:"canceled,omitempty"`
 	// Concluded says that the run has ended at its origin, which therefore doesn't send it any more.
 	Concluded bool `json:"concluded,omitempty"`
+	// Expected is set while the run's files are on their way. They are discarded with it.
+	Expected *expectedFiles `json:"expected,omitempty"`
 	// Brief marks a note that is kept only for briefly, and not counted.
 	Brief bool `json:"brief,omitempty"`
 	// AtMS is when the run was accepted. A note is deleted knownFor after this time.
@@ -60,6 +62,9 @@ func (k *knownRun) save(tx storage.Tx, key string) error {
 	}
 	if before.absent() {
 		tx.Delete(before.due(key))
+		if err := before.Expected.discardExcept(tx, k.Expected); err != nil {
+			return err
+		}
 	}
 	if err := k.count(tx, key, before); err != nil {
 		return err

@@ -181,18 +181,38 @@ func (m *InputMessage) validate(field string) error {
 	return nil
 }
 
-// After returns in with the texts of earlier messages before it, for an organisation that takes messages. Tool calls stay here. If there is
-// too much, the oldest are left out.
-func (in *Input) After(history []model.Message) Input {
+// newMessage returns a message with files and a text, of which one may be empty.
+func newMessage(role string, fileIDs []string, text string) InputMessage {
+	m := InputMessage{Role: role}
+	for _, fileID := range fileIDs {
+		m.Content = append(m.Content, Part{Type: filePart, FileID: fileID})
+	}
+	if text != "" {
+		m.Content = append(m.Content, Part{Type: textPart, Text: text})
+	}
+	return m
+}
+
+// After returns in with earlier messages before it, for an organisation that takes messages. Tool calls stay here. Of the files in history,
+// those among fileIDs go along, each once. If there is too much, the oldest messages are left out.
+func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 	var before []InputMessage
+	placed := in.fileIDs()
 	for i := range history {
 		m := &history[i]
-		text := m.Content
-		if len(m.Files) > 0 {
+		text, from, stay := m.Content, len(placed), false
+		for _, f := range m.Files {
+			if !slices.Contains(fileIDs, f.ID) {
+				stay = true
+			} else if !slices.Contains(placed, f.ID) {
+				placed = append(placed, f.ID)
+			}
+		}
+		if stay {
 			text = strings.TrimPrefix(text+"\n\n[Files were here, which stay at their organisation.]", "\n\n")
 		}
-		if m.Role != "tool" && text != "" {
-			before = append(before, InputMessage{Role: m.Role, Content: []Part{{Type: textPart, Text: text}}})
+		if next := newMessage(m.Role, placed[from:], text); m.Role != "tool" && len(next.Content) > 0 {
+			before = append(before, next)
 		}
 	}
 	if len(before) == 0 {

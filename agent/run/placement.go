@@ -69,6 +69,8 @@ type Target struct {
 	FinalAck bool `json:"final_ack,omitempty"`
 	// Waiting says that the run may wait for calls there.
 	Waiting bool `json:"run_waiting,omitempty"`
+	// Files says that the peer takes files.
+	Files bool `json:"input_files,omitempty"`
 	// Approving says that this organisation's people may also approve calls there.
 	Approving bool `json:"calls_approve,omitempty"`
 	// LostAfterMS is how long the peer may be silent before the run is given up; 0 waits until the run's own deadline.

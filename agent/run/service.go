@@ -38,6 +38,8 @@ type Options struct {
 	Session Session
 	// Policy, if set, is consulted by DryRun.
 	Policy Policy
+	// FilePolicy, if set, is applied to the files of other organisations before their runs are accepted.
+	FilePolicy FilePolicy
 	// Placer, if set, decides where a run goes. Without one, every run stays in this cluster.
 	Placer Placer
 	// Files, if set, describes the files that messages name. Without it, messages can't name any.
@@ -49,6 +51,8 @@ type Options struct {
 	CheckAnswer func(input, output json.RawMessage) error
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
 	CheckOutputSchema func(schema json.RawMessage) error
+	// CheckValue, if set, checks the answers of other organisations against the schemas of their runs.
+	CheckValue func(schema, value json.RawMessage) error
 	// Grace is how long after its deadline a leased run is left to its worker; 0 means 15 s.
 	Grace time.Duration
 	// Resumed returns when this process went on after its last pause (package running). If it is nil, there are no pauses.
@@ -69,10 +73,12 @@ type Service struct {
 	policy     Policy
 	placer     Placer
 	files      Files
+	filePolicy FilePolicy
 	principals Principals
 	peerings   Peerings
 	answers    func(input, output json.RawMessage) error
 	schemas    func(schema json.RawMessage) error
+	values     func(schema, value json.RawMessage) error
 	log        *zap.Logger
 	reconciler *reconciler
 	review     *leader.Task
@@ -95,6 +101,7 @@ func New(o Options) *Service {
 		session: o.Session, policy: o.Policy, placer: o.Placer, files: o.Files, answers: o.CheckAnswer, schemas: o.CheckOutputSchema, log: o.Logger, reconciler: newReconciler(&o),
 		fetches: newFetches(o.Store), principals: o.Principals, peerings: o.Peerings,
 	}
+	s.filePolicy, s.values = o.FilePolicy, o.CheckValue
 	s.review = s.startReview()
 	return s
 }

@@ -13,10 +13,23 @@ import (
 // AgentConfig is the config of a tool of kind agent.
 type AgentConfig struct {
 	AgentID string `json:"agent_id"`
+	// Files gives the agent the files that the calling run has.
+	Files bool `json:"files,omitempty"`
+	// History makes the tool's calls in one run the turns of one conversation.
+	History bool `json:"history,omitempty"`
+	// Organization, unless "", is the only one that may execute the agent.
+	Organization string `json:"organization,omitempty"`
+	// OutputSchema is the JSON Schema of the agent's answers, in place of the agent's own.
+	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
 }
 
 // Agents is the kind of tools that are agents. A call creates a run of the agent, whose end is the call's outcome; so nobody invokes such a tool.
-type Agents struct{}
+type Agents struct {
+	// OptionsUsable, if set, returns an error while a member of the cluster would ignore a config's members other than agent_id.
+	OptionsUsable func() error
+	// CheckSchema, if set, rejects schemas that answers can't be checked against.
+	CheckSchema func(schema json.RawMessage) error
+}
 
 var _ Kind = Agents{}
 
@@ -26,7 +39,7 @@ func (Agents) Invoke(context.Context, *Invocation) (json.RawMessage, error) {
 }
 
 // Check implements Kind. The agent need not exist yet, and may be another organisation's.
-func (Agents) Check(t *agent.Tool) error {
+func (k Agents) Check(t *agent.Tool) error {
 	var config AgentConfig
 	if len(t.Config) > 0 {
 		if err := strictjson.Decode(t.Config, &config); err != nil {
@@ -36,19 +49,28 @@ func (Agents) Check(t *agent.Tool) error {
 	if !id.Valid(config.AgentID) {
 		return fault.Invalid("tool.config.agent_id", "A tool of kind agent names the agent: 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
-	return nil
+	if config.Organization != "" && !id.Valid(config.Organization) {
+		return fault.Invalid("tool.config.organization", "An organisation's name is 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	}
+	schema, err := agent.OutputSchema("tool.config.output_schema", config.OutputSchema, k.CheckSchema)
+	if err != nil || k.OptionsUsable == nil || !config.Files && !config.History && config.Organization == "" && schema == nil {
+		return err
+	}
+	return k.OptionsUsable()
 }
 
 // Repeatable implements Kind.
 func (Agents) Repeatable(*agent.Tool, json.RawMessage) bool { return false }
 
 // AgentOf returns the id of the agent that t stands for, or "" if t is of another kind.
-func AgentOf(t *agent.Tool) string {
-	var config AgentConfig
+func AgentOf(t *agent.Tool) string { return AgentConfigOf(t).AgentID }
+
+// AgentConfigOf returns the config of t, which is empty if t is of another kind.
+func AgentConfigOf(t *agent.Tool) (config AgentConfig) {
 	if t.Kind != KindAgent || strictjson.Decode(t.Config, &config) != nil {
-		return ""
+		return AgentConfig{}
 	}
-	return config.AgentID
+	return config
 }
 
 // AgentInput returns what an agent is told that is called with input: the text of a plain {text}, or else the whole input as JSON.

@@ -36,6 +36,8 @@ type refusal struct {
 	reason string
 	// scope is the scope that the grant or the token lacks, if that is why.
 	scope string
+	// received says how many bytes of each file the peer has, if the reason is filesMissing.
+	received []int64
 }
 
 // TenantDeleted is the reason with which a peer refuses every call for a tenant that it has deleted. Unlike a grant that was withdrawn, a tenant
@@ -65,10 +67,11 @@ func refusalOf(r *http.Response) *refusal {
 			Code    fault.Code `json:"code"`
 			Message string     `json:"message"`
 			Details struct {
-				Attempt  uint64 `json:"refused_attempt"`
-				NotTaken bool   `json:"not_taken"`
-				Reason   string `json:"reason"`
-				Scope    string `json:"scope"`
+				Attempt  uint64  `json:"refused_attempt"`
+				NotTaken bool    `json:"not_taken"`
+				Reason   string  `json:"reason"`
+				Scope    string  `json:"scope"`
+				Received []int64 `json:"received"`
 			} `json:"details"`
 		} `json:"error"`
 	}
@@ -79,6 +82,7 @@ func refusalOf(r *http.Response) *refusal {
 	return &refusal{
 		status: r.StatusCode, code: e.Code, message: clip(e.Message),
 		attempt: e.Details.Attempt, notTaken: e.Details.NotTaken, reason: e.Details.Reason, scope: e.Details.Scope,
+		received: e.Details.Received,
 	}
 }
 
@@ -99,7 +103,11 @@ func (f *Forwarder) call(ctx context.Context, it *run.Forward, peer *registry.Pe
 
 // exchange is like call, for a call that has been prepared.
 func (f *Forwarder) exchange(ctx context.Context, c Call) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	return f.exchangeWithin(ctx, c, callTime)
+}
+
+func (f *Forwarder) exchangeWithin(ctx context.Context, c Call, limit time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	response, err := f.o.Wire.Do(ctx, c)
 	if err != nil {

@@ -25,7 +25,8 @@ var errLate = errors.New("forward: completed after the run's deadline")
 type group struct {
 	run.Relay
 	it     *run.Forward
-	theirs event.Head // as the executor names the run
+	check  func(schema json.RawMessage, payload []byte) error // may be nil
+	theirs event.Head                                         // as the executor names the run
 	last   uint64
 	lastID string
 	size   int
@@ -58,6 +59,11 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 	if at, err := time.Parse(time.RFC3339, string(v.Time)); err == nil && event.Type(v.Type) == event.RunCompleted && run.CompletedLate(g.it.Deadline, at, time.Now()) {
 		return errLate
 	}
+	if event.Type(v.Type) == event.RunCompleted && g.check != nil {
+		if err := g.check(g.it.Request.OutputSchema, v.Payload); err != nil {
+			return err
+		}
+	}
 	g.Events = append(g.Events, kept)
 	g.last, g.lastID = v.Sequence, string(v.ID)
 	if t := event.Type(v.Type); t == event.RunWaiting || t == event.RunStarted {
@@ -73,7 +79,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 func (r *relay) appendFrames(first frame, frames <-chan frame) error {
 	it := r.it
 	g := group{Relay: run.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
-	g.theirs.TenantID = it.Target().TenantID
+	g.theirs.TenantID, g.check = it.Target().TenantID, r.f.o.CheckOutput
 	end := g.add(&first, r.f.o.Deltas)
 	for more := true; more && end == nil && len(g.Events) < groupEvents && g.size < groupBytes; {
 		select {

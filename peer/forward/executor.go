@@ -50,7 +50,7 @@ type Executor struct{ o ExecutorOptions }
 // NewExecutor returns an Executor.
 func NewExecutor(o ExecutorOptions) *Executor { return &Executor{o: o} }
 
-// notTaken is an error that Accept returns before it has sent a command to the store.
+// notTaken is an error of Accept after which there is certainly no run.
 type notTaken struct{ error }
 
 func (e notTaken) Unwrap() error { return e.error }
@@ -83,6 +83,9 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 	}
 	if err != nil {
 		return nil, false, index, e.o.Runs.ErrorForPeer(err)
+	}
+	if taken.Received != nil {
+		return nil, false, index, notTaken{errFilesMissing(taken.Received)}
 	}
 	if no := taken.Refused; no != nil {
 		f := &fault.Error{Code: fault.Code(no.Error.Code), Message: no.Error.Message, Details: no.Error.Details}
@@ -132,6 +135,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	return &run.Arrival{
 		Inbound: run.Inbound{Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting},
 		RunID:   o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID}, Request: create, Journal: o.Journal, Meta: meta,
+		Described: o.Files,
 	}, nil
 }
 

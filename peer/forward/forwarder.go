@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"encoding/json"
 	"sync"
 	"time"
 
@@ -60,6 +61,10 @@ type Options struct {
 	// Peerings may be nil; then no peering is treated as revoked.
 	Peerings Peerings
 	Wire     Wire
+	// Files may be nil if no run has any.
+	Files Files
+	// CheckOutput, if set, checks the payload of a run.completed against the run's output schema.
+	CheckOutput func(schema json.RawMessage, payload []byte) error
 	// ClusterID and StackID are those of this node.
 	ClusterID, StackID string
 	// Deltas receives partial answers for those who follow the run here; nil drops them.

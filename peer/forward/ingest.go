@@ -115,6 +115,13 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 			return nil, 0, unread(i, raw, err)
 		}
 		pushed[i], ids[i] = run.Pushed{RunID: string(v.RunID), Raw: raw}, string(v.ID)
+		if by != nil && event.Type(v.Type) == event.RunCompleted && id.Valid(pushed[i].RunID) {
+			fits, err := e.o.Runs.OutputFits(ctx, tenantID, pushed[i].RunID, v.Payload)
+			if err != nil {
+				return nil, 0, err
+			}
+			pushed[i].Misfit = !fits
+		}
 	}
 	if by == nil {
 		for i := range ids {

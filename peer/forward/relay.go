@@ -43,6 +43,9 @@ type relay struct {
 	// waits is set while the run waits for calls at its executor. The relay lets go of it at letGoAt, by Options.Now.
 	waits   bool
 	letGoAt time.Time
+	// files go with the run. uploadedFor is the latest attempt in which all of them were sent.
+	files       []run.OutgoingFile
+	uploadedFor uint64
 	// sending has the calls whose outcomes are being sent to the executor.
 	sending map[string]bool
 }

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -42,6 +43,9 @@ func (r *relay) send() error {
 		return r.overdue(&peer)
 	}
 	body, err := r.request(&peer)
+	if fault.Is(err, fault.NotFound) { // a file of an earlier turn has just been deleted
+		return cmp.Or(r.idle(nil, firstPause), r.load())
+	}
 	if err != nil {
 		return err
 	}
@@ -57,6 +61,8 @@ func (r *relay) send() error {
 		return r.accepted(&peer, answer)
 	case r.ctx.Err() != nil:
 		return errDone
+	case refused && no.reason == filesMissing:
+		return r.sendFiles(&peer, no.received)
 	case refused && (no.attempt >= r.it.Attempt || r.outstanding == 0 && no.sure()):
 		r.f.observe(target.Organization, "refused", began)
 		return r.withdraw(peer.StackID, no.code, no.message, !no.code.Retryable() && no.code != fault.Unauthorized) // a peering may return
@@ -110,10 +116,13 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 
 // request returns the body with which the run is sent to a node.
 func (r *relay) request(peer *registry.Peer) ([]byte, error) {
+	if err := r.loadFiles(); err != nil {
+		return nil, err
+	}
 	it := r.it
 	wanted, err := storage.Encode(RunRequest{
 		AgentID: it.AgentID, Input: it.Input, Context: it.ForwardedContext(), Tooling: it.Request.Tooling, Options: it.Options(),
-		IdempotencyKey: it.Request.IdempotencyKey,
+		OutputSchema: it.Request.OutputSchema, IdempotencyKey: it.Request.IdempotencyKey,
 	})
 	if err != nil {
 		return nil, err
@@ -128,6 +137,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
 			RemainingMS: max(time.Until(it.Deadline).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
 			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
+			Files: r.describeFiles(),
 		},
 	}})
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
@@ -35,6 +36,7 @@ type RunRequest struct {
 	Context        run.Context       `json:"context"`
 	Tooling        run.Tooling       `json:"tooling"`
 	Options        agent.RunDefaults `json:"run_options"`
+	OutputSchema   json.RawMessage   `json:"output_schema,omitempty"`
 	IdempotencyKey string            `json:"idempotency_key,omitempty"`
 }
 
@@ -53,6 +55,8 @@ type Sender struct {
 	RunWaiting bool `json:"run_waiting,omitempty"`
 	// Terms are the terms that the origin has accepted for the agent's offer.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// Files describes the files that the input names.
+	Files []file.Description `json:"files,omitempty"`
 	// Journal is the run's events so far, from the first, as {"event":{…}}.
 	Journal []json.RawMessage `json:"journal"`
 }
@@ -90,7 +94,7 @@ type Call struct {
 	// cluster will do.
 	StackID, Address string
 	Method, Path     string
-	Body             []byte // JSON, or nil
+	Body             []byte // JSON unless Header has a Content-Type, or nil
 	// Claims are nil for a call that acts for no tenant.
 	Claims *trust.ForwardClaims
 	Header http.Header

@@ -194,7 +194,7 @@ func (p *pool) request(ctx context.Context, r *Request) (*http.Request, error) {
 	req.Header.Del("X-Idempotency-Key")
 	if r.Body != nil {
 		req.ContentLength = int64(len(r.Body))
-		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Content-Type", cmp.Or(r.Header.Get("Content-Type"), "application/json"))
 	}
 	if r.For == nil {
 		return req, nil

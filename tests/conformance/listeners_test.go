@@ -201,6 +201,7 @@ func TestAnswers_FederationListener(t *testing.T) {
 	at.want(t, 400, notify, request{body: object{"runs": []any{}}}, "")
 	at.want(t, 415, notify, request{body: "{}", headers: []string{"Content-Type", "text/plain"}}, "")
 	stranger.want(t, 401, notify, request{body: object{"runs": []any{news}}}, "")
+	at.sendsFile(t, from, func(scope string) string { return at.token(t, from, to, scope) })
 	at.answers(t, from, func(scope string) string { return at.token(t, from, to, scope) })
 	events := samples()["POST /v1/federation/events:ingest"](w)
 	events.body.(object)["ingest"] = object{"source_stack_id": from.Str("peer.stack_id"), "dedupe": object{"mode": "event_id"}}
@@ -211,6 +212,24 @@ func TestAnswers_FederationListener(t *testing.T) {
 		names, _ := o.Schemes()
 		return slices.Contains(names, "peer")
 	})
+}
+
+// sendsFile forwards a run with a file. token returns a new token with these scopes.
+func (d *listenerClient) sendsFile(t *testing.T, from harness.Answer, token func(scope string) string) {
+	t.Helper()
+	const forward, put, text = "POST /v1/federation/runs:forward", "PUT /v1/federation/runs/{run_id}/files/{file_id}", "Two lamps."
+	params := map[string]string{"run_id": fresh("run"), "file_id": "file_notes"}
+	body := forwardedRun(from, params["run_id"])
+	run := body["forward"].(object)
+	run["run_request"].(object)["input"] = harness.JSON(`{"type":"messages","text":"","messages":[{"role":"user","content":[{"type":"file","file_id":"file_notes"}]}]}`)
+	run["origin"].(object)["files"] = harness.JSON(`[{"file_id":"file_notes","name":"notes.txt","media_type":"text/plain","bytes":%d,"sha256":"%x"}]`,
+		len(text), sha256.Sum256([]byte(text)))
+	piece := request{params: params, query: "offset=0", body: text, headers: []string{"Content-Type", "-", "Content-Type", "application/octet-stream"}}
+	d.want(t, 404, put, piece, token("runs:create"))
+	d.want(t, 409, forward, request{body: body}, token("runs:create"))
+	d.want(t, 403, put, piece, token("runs:read"))
+	d.want(t, 200, put, piece, token("runs:create"))
+	d.want(t, 200, forward, request{body: body}, token("runs:create"))
 }
 
 // answers forwards a run that asks a question, and answers it. token returns a new token with these scopes.

@@ -757,6 +757,51 @@ paths:
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
         "508": {$ref: "../common.yaml#/components/responses/LoopDetected"}
 
+  /v1/federation/runs/{run_id}/files/{file_id}:
+    put:
+      operationId: federationRunsPutFile
+      summary: Send a piece of a file that a forwarded run has announced
+      description: >-
+        After a forward was answered with `details.reason: files_missing`, its origin sends the files in pieces of 256 KiB, in order,
+        and forwards the run again. Only a file's last piece is shorter. A piece that is there already changes nothing.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: runs:create
+      x-agentos-door: federation
+      parameters:
+        - {name: run_id, in: path, required: true, schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: file_id, in: path, required: true, description: The sender's id of the file., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: offset, in: query, required: true, description: The bytes of the file before this piece., schema: {type: integer, format: int64, minimum: 0}}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "200":
+          description: How many bytes of the file are there.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PieceAnswer"}
+              examples:
+                one: {externalValue: examples/federation-runs-put-file.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/runs:notify:
     post:
       operationId: federationRunsNotify
@@ -1985,8 +2030,9 @@ components:
       type: object
       required: [text]
       properties:
-        type: {type: string, enum: [text], default: text}
+        type: {type: string, enum: [text, messages], default: text}
         text: {type: string, maxLength: 262144, description: At most 256 KiB.}
+        messages: {description: "Of type `messages`: the list of messages, as in a create."}
     RunContext:
       type: object
       properties:
@@ -2019,6 +2065,7 @@ components:
             dry_run: {type: boolean, enum: [false], description: "`true` is refused: routes:explain says where a run would go."}
         idempotency_key: {type: string, maxLength: 256, description: "When the header is sent too, both must be the same."}
         policy_context: {$ref: "#/components/schemas/TighterPolicy"}
+        output_schema: {description: "The JSON Schema that the answer has to fit, as in a create."}
     TighterPolicy:
       type: object
       description: Tightens that of the credential; what would widen it is 403.
@@ -2042,10 +2089,31 @@ components:
         correlation_id: {type: string}
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
+        files:
+          type: array
+          maxItems: 20
+          description: Each file that the input names, once.
+          items: {$ref: "#/components/schemas/FileDescription"}
         journal:
           type: array
           description: "The run's events so far, from the first."
           items: {description: An event envelope of Stack A.}
+    FileDescription:
+      type: object
+      required: [file_id, name, media_type, bytes, sha256]
+      properties:
+        file_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        name: {type: string, minLength: 1, maxLength: 255}
+        media_type: {type: string, maxLength: 100}
+        bytes: {type: integer, format: int64, minimum: 1, maximum: 16777216}
+        sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+    PieceAnswer:
+      type: object
+      required: [received]
+      properties:
+        received: {type: integer, format: int64, description: Bytes of the file that are there.}
+        tenant_id: {type: string}
+        correlation_id: {type: string}
     ForwardRequest:
       type: object
       required: [forward]

@@ -6213,6 +6213,10 @@ components:
       properties:
         queue: {description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
         agent_id: {description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
+        files: {description: "Of kind `agent`: `true` gives the agent the files of the calling run and its conversation."}
+        history: {description: "Of kind `agent`: `true` makes the tool's calls in one run the turns of one conversation."}
+        organization: {description: "Of kind `agent`: the only organisation that may execute the agent."}
+        output_schema: {description: "Of kind `agent`: the JSON Schema that the agent's answer has to fit. It may have 64 KiB beside the rest."}
         url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "Absolute, http or https, without user and password."}
         signing_secret: {type: string, description: "What the calls are signed with. It is shown as `********`."}
         headers:

@@ -1,0 +1,212 @@
+package file
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// A file from another organisation arrives in four steps: Reserve takes the quota for it, Append
+// stores its pieces, Verify compares them with its description, and Adopt makes it a file of its
+// run. Each step can be repeated, at any node.
+
+// PieceBytes is the size of every piece of a file but the last.
+const PieceBytes = pieceBytes
+
+// Description is what the sender of a file says about it before it sends the bytes.
+type Description struct {
+	ID        string `json:"file_id"`
+	Name      string `json:"name"`
+	MediaType string `json:"media_type"`
+	Bytes     int64  `json:"bytes"`
+	SHA256    string `json:"sha256"`
+}
+
+// Validate returns an error unless d describes a file that models can take. field is its place in
+// the request.
+func (d *Description) Validate(field string) error {
+	name, err := cleanName(d.Name)
+	sum, notHex := hex.DecodeString(d.SHA256)
+	switch {
+	case !id.Valid(d.ID):
+		return fault.Invalid(field+".file_id", "A file id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case err != nil || name != d.Name:
+		return fault.Invalid(field+".name", "A file's name is 1 to %d bytes of printable UTF-8, without a directory.", MaxName)
+	case d.Bytes > MaxBytes:
+		return fault.New(fault.PayloadTooLarge, "The file %q has %d bytes; a file has at most %d.", d.Name, d.Bytes, MaxBytes).
+			With("limit", MaxBytes).With("field", field+".bytes")
+	case d.Bytes <= 0:
+		return fault.Invalid(field+".bytes", "The file %q is empty.", d.Name)
+	case notHex != nil || len(sum) != sha256.Size:
+		return fault.Invalid(field+".sha256", "sha256 must be 64 hexadecimal digits.")
+	case len(d.MediaType) > maxMediaType || !IsImage(d.MediaType) && !IsPDF(d.MediaType) && !IsText(d.MediaType):
+		return fault.Invalid(field+".media_type", "The file %q is %.100q; models take images, PDFs and texts.", d.Name, d.MediaType)
+	}
+	return nil
+}
+
+// Incoming is a file that another organisation sends. Its ID is the one that it gets here.
+type Incoming struct {
+	Description
+	// Verified is the token of the upload whose bytes match the description, or "" if there is none.
+	Verified string `json:"verified,omitempty"`
+}
+
+// Reserve begins the upload of a file, and counts all of it towards the tenant's quota. If the
+// upload has begun before, it returns how many bytes are there. token must be new for each call.
+// An upload that isn't adopted is removed after d, or after the time that any upload has.
+func Reserve(tx storage.Tx, t *tenancy.Tenant, f *Description, token string, d time.Duration) (received int64, err error) {
+	u, err := readUpload(tx, t.ID, f.ID)
+	if err != nil {
+		return 0, err
+	}
+	if u != nil && u.Size == f.Bytes && u.SHA256 == f.SHA256 {
+		return u.Bytes, nil
+	}
+	if err := Discard(tx, t.ID, f.ID); err != nil {
+		return 0, err
+	}
+	u = &upload{Charged: charged(f.Bytes), Size: f.Bytes, SHA256: f.SHA256, Token: token, Due: tx.Now().Add(min(d, uploadTime))}
+	if err := quota.TakeFileBytes(tx, t, u.Charged); err != nil {
+		return 0, err
+	}
+	tx.Set(tenancy.DueKey(tenancy.DueFile, u.Due, t.ID, f.ID), nil)
+	return 0, jsonkv.Set(tx, uploadKey(t.ID, f.ID), u)
+}
+
+// Charge returns how many bytes the file counts towards a quota.
+func (d *Description) Charge() int64 { return charged(d.Bytes) }
+
+type appendArgs struct {
+	TenantID string `json:"tenant_id"`
+	FileID   string `json:"file_id"`
+	Offset   int64  `json:"offset"`
+	Data     []byte `json:"data"`
+}
+
+// Append stores the piece at offset of a reserved file, and returns how many of its bytes are
+// there. A piece that is there already changes nothing. The error is fault.NotFound if the file
+// isn't reserved.
+func (s *Service) Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, err error) {
+	err = s.inTurn(ctx, func() (err error) {
+		received, _, err = s.c.append.Do(ctx, s.store, "", appendArgs{tenantID, fileID, offset, piece})
+		return err
+	})
+	return received, err
+}
+
+func evalAppend(tx storage.Tx, a appendArgs) (received int64, err error) {
+	u, err := readUpload(tx, a.TenantID, a.FileID)
+	switch {
+	case err != nil:
+		return 0, err
+	case u == nil || u.Token == "":
+		return 0, fault.New(fault.NotFound, "No such file is expected; forward its run again.")
+	case a.Offset < u.Bytes:
+		return u.Bytes, nil
+	case a.Offset > u.Bytes:
+		return 0, fault.Invalid("offset", "The next piece begins at byte %d.", u.Bytes)
+	}
+	if want := min(u.Size-u.Bytes, pieceBytes); int64(len(a.Data)) != want || want == 0 {
+		return 0, fault.Invalid("body", "The piece has %d bytes; that at byte %d of this file has %d.", len(a.Data), a.Offset, want)
+	}
+	tx.Set(pieceKey(a.TenantID, a.FileID, u.Pieces), a.Data)
+	u.Pieces, u.Bytes = u.Pieces+1, u.Bytes+int64(len(a.Data))
+	return u.Bytes, jsonkv.Set(tx, uploadKey(a.TenantID, a.FileID), u)
+}
+
+// Verify compares the bytes of a complete upload with its description, and sets f.Verified. It
+// returns them if the file is a text. It does nothing for an upload that isn't complete, and
+// returns fault.InvalidRequest for one that differs.
+func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (text []byte, err error) {
+	var look inspector
+	var u *upload
+	hash, complete := sha256.New(), false
+	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
+		if u, err = readUpload(r, tenantID, f.ID); err != nil || u == nil {
+			return err
+		}
+		if complete = u.Bytes == f.Bytes && u.Size == f.Bytes && u.SHA256 == f.SHA256; !complete {
+			return nil
+		}
+		return r.Scan(piecesOf(tenantID, f.ID), func(_ string, piece []byte) bool {
+			look.add(piece)
+			hash.Write(piece)
+			if IsText(f.MediaType) {
+				text = append(text, piece...)
+			}
+			return true
+		})
+	})
+	if err != nil || !complete {
+		return nil, err
+	}
+	found := look.mediaType(f.MediaType, f.Name)
+	switch {
+	case hex.EncodeToString(hash.Sum(nil)) != f.SHA256:
+		return nil, fault.Invalid("forward.origin.files", "The bytes of %q don't have the announced sha256.", f.Name)
+	case found != f.MediaType && (!IsText(found) || !IsText(f.MediaType)):
+		return nil, fault.Invalid("forward.origin.files", "The file %q was announced as %s, and is %s.", f.Name, f.MediaType, found)
+	}
+	f.MediaType, f.Verified = found, u.Token
+	return text, nil
+}
+
+// Adopt makes a verified upload a file, and reports whether there was one. The caller must Keep
+// the file for a run: it is deleted as soon as no unfinished run names it.
+func Adopt(tx storage.Tx, by tenancy.By, in *Incoming) (adopted bool, err error) {
+	u, err := readUpload(tx, by.TenantID, in.ID)
+	if err != nil || u == nil || in.Verified == "" || u.Token != in.Verified {
+		return false, err
+	}
+	tx.Delete(uploadKey(by.TenantID, in.ID))
+	tx.Delete(tenancy.DueKey(tenancy.DueFile, u.Due, by.TenantID, in.ID))
+	f := &stored{Received: true, File: File{
+		ID: in.ID, TenantID: by.TenantID, Name: in.Name, MediaType: in.MediaType, Bytes: in.Bytes, SHA256: in.SHA256,
+	}}
+	f.expire(tx, tx.Now().Add(Kept))
+	table := newTable()
+	_, err = table.Put(tx, by, f, map[string]any{"name": f.Name, "bytes": f.Bytes})
+	return err == nil, err
+}
+
+// Find returns a file, or nil if there is none.
+func Find(r storage.Reader, tenantID, fileID string) (*File, error) {
+	table := newTable()
+	f, err := table.Get(r, tenantID, fileID)
+	if fault.Is(err, fault.NotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &f.File, nil
+}
+
+// released handles a file that a run has stopped naming: a received one is deleted with the last
+// such run, and any other stays for a while.
+func released(tx storage.Tx, tenantID, fileID string) error {
+	table := newTable()
+	f, err := table.Get(tx, tenantID, fileID)
+	if err != nil {
+		return err
+	}
+	if !f.Received {
+		return f.keep(tx, Kept)
+	}
+	if runID, err := namedBy(tx, tenantID, fileID); err != nil || runID != "" {
+		return err
+	}
+	if err := forget(tx, f); err != nil {
+		return err
+	}
+	return table.Delete(tx, tenancy.By{TenantID: tenantID, Principal: tenancy.NodePrincipal}, fileID)
+}

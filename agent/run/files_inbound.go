@@ -1,0 +1,292 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// A run with files is forwarded twice. The first forward passes every check of a run, but only
+// reserves quota for the files. The origin then sends their bytes, and the second forward accepts
+// the run and its files in one command.
+
+// FilePolicy provides the rules for a caller's model calls. A model.Gateway is one.
+type FilePolicy interface {
+	RulesOf(ctx context.Context, c model.Caller) (model.Rules, error)
+}
+
+// filesField is where a forward describes its files.
+const filesField = "forward.origin.files"
+
+// inboundFiles is the part of an Inbound that only runs with files have.
+type inboundFiles struct {
+	// Files are in the order of the sender's descriptions.
+	Files []file.Incoming `json:"files,omitempty"`
+	// FilesRefused is set if the files may not be accepted. It is reported only if the run passes all
+	// other checks, so that it says nothing about agents outside of the grant.
+	FilesRefused *Error `json:"files_refused,omitempty"`
+}
+
+// expectedFiles names the uploads of a run that hasn't been accepted yet.
+type expectedFiles struct {
+	TenantID string   `json:"tenant_id"`
+	IDs      []string `json:"file_ids"`
+}
+
+// fileID returns the id that a file of the origin's run has here. Whatever id a partner names, it
+// can only reach what it has sent with this run.
+func (o *Origin) fileID(runID, theirs string) string {
+	const ordered = len(id.File) + 10 // the prefix and the time, by which files are listed
+	own := id.Derive(id.File, hashOf(o.PeeringID, o.TenantID, runID, theirs), 0)
+	return id.Derive(id.File, runID, 0)[:ordered] + own[ordered:]
+}
+
+// ReceivePiece stores the piece at offset of a file that a run of the origin has announced, and
+// returns how many bytes of the file are there.
+func (s *Service) ReceivePiece(ctx context.Context, o Origin, tenantID, runID, fileID string, offset int64, piece []byte) (int64, error) {
+	if err := s.checkRemoteFiles(ctx); err != nil {
+		return 0, err
+	}
+	return s.files.Append(ctx, tenantID, o.fileID(runID, fileID), offset, piece)
+}
+
+func (s *Service) checkRemoteFiles(ctx context.Context) error {
+	if s.files == nil {
+		return errNoFiles()
+	}
+	return feature.RemoteFiles.Check(ctx, s.store, storage.Read{})
+}
+
+// localizeFiles validates the descriptions of an arrival's files, and replaces the sender's ids in
+// its input by those that the files get here.
+func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
+	in := &a.Request.Input
+	if len(a.Described) == 0 && !in.hasFiles() {
+		return nil
+	}
+	if in.complete(); len(a.Described) > model.MaxFiles {
+		return fault.Invalid(filesField, "The run has %d files, and at most %d may be; leave some out.", len(a.Described), model.MaxFiles)
+	}
+	if err := in.validate(); err != nil {
+		return err
+	}
+	described := make(map[string]*file.File, len(a.Described))
+	for i, d := range a.Described {
+		if err := d.Validate(fmt.Sprintf("%s[%d]", filesField, i)); err != nil {
+			return err
+		}
+		described[d.ID] = &file.File{Name: d.Name, MediaType: d.MediaType, Bytes: d.Bytes}
+		d.ID = a.Origin.fileID(a.RunID, d.ID)
+		a.Files = append(a.Files, file.Incoming{Description: d})
+	}
+	err := in.checkFiles(func(fileID string) (*file.File, error) {
+		if f := described[fileID]; f != nil {
+			return f, nil
+		}
+		return nil, fault.Invalid(filesField, "The input names a file that isn't described in files.")
+	})
+	if err != nil {
+		return err
+	}
+	if len(in.fileIDs()) != len(a.Described) {
+		return fault.Invalid(filesField, "files must describe each file of the input once, and no others.")
+	}
+	for i := range in.Messages {
+		for j := range in.Messages[i].Content {
+			if p := &in.Messages[i].Content[j]; p.Type != textPart {
+				p.FileID = a.Origin.fileID(a.RunID, p.FileID)
+			}
+		}
+	}
+	return s.checkRemoteFiles(ctx)
+}
+
+// inspectFiles verifies the files that have arrived, and applies this side's policy to what is
+// known of all of them.
+func (s *Service) inspectFiles(ctx context.Context, a *Arrival) error {
+	if len(a.Files) == 0 {
+		return nil
+	}
+	err := s.inspectEach(ctx, a)
+	switch f := fault.Of(err); {
+	case err == nil:
+	case f.Code == fault.PolicyBlocked || f.Code == fault.InvalidRequest:
+		a.FilesRefused = &Error{Code: string(f.Code), Message: f.Message, Details: f.Details}
+	default:
+		return err
+	}
+	return nil
+}
+
+func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
+	rules, err := s.inboundRules(ctx, a)
+	if err != nil {
+		return err
+	}
+	for i := range a.Files {
+		f := &a.Files[i]
+		text, err := s.files.Verify(ctx, a.Create.TenantID, f)
+		if err != nil {
+			return err
+		}
+		if rules == nil {
+			continue
+		}
+		if binary, ok := rules.(model.FileRules); ok && !file.IsText(f.MediaType) {
+			if _, err := binary.Files(); err != nil {
+				return fault.New(fault.PolicyBlocked, "The policy of %s takes no images or PDFs, such as %q.", s.org, f.Name).Because(err)
+			}
+		}
+		if len(text) == 0 {
+			continue
+		}
+		_, _, err = rules.Texts([]string{string(textfile.Decode(text))}, "files")
+		if fault.Is(err, fault.PolicyBlocked) { // which rule it was is this side's own matter
+			return fault.New(fault.PolicyBlocked, "The policy of %s refuses the text of %q.", s.org, f.Name).Because(err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inboundRules returns the rules that the run's model calls would have here, or nil if there are none.
+func (s *Service) inboundRules(ctx context.Context, a *Arrival) (model.Rules, error) {
+	if s.filePolicy == nil {
+		return nil, nil
+	}
+	caller := model.Caller{Auth: a.By.Auth, AgentID: a.AgentID}
+	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) (err error) {
+		if caller.Tenant, err = s.commands.tenants.Tenant(r, a.Create.TenantID); err != nil || a.Create.Forwarding != nil {
+			return err
+		}
+		local, err := s.commands.agents.Agent(r, a.Create.TenantID, a.AgentID)
+		if err == nil {
+			caller.PolicyID = local.PolicyID
+		}
+		return err
+	})
+	if fault.Is(err, fault.NotFound) {
+		return nil, nil // the command refuses the run
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.filePolicy.RulesOf(ctx, caller)
+}
+
+var errFilesMissing = errors.New("run: files are missing")
+
+// admitWithFiles is admitInbound for a run that may have files. If their bytes are missing, it
+// only reserves quota for them, and returns how many bytes of each are there.
+func (c *Commands) admitWithFiles(tx storage.Tx, in *Inbound) (received []int64, err error) {
+	if len(in.Files) == 0 {
+		return nil, c.admitInbound(tx, in)
+	}
+	err = storage.Attempt(tx, func() error {
+		if err := c.admitInbound(tx, in); err != nil {
+			return err
+		}
+		return in.adoptFiles(tx)
+	})
+	if !errors.Is(err, errFilesMissing) {
+		return nil, err
+	}
+	err = storage.Attempt(tx, func() (err error) {
+		received, err = in.expectFiles(tx)
+		return err
+	})
+	return received, err
+}
+
+func (in *Inbound) adoptFiles(tx storage.Tx) error {
+	if no := in.FilesRefused; no != nil {
+		return &fault.Error{Code: fault.Code(no.Code), Message: no.Message, Details: no.Details}
+	}
+	a := &in.Create
+	by := tenancy.By{TenantID: a.TenantID, Principal: a.Principal, CorrelationID: a.CorrelationID}
+	for i := range in.Files {
+		if adopted, err := file.Adopt(tx, by, &in.Files[i]); err != nil {
+			return err
+		} else if !adopted {
+			return errFilesMissing
+		}
+	}
+	return file.Keep(tx, a.TenantID, a.RunID, a.Files)
+}
+
+// expectFiles reserves quota for all files of the run, and notes that they belong to it.
+func (in *Inbound) expectFiles(tx storage.Tx) (received []int64, err error) {
+	a := &in.Create
+	tenant, err := tenancy.GetTenant(tx, a.TenantID)
+	if err != nil {
+		return nil, err
+	}
+	key := in.Origin.knownKey(a.RunID)
+	k, err := findRecord[knownRun](tx, key)
+	if err != nil {
+		return nil, err
+	}
+	if k == nil {
+		k = new(knownRun)
+	}
+	k.Expected, k.Brief = &expectedFiles{a.TenantID, a.Files}, true
+	if err := k.save(tx, key); err != nil {
+		return nil, err
+	}
+	for i := range in.Files {
+		f := &in.Files[i].Description
+		if there, err := file.Find(tx, a.TenantID, f.ID); err != nil {
+			return nil, err
+		} else if there != nil { // of an earlier run with this id
+			return nil, errForeignRun()
+		}
+		n, err := file.Reserve(tx, tenant, f, a.EventID, time.Duration(in.RemainingMS)*time.Millisecond)
+		if fault.Is(err, fault.QuotaExceeded) {
+			return nil, in.errFileQuota(*tenant.Quotas.Storage.MaxFileBytes)
+		}
+		if err != nil {
+			return nil, err
+		}
+		received = append(received, n)
+	}
+	return received, nil
+}
+
+// errFileQuota names the limit, but not what others have used of it.
+func (in *Inbound) errFileQuota(limit int64) error {
+	var needed int64
+	for i := range in.Files {
+		needed += in.Files[i].Charge()
+	}
+	return fault.New(fault.QuotaExceeded, "The run's files need %d bytes, and the quota for files there, %d bytes, has no room for them.", needed, limit).
+		With("reason", "file_quota").With("needed", needed).With("limit", limit)
+}
+
+// discardExcept removes the uploads that aren't among those in keep. Both may be nil.
+func (e *expectedFiles) discardExcept(tx storage.Tx, keep *expectedFiles) error {
+	if e == nil {
+		return nil
+	}
+	for _, fileID := range e.IDs {
+		if keep != nil && keep.TenantID == e.TenantID && slices.Contains(keep.IDs, fileID) {
+			continue
+		}
+		if err := file.Discard(tx, e.TenantID, fileID); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package run
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
+)
+
+// OutgoingFile is a file of a forwarded run, as its executor gets it.
+type OutgoingFile struct {
+	file.Description
+	// redacted replaces the stored bytes if the route has changed them.
+	redacted []byte
+}
+
+// OutgoingFiles returns the files that go with a run. The error is fault.NotFound if a file of an
+// earlier turn has been deleted since the run was loaded.
+func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward) ([]OutgoingFile, error) {
+	var list []OutgoingFile
+	for _, fileID := range fwd.Input.fileIDs() {
+		f, _, err := s.files.Get(ctx, storage.Read{}, fwd.TenantID, fileID)
+		if err != nil {
+			return nil, err
+		}
+		var text []byte
+		if file.IsText(f.MediaType) {
+			if text, err = s.files.Load(ctx, fwd.TenantID, fileID); err != nil {
+				return nil, err
+			}
+		}
+		name, sent := f.Name, text
+		out := OutgoingFile{Description: file.Description{ID: f.ID, Name: name, MediaType: f.MediaType, Bytes: f.Bytes, SHA256: f.SHA256}}
+		if !bytes.Equal(sent, text) {
+			sum := sha256.Sum256(sent)
+			out.redacted, out.Bytes, out.SHA256 = sent, int64(len(sent)), hex.EncodeToString(sum[:])
+		}
+		list = append(list, out)
+	}
+	return list, nil
+}
+
+// ReadPiece returns the piece of an outgoing file that begins at offset, a multiple of file.PieceBytes.
+func (s *Service) ReadPiece(ctx context.Context, tenantID string, f *OutgoingFile, offset int64) ([]byte, error) {
+	if f.redacted != nil {
+		return f.redacted[offset:min(offset+file.PieceBytes, f.Bytes)], nil
+	}
+	return s.files.Piece(ctx, tenantID, f.ID, int(offset/file.PieceBytes))
+}
+
+// takesFiles reports whether the files of earlier turns may go along. While the run is held, any
+// target may be the next one.
+func (f *Forwarding) takesFiles() bool {
+	if f.Phase == Held {
+		return slices.ContainsFunc(f.Targets, func(t Target) bool { return t.Files })
+	}
+	return f.Target().Files
+}
+
+// input returns what the executor gets as the run's input, after the messages in history.
+func (f *Forward) input(r storage.Reader, history []model.Message) (Input, error) {
+	own := &f.Request.Input
+	if !f.takesFiles() || !slices.ContainsFunc(history, func(m model.Message) bool { return len(m.Files) > 0 }) {
+		return own.After(history), nil
+	}
+	files, err := latestFiles(r, f.TenantID, slices.Concat(history, own.ForModel()))
+	return own.After(history, files...), err
+}
+
+// latestFiles returns the latest files of a conversation that still exist and fit into one input
+// together, oldest first.
+func latestFiles(r storage.Reader, tenantID string, messages []model.Message) (ids []string, err error) {
+	var total fileBytes
+	for _, m := range slices.Backward(messages) {
+		for _, named := range slices.Backward(m.Files) {
+			if len(ids) == model.MaxFiles || slices.Contains(ids, named.ID) {
+				continue
+			}
+			f, err := file.Find(r, tenantID, named.ID)
+			if err != nil {
+				return nil, err
+			}
+			if f != nil && total.plus(f).fits() {
+				total, ids = total.plus(f), append(ids, f.ID)
+			}
+		}
+	}
+	slices.Reverse(ids)
+	return ids, nil
+}

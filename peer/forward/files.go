@@ -1,0 +1,122 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+// Files provides the files that go with forwarded runs.
+type Files interface {
+	OutgoingFiles(ctx context.Context, fwd *run.Forward) ([]run.OutgoingFile, error)
+	ReadPiece(ctx context.Context, tenantID string, f *run.OutgoingFile, offset int64) ([]byte, error)
+}
+
+var _ Files = (*run.Service)(nil)
+
+// filesMissing is the reason with which an executor asks for the bytes of a run's files.
+const filesMissing = "files_missing"
+
+// pieceTime limits the call that sends one piece of a file.
+const pieceTime = 30 * time.Second
+
+// errFilesMissing says that a run would be accepted with its files, and how many bytes of each are there.
+func errFilesMissing(received []int64) error {
+	return fault.New(fault.Conflict, "The run's files are expected; send them, and forward the run again.").
+		With("reason", filesMissing).With("received", received)
+}
+
+// ReceivePiece stores the piece at offset of a file that the caller's run has announced, and returns
+// how many bytes of the file are there.
+func (e *Executor) ReceivePiece(ctx context.Context, by *Caller, runID, fileID string, offset int64, piece []byte) (int64, error) {
+	return e.o.Runs.ReceivePiece(ctx, by.origin(), by.Auth.TenantID, runID, fileID, offset, piece)
+}
+
+// loadFiles reads the descriptions of the run's files.
+func (r *relay) loadFiles() (err error) {
+	if r.f.o.Files != nil {
+		r.files, err = r.f.o.Files.OutgoingFiles(r.ctx, r.it)
+	}
+	return err
+}
+
+func (r *relay) describeFiles() (list []file.Description) {
+	for i := range r.files {
+		list = append(list, r.files[i].Description)
+	}
+	return list
+}
+
+// errInterrupted says that the run needs the relay's attention before more of its files are sent.
+var errInterrupted = errors.New("forward: the upload was interrupted")
+
+// sendFiles sends what a peer lacks of the run's files. Whether that succeeds or not, the run is
+// forwarded again afterwards, and the answer says how to go on.
+func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
+	switch err := r.sendPieces(peer, received); {
+	case r.ctx.Err() != nil, errors.Is(err, errDone):
+		return errDone
+	case errors.Is(err, errInterrupted):
+		if err = r.load(); err == nil && r.it.Canceled { // the peer can free its quota at once
+			_, _ = r.f.call(r.ctx, r.it, peer, http.MethodPost, runPath+r.it.RunID+":cancel", nil)
+		}
+		return err
+	case err != nil:
+		r.log().Info("the files of a run could not be sent yet", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
+	case r.uploadedFor != r.it.Attempt:
+		r.uploadedFor = r.it.Attempt
+		return nil
+	}
+	r.tries++
+	return r.idle(nil, r.again(longPause))
+}
+
+func (r *relay) sendPieces(peer *registry.Peer, received []int64) error {
+	if len(received) != len(r.files) {
+		return fmt.Errorf("forward: the peer expects %d files, and the run has %d", len(received), len(r.files))
+	}
+	for i := range r.files {
+		f := &r.files[i]
+		if received[i] == f.Bytes {
+			continue
+		}
+		for offset := max(received[i]-received[i]%file.PieceBytes, 0); offset < f.Bytes; offset += file.PieceBytes {
+			if err := r.sendPiece(peer, f, offset); err != nil {
+				return err
+			}
+			r.lastSeen = r.f.o.Now()
+		}
+	}
+	return nil
+}
+
+func (r *relay) sendPiece(peer *registry.Peer, f *run.OutgoingFile, offset int64) error {
+	select {
+	case <-r.wake:
+		return errInterrupted
+	default:
+	}
+	if !r.inTime() {
+		return errInterrupted
+	}
+	if err := r.valid(); err != nil {
+		return err
+	}
+	piece, err := r.f.o.Files.ReadPiece(r.ctx, r.it.TenantID, f, offset)
+	if err != nil {
+		return err
+	}
+	c := r.f.to(r.it, peer, http.MethodPut, fmt.Sprintf("%s%s/files/%s?offset=%d", runPath, r.it.RunID, f.ID, offset), piece)
+	c.Header = http.Header{"Content-Type": {"application/octet-stream"}}
+	_, err = r.f.exchangeWithin(r.ctx, c, pieceTime)
+	return err
+}
