@@ -159,7 +159,7 @@ func (c *call) actor() tenancy.Actor {
 	return a
 }
 
-// time parses an RFC 3339 time from the query; it returns the zero time if the parameter is missing.
+// time parses an RFC 3339 time or a date in UTC from the query; it returns the zero time if the parameter is missing.
 func (c *call) time(name string) (time.Time, error) {
 	v := c.query.Get(name)
 	if v == "" {
@@ -167,7 +167,10 @@ func (c *call) time(name string) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, v)
 	if err != nil {
-		return t, fault.Invalid(name, "%s is a time such as 2026-01-31T12:00:00Z.", name)
+		t, err = time.Parse(time.DateOnly, v)
+	}
+	if err != nil {
+		return t, fault.Invalid(name, "%s is a time such as 2026-01-31T12:00:00Z, or a date.", name)
 	}
 	return t.UTC(), nil
 }

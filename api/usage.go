@@ -24,6 +24,10 @@ func (c *call) usage() error {
 	default:
 		return fault.Invalid("window", "window must be day or month.")
 	}
+	format := c.query.Get("format")
+	if format != "" && format != "json" && format != "csv" {
+		return fault.Invalid("format", "format must be json or csv.")
+	}
 	now := time.Now().UTC()
 	from, err := c.time("from")
 	if err != nil {
@@ -42,14 +46,7 @@ func (c *call) usage() error {
 	if from.After(to) {
 		return fault.Invalid("from", "from is later than to.")
 	}
-	groupBy := []string{}
-	for _, v := range c.query["group_by"] {
-		for _, g := range strings.Split(v, ",") {
-			if g = strings.TrimSpace(g); g != "" && !slices.Contains(groupBy, g) {
-				groupBy = append(groupBy, g)
-			}
-		}
-	}
+	groupBy := c.usageGroups()
 	t, err := c.s.o.Tenants.Tenant(c.ctx(), c.auth.TenantID)
 	if err != nil {
 		return err
@@ -58,7 +55,7 @@ func (c *call) usage() error {
 	var budgets []quota.Budget
 	err = c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
 		c.index = s.Index()
-		if rows, err = quota.UsageRows(s, t.ID, from, to, window, groupBy); err != nil {
+		if rows, err = c.usageRows(s, from, to, window, groupBy); err != nil {
 			return err
 		}
 		budgets, err = quota.Budgets(s, t, now)
@@ -67,7 +64,23 @@ func (c *call) usage() error {
 	if err != nil {
 		return err
 	}
+	if format == "csv" {
+		return c.replyUsageCSV(groupBy, rows)
+	}
 	return c.reply(http.StatusOK, member{"usage", map[string]any{
 		"from": from, "to": to, "window": window, "group_by": groupBy, "rows": orEmpty(rows), "budgets": orEmpty(budgets),
 	}})
+}
+
+// usageGroups returns the groups that the query asks for, each once.
+func (c *call) usageGroups() []string {
+	groupBy := []string{}
+	for _, v := range c.query["group_by"] {
+		for _, g := range strings.Split(v, ",") {
+			if g = strings.TrimSpace(g); g != "" && !slices.Contains(groupBy, g) {
+				groupBy = append(groupBy, g)
+			}
+		}
+	}
+	return withExecutor(groupBy)
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -138,12 +139,30 @@ func (c *Client) Backends() *List[Backend] {
 
 // Usage returns a summary of what the tenant spent.
 func (c *Client) Usage(ctx context.Context, u UsageQuery) (*Usage, error) {
+	return request[Usage](ctx, c, Request{Method: http.MethodGet, Path: "/v1/usage", Query: u.values()}, "usage")
+}
+
+// UsageCSV returns the rows of Usage as CSV, with a line of column names.
+func (c *Client) UsageCSV(ctx context.Context, u UsageQuery) ([]byte, error) {
+	q := u.values()
+	q.Set("format", "csv")
+	a, err := c.Do(ctx, Request{Method: http.MethodGet, Path: "/v1/usage", Query: q})
+	if err != nil {
+		return nil, err
+	}
+	if !strings.HasPrefix(a.Header.Get("Content-Type"), "text/csv") {
+		return nil, errors.New("this node's release can't report usage as CSV; upgrade it, or ask for JSON")
+	}
+	return a.Body, nil
+}
+
+func (u *UsageQuery) values() url.Values {
 	q := url.Values{}
 	set(q, "window", u.Window)
 	set(q, "from", stamp(u.From))
 	set(q, "to", stamp(u.To))
 	set(q, "group_by", strings.Join(u.GroupBy, ","))
-	return request[Usage](ctx, c, Request{Method: http.MethodGet, Path: "/v1/usage", Query: q}, "usage")
+	return q
 }
 
 func stamp(t time.Time) string {

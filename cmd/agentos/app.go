@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/node"
 )
@@ -87,7 +86,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.addressed(cmd.Root())
-			return a.globals(cmd.Root().PersistentFlags())
+			return a.globals(cmd)
 		},
 	}
 	flags := root.PersistentFlags()
@@ -226,7 +225,8 @@ func (a *app) getenv(name, fallback string) string {
 }
 
 // globals completes the flags of every command from the environment and the environment file, and checks them.
-func (a *app) globals(flags *pflag.FlagSet) error {
+func (a *app) globals(cmd *cobra.Command) error {
+	flags := cmd.Root().PersistentFlags()
 	file, err := a.readEnvFile()
 	if err != nil {
 		return err
@@ -236,8 +236,8 @@ func (a *app) globals(flags *pflag.FlagSet) error {
 			*v = a.getenv(node.EnvName(name), file[node.EnvName(name)])
 		}
 	}
-	switch a.output {
-	case "table", "json":
+	switch {
+	case a.output == "table", a.output == "json", a.output == "csv" && cmd.Name() == "usage":
 	default:
 		return usage("--output is %q, which is neither table nor json", a.output)
 	}

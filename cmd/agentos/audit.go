@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -57,8 +58,8 @@ func (a *app) auditListCommand() *cobra.Command {
 	}
 	p.flags(cmd)
 	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create")
-	cmd.Flags().StringVar(&from, "from", "", "only from this time on (RFC 3339)")
-	cmd.Flags().StringVar(&to, "to", "", "only before this time (RFC 3339)")
+	cmd.Flags().StringVar(&from, "from", "", "only from this date or time on, such as 2026-12-01 (UTC unless it has an offset)")
+	cmd.Flags().StringVar(&to, "to", "", "only before this date or time")
 	cmd.Flags().BoolVar(&f.Newest, "newest", false, "newest first")
 	cmd.Flags().BoolVar(&oneALine, "lines", false, "print each record as JSON on one line, as verify --file reads it")
 	return cmd
@@ -73,16 +74,19 @@ func refusal(r *client.AuditRecord) string {
 	return reason
 }
 
+// timeFlag parses a date, or a date with a time of day. Without an offset, it is in UTC.
 func timeFlag(name, value string, into *time.Time) error {
 	if value == "" {
 		return nil
 	}
-	t, err := time.Parse(time.RFC3339, value)
-	if err != nil {
-		return usage("%s is %q, which is not a time such as 2026-01-31T12:00:00Z", name, value)
+	text := strings.Replace(strings.ToUpper(strings.TrimSpace(value)), " ", "T", 1)
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			*into = t
+			return nil
+		}
 	}
-	*into = t
-	return nil
+	return usage("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31", name, value)
 }
 
 // auditRole returns the role that reads the chain: a tenant's admin reads the tenant's own, a platform admin that of a tenant

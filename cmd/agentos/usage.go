@@ -18,15 +18,24 @@ func (a *app) usageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "usage",
 		Short: "Show what the tenant has spent on models, and its budgets",
-		Long: `Show what the tenant has spent on models, and its budgets. Runs that another organisation works on are in the usage of
-that one, which pays for their models.`,
+		Long: `Show what the tenant has spent on models, and its budgets. Priced runs at another organisation stand as the model
+peer/ORG; its other runs are in its own usage. "--group-by organization" shows whose runs they were and who executed them:
+what partners have used here, and what was bought from them. "--output csv" prints the rows for a spreadsheet.`,
 		Example: `  agentos usage
-  agentos usage --group-by model,principal --window month --output json`,
+  agentos usage --group-by model,principal --window month --output json
+  agentos usage --group-by organization --from 2026-12-01 --to 2026-12-31 --output csv`,
 		Args: none,
 		PreRunE: func(*cobra.Command, []string) error {
 			return errors.Join(timeFlag("--from", from, &q.From), timeFlag("--to", to, &q.To))
 		},
 		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
+			if a.output == "csv" {
+				rows, err := c.UsageCSV(cmd.Context(), q)
+				if err == nil {
+					_, err = a.out.Write(rows)
+				}
+				return err
+			}
 			u, err := c.Usage(cmd.Context(), q)
 			if err != nil {
 				return err
@@ -37,10 +46,10 @@ that one, which pays for their models.`,
 			return a.printUsage(u)
 		}),
 	}
-	cmd.Flags().StringSliceVar(&q.GroupBy, "group-by", []string{"model"}, "window, principal, agent, model or operation; several with commas")
+	cmd.Flags().StringSliceVar(&q.GroupBy, "group-by", []string{"model"}, "window, principal, agent, model, operation, organization or executor; several with commas")
 	cmd.Flags().StringVar(&q.Window, "window", "", "day or month; day when left out")
-	cmd.Flags().StringVar(&from, "from", "", "only from this time on (RFC 3339); this month when left out")
-	cmd.Flags().StringVar(&to, "to", "", "only up to this time (RFC 3339)")
+	cmd.Flags().StringVar(&from, "from", "", "only from this day on, such as 2026-12-01 (UTC); this month when left out")
+	cmd.Flags().StringVar(&to, "to", "", "only up to and including this day")
 	return cmd
 }
 

@@ -55,7 +55,7 @@ func UsageRows(r storage.Reader, tenantID string, from, to time.Time, window str
 	}
 	for _, name := range groupBy {
 		if !slices.Contains(GroupNames[:], name) {
-			return nil, fault.Invalid("group_by", "Usage can be grouped by window, principal, agent, model and operation.")
+			return nil, fault.Invalid("group_by", "Usage can be grouped by window, principal, agent, model, operation, organization and executor.")
 		}
 	}
 	first, end := windowAt(window, from).start, windowAt(window, to).end

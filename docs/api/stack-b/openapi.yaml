@@ -644,11 +644,15 @@ paths:
           schema: {type: string, format: date-time}
         - name: group_by
           in: query
-          description: What tells rows apart; several by commas, or by repeating. Left out, there is one row.
+          description: What tells rows apart; several by commas, or by repeating. Left out, there is one row. `organization` adds `executor`.
           explode: true
           schema:
             type: array
             items: {$ref: "#/components/schemas/UsageGroup"}
+        - name: format
+          in: query
+          description: "`csv` gives the rows alone, after a line of column names."
+          schema: {type: string, enum: [json, csv], default: json}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
@@ -668,6 +672,8 @@ paths:
               schema: {$ref: "#/components/schemas/UsageResponse"}
               examples:
                 usage: {externalValue: examples/usage-get.response.json}
+            text/csv:
+              schema: {type: string}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -1631,7 +1637,7 @@ components:
     UsageGroup:
       type: string
       description: '`window` is the day (`2026-11-25`) or the month (`2026-11`).'
-      enum: [window, principal, agent, model, operation]
+      enum: [window, principal, agent, model, operation, organization, executor]
     UsageResponse:
       type: object
       required: [usage, tenant_id, correlation_id]
