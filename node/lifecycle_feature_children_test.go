@@ -12,7 +12,7 @@ var _ = register(feature{
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			for _, host := range w.orgs {
-				config := toJSON(map[string]string{"agent_id": agentOf(host.index)})
+				config := `{"agent_id":"` + agentOf(host.index) + `","files":true}`
 				w.addTool(childTool(host.index), &client.Tool{Kind: "agent", Config: json.RawMessage(config)})
 			}
 		}, "agents may call agents")

@@ -23,31 +23,34 @@ type serverConfig struct {
 func (a *app) toolsAddCommand() *cobra.Command {
 	var config serverConfig
 	var headerFile string
+	var agent agentToolFlags
 	v := client.Tool{Kind: "mcp"}
 	cmd := &cobra.Command{
-		Use:   "add NAME (--mcp URL | --queue QUEUE)",
-		Short: "Add an MCP server: all its tools at once",
+		Use:   "add NAME (--mcp URL | --queue QUEUE | --agent AGENT)",
+		Short: "Add an MCP server with all its tools, or an agent as a tool",
 		Long: `Add a server that speaks the Model Context Protocol, or change how it is reached. NAME becomes the first part of its tools'
 ids: crm offers tool.crm.find. In an agent's tool_ids, and in every other list of tools, tool.crm stands for all of them.
 
 The node reads what the server offers, shows it, and keeps to it until you run "agentos tools refresh". A server that only your own
-network reaches has a queue instead of a URL: see "agentos tools serve".`,
+network reaches has a queue instead of a URL: see "agentos tools serve".
+
+With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
-  agentos tools add office --queue office`,
-		Args: exactly(1, "a name for the server"),
+  agentos tools add office --queue office
+  agentos tools add parts --agent agt_parts --organization initech --history --description "Finds spare parts."`,
+		Args: exactly(1, "a name for the server or tool"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if (config.URL == "") == (config.Queue == "") {
-				return usage("give either --mcp or --queue")
+			err := agent.check(cmd)
+			switch {
+			case err != nil:
+			case agent.config.AgentID != "":
+				v.Kind = "agent"
+				v.Config, err = a.agentToolConfig(&agent)
+			default:
+				v.Config, err = config.encode(headerFile)
 			}
-			if headerFile != "" {
-				var err error
-				if config.Headers, err = readHeaders(headerFile); err != nil {
-					return err
-				}
-			}
-			var err error
-			if v.Config, err = json.Marshal(config); err != nil {
+			if err != nil {
 				return err
 			}
 			toolID := "tool." + strings.TrimPrefix(args[0], "tool.")
@@ -71,11 +74,25 @@ network reaches has a queue instead of a URL: see "agentos tools serve".`,
 	f.StringVar(&config.URL, "mcp", "", "the server's URL (streamable HTTP)")
 	f.StringVar(&config.Queue, "queue", "", "instead of --mcp: the queue of the tool worker that reaches the server")
 	f.StringVar(&headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE a line; their values are never shown")
-	f.StringVar(&v.Description, "description", "", "what the server is for; models don't see it")
+	f.StringVar(&v.Description, "description", "", "what it is for; models see that of an agent, but not that of a server")
 	f.StringVar(&v.Approval, "approval", "", "always: each call needs a person's approval")
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
 	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
+	agent.register(cmd)
 	return cmd
+}
+
+// encode returns the config with the headers in headerFile, which may be "".
+func (c serverConfig) encode(headerFile string) (_ json.RawMessage, err error) {
+	if (c.URL == "") == (c.Queue == "") {
+		return nil, usage("give either --mcp or --queue, or --agent")
+	}
+	if headerFile != "" {
+		if c.Headers, err = readHeaders(headerFile); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(c)
 }
 
 // readHeaders reads the headers for a server from a file.

@@ -92,6 +92,8 @@ func TestFiles(t *testing.T) {
 		{"tool history", toolHistory},
 		{"tool organisation", toolOrganization},
 		{"schema", schemaCrosses},
+		{"tool flags", toolByFlags},
+		{"usage", usageByOrganization},
 		{"protocol", filesProtocol},
 		{"host's policy", filesRefusedByHost},
 	} {
