@@ -128,4 +128,5 @@ type RunDefaults struct {
 	MaxWaitMS    *int64  `json:"max_wait_ms,omitempty"`
 
 	MaxParallelCalls *int `json:"max_parallel_calls,omitempty"`
+	MaxHops          *int `json:"max_hops,omitempty"`
 }

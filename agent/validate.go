@@ -19,6 +19,8 @@ const (
 	MaxTimeoutMS = 24 * 60 * 60 * 1000
 	// MaxParallelCalls limits the tool calls of one answer that are open at a time.
 	MaxParallelCalls = 16
+	// MaxHops is how many organisations a run, with the runs below it, may cross.
+	MaxHops = 3
 	// MaxWaitMS limits the time that waiting for calls may add.
 	MaxWaitMS = 30 * 24 * 60 * 60 * 1000
 	MaxSteps  = 1000
@@ -117,6 +119,12 @@ func (a *Agent) waits() bool {
 	return d.MaxWaitMS != nil || slices.ContainsFunc(a.ToolIDs, func(toolID string) bool { return toolID == Ask || toolID == Wait })
 }
 
+// limitsHops reports whether a, which is valid, has a default for max_hops.
+func (a *Agent) limitsHops() bool {
+	d, _ := ParseRunDefaults(a.RunDefaults)
+	return d.MaxHops != nil
+}
+
 // waits reports whether calls of t may wait.
 func (t *Tool) waits() bool { return t.Approval == Always || t.WaitMS > 0 || t.Kind == "agent" }
 
@@ -141,7 +149,15 @@ func ParseRunDefaults(raw json.RawMessage) (RunDefaults, error) {
 	case d.MaxSteps != nil && (*d.MaxSteps < 1 || *d.MaxSteps > MaxSteps):
 		return d, fault.Invalid("agent.run_defaults.max_steps", "A run takes 1 to %d steps.", MaxSteps)
 	}
-	return d, nil
+	return d, ValidateMaxHops("agent.run_defaults.max_hops", d.MaxHops)
+}
+
+// ValidateMaxHops checks the value of a field max_hops, which may be nil.
+func ValidateMaxHops(field string, hops *int) error {
+	if hops != nil && (*hops < 0 || *hops > MaxHops) {
+		return fault.Invalid(field, "A run crosses 0 to %d organisations.", MaxHops)
+	}
+	return nil
 }
 
 // ValidModelRef reports whether s is syntactically a model reference: "tier:" and a tier, a model id, or "backend/model".

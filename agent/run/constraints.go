@@ -16,14 +16,18 @@ type Constraints struct {
 	// that it has crossed.
 	Hops *int
 	Via  []Hop
+	// Subcontracts is the first origin's consent that children of the run cross further organisations.
+	Subcontracts bool
+	// MultiHopWaiting says that all organisations in Via relay calls that wait further on.
+	MultiHopWaiting bool
+
+	child bool // the run is created by a call of an agent
 }
 
 // constraints returns what the run passes on to its children.
 func (a *Assignment) constraints() Constraints {
-	c := Constraints{Policy: a.Auth.PolicyContext, Origin: a.Origin}
-	if a.Origin != "" { // it stays here: nobody would notice if it came back to where its parent has been
-		c.Hops = new(int)
-	}
+	c := Constraints{Policy: a.Auth.PolicyContext, Origin: a.Origin, child: true}
+	a.inheritHops(&c)
 	return c
 }
 

@@ -86,6 +86,11 @@ func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenan
 // executable returns an error if r asks for something that a member of the cluster can't do, which would do without: a call that needs an
 // approval would be made without one.
 func (s *Service) executable(ctx context.Context, r *Request) error {
+	if r.Options.MaxHops != nil {
+		if err := feature.Subcontracting.Check(ctx, s.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
 	if len(r.Tooling.RequireApproval) == 0 && r.Options.MaxWaitMS == 0 {
 		return nil
 	}
@@ -143,6 +148,7 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 	rec := record{
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
+		Chain: meta.chain(),
 	}
 	body := *req
 	body.IdempotencyKey = ""

@@ -106,7 +106,7 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, 
 	}
 	auth := *by.Auth
 	auth.PolicyContext = a.PolicyContext
-	asked := Placing{Auth: &auth, AgentID: a.AgentID, Request: req, Hops: MaxHops, Features: a.features(req), Explain: true}
+	asked := new(Constraints).placing(Placing{Auth: &auth, AgentID: a.AgentID, Request: req, Features: a.features(req), Explain: true})
 	placed, err := s.placer.Place(ctx, asked, false)
 	if fault.Is(err, fault.NotFound) {
 		placed, err = s.placer.Place(ctx, asked, true)

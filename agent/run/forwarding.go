@@ -49,6 +49,8 @@ type Forwarding struct {
 	// Hops is how many more organisations the run may cross. Via lists those that it has already crossed.
 	Hops int   `json:"hops"`
 	Via  []Hop `json:"via,omitempty"`
+	// Subcontracts is the first origin's consent by max_hops. Onward says what a target is told.
+	Subcontracts bool `json:"subcontracts,omitempty"`
 	// Refusals holds the last refusal of each target, by its index.
 	Refusals    map[int]Refusal `json:"refusals,omitempty"`
 	LastRefusal *Refusal        `json:"last,omitempty"`

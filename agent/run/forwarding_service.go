@@ -50,7 +50,13 @@ func (f *Forward) Head() event.Head {
 }
 
 // Options returns the options that the request contained. The executor chooses the others.
-func (f *Forward) Options() agent.RunDefaults { return f.Given.of(f.Request.Options) }
+func (f *Forward) Options() agent.RunDefaults {
+	o := f.Given.of(f.Request.Options)
+	if hops, subcontracts := f.Onward(); subcontracts {
+		o.MaxHops = &hops
+	}
+	return o
+}
 
 // LoadForward reads what a relay needs from this node's copy of the store. The error is fault.Conflict if l is no longer the
 // run's lease, or if there is nothing left to do for the run.

@@ -20,23 +20,18 @@ import (
 // for the run. It is leased again when the executor tells that the journal has gone on, when something has to be sent there, and now and then
 // to look by itself.
 
-// agreeToWait leaves the runs of f waiting only where both sides support it. One that has come from another organisation doesn't wait beyond
-// this one: its origin would have to be told over two hops.
-func (s *Service) agreeToWait(ctx context.Context, f *Forwarding) error {
+// agreeToWait leaves the runs of f waiting only where both sides support it. One that has come from
+// another organisation waits beyond this one only if every organisation on its path relays waits.
+func (s *Service) agreeToWait(ctx context.Context, f *Forwarding, multiHop bool) error {
 	if !f.mayWait() {
 		return nil
 	}
-	yes := len(f.Via) == 0
-	if yes {
-		var err error
-		if yes, err = s.waitsAbroad(ctx); err != nil {
-			return err
-		}
-	}
+	yes, err := s.waitsAbroad(ctx)
 	for i := range f.Targets {
-		f.Targets[i].Waiting = f.Targets[i].Waiting && yes
+		t := &f.Targets[i]
+		t.Waiting = t.Waiting && yes && (len(f.Via) == 0 || multiHop && t.MultiHop)
 	}
-	return nil
+	return err
 }
 
 func (f *Forwarding) mayWait() bool {

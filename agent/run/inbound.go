@@ -130,6 +130,9 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if err := s.localizeFiles(ctx, a); err != nil {
 		return nil, err
 	}
+	if err := s.takeMaxHops(ctx, a); err != nil {
+		return nil, err
+	}
 	args, err := s.prepare(a.By, a.AgentID, &a.Request, a.Meta)
 	if err != nil {
 		return nil, err

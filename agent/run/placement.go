@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -20,6 +21,8 @@ type Placing struct {
 	Selector *Selector
 	// Hops is how many more organisations the run may cross; 0 keeps it here.
 	Hops int
+	// Subcontracted says that an agent calls the run while it works for another organisation.
+	Subcontracted bool
 	// Features are what another organisation must support to take this run.
 	Features []string
 	// Via lists the ids of the clusters that the run has passed through, the first origin first.
@@ -41,7 +44,7 @@ func NewPlacing(by *tenancy.Auth, agentID string, req *Request) (Placing, error)
 	var err error
 	auth.PolicyContext, err = tighten(auth.PolicyContext, req.PolicyContext)
 	asked := createArgs{HasMessages: req.Input.Type == messagesInput, Files: req.Input.fileIDs()}
-	return Placing{Auth: &auth, AgentID: agentID, Request: req, Hops: MaxHops, Features: asked.features(req)}, err
+	return new(Constraints).placing(Placing{Auth: &auth, AgentID: agentID, Request: req, Features: asked.features(req)}), err
 }
 
 // Selector is the caller's own restriction of where a run goes. Zero fields don't restrict.
@@ -71,6 +74,8 @@ type Target struct {
 	Waiting bool `json:"run_waiting,omitempty"`
 	// Files says that the peer takes files.
 	Files bool `json:"input_files,omitempty"`
+	// MultiHop says that the peer has the feature subcontracting.
+	MultiHop bool `json:"subcontracting,omitempty"`
 	// Approving says that this organisation's people may also approve calls there.
 	Approving bool `json:"calls_approve,omitempty"`
 	// LostAfterMS is how long the peer may be silent before the run is given up; 0 waits until the run's own deadline.
@@ -91,6 +96,8 @@ type Placed struct {
 	// Live says that the first of Targets responds and is accepting runs.
 	Live    bool
 	RouteID string
+	// MaxHops is the default of this cluster's agent, if it has one and the request has none.
+	MaxHops *int
 	// Candidates explain the choice: every place that was considered, the chosen one first. They are omitted if the run stays
 	// here because no route says otherwise, unless Placing.Explain is set.
 	Candidates []Candidate
@@ -115,7 +122,7 @@ type Placer interface {
 }
 
 // MaxHops is how many organisations a run may cross.
-const MaxHops = 3
+const MaxHops = agent.MaxHops
 
 // place asks the Placer where a run goes, and sets a.Forwarding if that is another organisation.
 func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, req *Request, meta *Meta, fresh bool) error {
@@ -125,17 +132,10 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 	}
 	auth := *by
 	auth.PolicyContext = a.PolicyContext
-	hops := MaxHops
-	if meta.Hops != nil {
-		hops = *meta.Hops
-	}
-	via := make([]string, len(meta.Via))
-	for i := range meta.Via {
-		via[i] = meta.Via[i].ClusterID
-	}
-	placed, err := s.placer.Place(ctx, Placing{
-		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Hops: hops, Via: via, Features: a.features(req),
-	}, fresh)
+	asked := meta.placing(Placing{
+		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
+	})
+	placed, err := s.placer.Place(ctx, asked, fresh)
 	if err != nil {
 		return a.keptByFiles(err)
 	}
@@ -144,9 +144,10 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 		return nil
 	}
 	a.Forwarding = &Forwarding{
-		Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Given: a.Given, Hops: hops - 1, Via: meta.Via,
+		Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Given: a.Given,
 	}
-	if err := s.agreeToWait(ctx, a.Forwarding); err != nil {
+	a.Forwarding.forwardHops(&meta.Constraints, &asked, placed)
+	if err := s.agreeToWait(ctx, a.Forwarding, meta.MultiHopWaiting); err != nil {
 		return err
 	}
 	if s.session != nil {

@@ -76,6 +76,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	r.Input.Type, r.Input.Messages = body.Input.Type, body.Input.Messages
 	r.given, r.Options = 0, RunOptions{DryRun: body.Options.DryRun}
 	o := &body.Options
+	r.Options.MaxHops = o.MaxHops
 	setOption(r, givenPriority, &r.Options.Priority, o.Priority)
 	setOption(r, givenTimeout, &r.Options.TimeoutMS, o.TimeoutMS)
 	setOption(r, givenSteps, &r.Options.MaxSteps, o.MaxSteps)
@@ -147,6 +148,7 @@ func (g given) over(o RunOptions, d agent.RunDefaults) RunOptions {
 	pick(&full.TimeoutMS, o.TimeoutMS, g&givenTimeout != 0, d.TimeoutMS)
 	pick(&full.MaxSteps, o.MaxSteps, g&givenSteps != 0, d.MaxSteps)
 	pick(&full.StreamEvents, o.StreamEvents, g&givenStream != 0, d.StreamEvents)
+	full.MaxHops = cmp.Or(o.MaxHops, d.MaxHops)
 	if g&givenTimeout != 0 { // whoever sets the time-out alone means the whole time
 		d.MaxWaitMS = nil
 	}
@@ -199,6 +201,9 @@ func (r *Request) validate() error {
 		return fault.Invalid("run_options.max_parallel_calls", "A run makes 1 to %d tool calls at a time.", agent.MaxParallelCalls)
 	case len(r.IdempotencyKey) > tenancy.MaxIdempotencyKey || !printable(r.IdempotencyKey):
 		return fault.Invalid("idempotency_key", "An idempotency key has 1 to %d bytes of printable text.", tenancy.MaxIdempotencyKey)
+	}
+	if err := agent.ValidateMaxHops("run_options.max_hops", r.Options.MaxHops); err != nil {
+		return err
 	}
 	if err := r.Context.validate(); err != nil {
 		return err

@@ -53,6 +53,9 @@ type RunOptions struct {
 	MaxWaitMS int64 `json:"max_wait_ms,omitempty"`
 	// MaxParallelCalls is how many tool calls of one answer may be open at a time; 0 means 1.
 	MaxParallelCalls int `json:"max_parallel_calls,omitempty"`
+	// MaxHops is how many organisations the run and the runs below it may cross. Setting it is the
+	// consent to subcontracting within that limit.
+	MaxHops *int `json:"max_hops,omitempty"`
 
 	DryRun bool `json:"dry_run"`
 }

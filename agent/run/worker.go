@@ -37,6 +37,7 @@ type Assignment struct {
 	Waited bool
 
 	startedRemotely bool
+	chain           *chain
 }
 
 // Work is everything a worker needs to begin or continue a run.
@@ -52,7 +53,7 @@ type Work struct {
 	// CanPark is set if the run may leave calls to others. Open are those calls that have no outcome yet, and Approved has the digests of
 	// the calls that were approved, by their ids.
 	CanPark bool
-	// NoQuestions is set for a run below a peer's: its questions would not reach that peer's people.
+	// NoQuestions is set for a run below a peer's if its questions would not reach that peer's people.
 	NoQuestions bool
 	Open        []WaitingCall
 	Approved    map[string]string
@@ -105,7 +106,7 @@ func (st *state) assignment(r storage.Reader) (a Assignment, err error) {
 		CorrelationID: rec.CorrelationID, CreatedAt: timeOf(rec.CreatedMS), Deadline: timeOf(st.DeadlineMS),
 		Origin: rec.Origin, Waited: st.hasWaited(time.Now()), startedRemotely: st.Remote.out() && st.StartedMS != 0,
 	}
-	a.Auth.HomeTenantID = rec.HomeTenantID
+	a.Auth.HomeTenantID, a.chain = rec.HomeTenantID, rec.Chain
 	if st.Remote.in() && a.Origin == "" {
 		in, err := readInbound(r, st.keys)
 		if err != nil {
@@ -148,7 +149,7 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 			}
 		}
 		w.CanPark = (!st.Remote.in() || st.Remote.waits()) && feature.WaitingRuns.Require(r) == nil
-		w.NoQuestions = w.Origin != "" && st.ParentID != ""
+		w.NoQuestions = w.Origin != "" && st.ParentID != "" && !w.chain.liftsCalls()
 		if err := st.readOutside(r, w); err != nil {
 			return err
 		}

@@ -81,6 +81,9 @@ type RunOptions struct {
 	// MaxParallelCalls is how many tool calls of one answer may go on at a time; 0 means 1.
 	MaxParallelCalls int  `json:"max_parallel_calls,omitempty"`
 	DryRun           bool `json:"dry_run,omitempty"`
+	// MaxHops is how many organisations the run and the runs below it may cross, 0 to 3. With 2 or
+	// more, a partner's agent may call further organisations.
+	MaxHops *int `json:"max_hops,omitempty"`
 }
 
 // PolicyContext restricts where the data of a request may go.

@@ -22,6 +22,7 @@ type runFlags struct {
 	labels, allow, deny, ask   []string
 	timeout, maxWait, patience time.Duration
 	maxSteps, parallel         int
+	maxHops                    optionalInt
 	schema                     string
 	watch, dryRun              bool
 }
@@ -63,6 +64,7 @@ generated, so that a repeated request creates no second run.`,
 	flags.DurationVar(&f.maxWait, "max-wait", 0, "how much longer it may take while it waits for approvals and answers, at most 720h")
 	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
 	flags.IntVar(&f.parallel, "max-parallel-calls", 0, "how many tool calls of one answer may go on at a time, at most 16")
+	flags.Var(&f.maxHops, "max-hops", "how many organisations it may cross, 0 to 3; 2 or more lets a partner's agent subcontract")
 	flags.StringVar(&f.schema, "output-schema", "", "file with the JSON Schema that the answer has to fit")
 	flags.StringArrayVar(&f.labels, "label", nil, "label, KEY=VALUE; may be repeated")
 	flags.StringVar(&f.conversation, "conversation", "", "conversation that the run is a turn of; the first run makes it")
@@ -86,6 +88,10 @@ func (a *app) request(f runFlags) (client.RunCreate, error) {
 		req.Options = &client.RunOptions{
 			Priority: f.priority, TimeoutMS: f.timeout.Milliseconds(), MaxWaitMS: f.maxWait.Milliseconds(), MaxSteps: f.maxSteps, MaxParallelCalls: f.parallel,
 		}
+	}
+	if f.maxHops.value != nil {
+		req.Options = cmp.Or(req.Options, new(client.RunOptions))
+		req.Options.MaxHops = f.maxHops.value
 	}
 	if f.schema != "" {
 		if req.OutputSchema, err = a.readBounded(f.schema); err != nil {

@@ -145,9 +145,10 @@ func (f *Forwarder) claims(it *run.Forward) trust.ForwardClaims {
 			scopes = append(scopes, s)
 		}
 	}
+	hops, _ := it.Onward()
 	c := trust.ForwardClaims{
 		Subject: it.Auth.Principal.ID, Audience: target.ClusterID, TenantID: target.TenantID, CallerTenantID: it.TenantID, Scopes: scopes,
-		PolicyContext: it.Auth.PolicyContext, Hops: it.Hops,
+		PolicyContext: it.Auth.PolicyContext, Hops: hops,
 	}
 	for _, hop := range it.Via { // the signer adds itself
 		c.Actors = append(c.Actors, trust.ForwardActor{Node: hop.Node, ClusterID: hop.ClusterID})

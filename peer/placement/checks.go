@@ -241,7 +241,7 @@ func lacks(known []negotiation.Missing, names []string) string {
 // checkDistance prevents a run from crossing too many organisations, and from returning to a cluster.
 func (d *decision) checkDistance(o *option) {
 	if hops := d.in.Asked.Hops; hops <= 0 {
-		o.check("hops", false, "hops", "The run may cross no further organisation.")
+		o.check("hops", false, "hops", "%s", noHopsLeft(&d.in.Asked))
 	} else {
 		o.check("hops", true, "", "The run may cross %d more organisations.", hops)
 	}

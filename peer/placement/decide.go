@@ -18,6 +18,8 @@ type Decision struct {
 	// Missing lists what the places lack that the rule leads to, if there is no place for the run.
 	Missing []string
 	agent   bool // the agent exists in this cluster
+	// noHops says why the run may not cross another organisation, if Missing has "hops".
+	noHops string
 }
 
 // found reports whether there is a place for the run.
@@ -59,7 +61,7 @@ func Decide(in *Input) *Decision {
 			made.Missing = append(made.Missing, o.missing...)
 		}
 		slices.Sort(made.Missing)
-		made.Missing = slices.Compact(made.Missing)
+		made.Missing, made.noHops = slices.Compact(made.Missing), noHopsLeft(&in.Asked)
 	}
 	return made
 }
@@ -209,6 +211,9 @@ func (d *Decision) refusal() error {
 	why := "no place comes into question"
 	if len(d.Missing) > 0 {
 		why = "what is missing: " + strings.Join(d.Missing, ", ")
+	}
+	if slices.Contains(d.Missing, "hops") {
+		why += ". " + strings.TrimSuffix(d.noHops, ".")
 	}
 	return fault.New(fault.UnsupportedCapability, "No place may or can take this run; %s. Ask POST /v1/federation/routes:explain for each place's reasons.", why).
 		With("missing", d.Missing).With("candidates", d.Candidates[:min(len(d.Candidates), maxCandidates)])

@@ -87,16 +87,16 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 		return made.Placed, nil
 	case !made.agent && made.RouteID == "" && a.Selector == nil:
 		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
-	case len(a.Via) > 0 && returns(made.Placed):
-		return nil, fault.New(fault.LoopDetected, "The run is in a loop: from here it could only go on to where it has been, or to one organisation too many.").
-			With("via", a.Via).Because(made.refusal())
+	case len(a.Via) > 0 && returns(made.Placed, a.Subcontracted):
+		return nil, made.errLoop(&a)
 	}
 	return made.Placed, made.refusal()
 }
 
 // returns reports whether the rule leads to a place where the run has already been, whatever else speaks against that place, or
-// to one where the only obstacle is that the run may not cross another organisation.
-func returns(p *run.Placed) bool {
+// to one where the only obstacle is that the run may not cross another organisation. The latter
+// doesn't count for a subcontracted run, whose refusal names the missing consent.
+func returns(p *run.Placed, subcontracted bool) bool {
 	return slices.ContainsFunc(p.Candidates, func(c run.Candidate) bool {
 		var failed []string
 		for _, r := range c.Reasons {
@@ -104,7 +104,7 @@ func returns(p *run.Placed) bool {
 				failed = append(failed, r.Check)
 			}
 		}
-		return slices.Contains(failed, "loop") && !slices.Contains(failed, "route") || slices.Equal(failed, []string{"hops"})
+		return slices.Contains(failed, "loop") && !slices.Contains(failed, "route") || !subcontracted && slices.Equal(failed, []string{"hops"})
 	})
 }
 
@@ -133,6 +133,7 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		StackID: p.o.StackID, Organization: p.o.Organization, Nodes: p.o.Nodes.Nodes(), Supports: p.o.Supports,
 	}}
 	var complete bool
+	var maxHops *int
 	in.Peers, complete = p.peers(a, routes)
 	read := storage.Read{Consistency: storage.Stale} // agents missing here are common, so don't wait for the leader to confirm it
 	if fresh {
@@ -140,7 +141,7 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	}
 	switch own, _, err := p.o.Agents.GetAgent(ctx, read, a.Auth.TenantID, a.AgentID); {
 	case err == nil:
-		in.Here.Agent = true
+		in.Here.Agent, maxHops = true, applyAgentHops(&in.Asked, own)
 		if tier, ok := strings.CutPrefix(own.ModelRef, "tier:"); ok {
 			in.Here.Tier = tier
 		}
@@ -154,5 +155,6 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		}
 		made = Decide(in)
 	}
+	made.MaxHops = maxHops
 	return made, nil
 }

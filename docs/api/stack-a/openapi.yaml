@@ -4968,6 +4968,7 @@ components:
             stream_events: {type: boolean, default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
             max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
             max_parallel_calls: {type: integer, minimum: 1, maximum: 16, default: 1, description: How many tool calls of one answer may go on at a time.}
+            max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
             dry_run: {type: boolean, default: false, description: Only tell what would happen.}
         conversation:
           type: object
@@ -5139,6 +5140,7 @@ components:
         stream_events: {type: boolean}
         max_wait_ms: {type: integer, format: int64, minimum: 0}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
+        max_hops: {type: integer, minimum: 0, maximum: 3}
         dry_run: {type: boolean}
     CallNeeds:
       type: string
@@ -5995,6 +5997,7 @@ components:
         stream_events: {type: boolean}
         max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
+        max_hops: {type: integer, minimum: 0, maximum: 3}
     AgentPut:
       type: object
       required: [agent]

@@ -1,0 +1,57 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// subcontracting is the feature that lets a peer's agents call further organisations with the
+// origin's consent, and lets calls wait over several hops.
+const subcontracting = "subcontracting"
+
+// noHopsLeft says why a run may not cross another organisation, and how to allow it.
+func noHopsLeft(a *run.Placing) string {
+	switch {
+	case a.Subcontracted:
+		return "The run is called for another organisation, and no subcontracting from here is allowed. " +
+			"The first caller allows it with max_hops of 2 or more (runs create --max-hops), " +
+			"and for an offer by accepting terms with --subcontracts."
+	case len(a.Via) > 0:
+		return "The run may cross no further organisation: max_hops, or an offer without --subcontracts, ends it here."
+	}
+	return "The run may cross no organisation: max_hops is 0 in its run_options, its agent's run_defaults, or a run above it."
+}
+
+// applyAgentHops lowers a.Hops to the default of the local agent, unless the request has its own
+// max_hops. It returns the default that applies, or nil.
+func applyAgentHops(a *run.Placing, own *agent.Agent) *int {
+	defaults, err := agent.ParseRunDefaults(own.RunDefaults)
+	if err != nil || defaults.MaxHops == nil || a.Request.Options.MaxHops != nil {
+		return nil
+	}
+	a.Hops = min(a.Hops, *defaults.MaxHops)
+	return defaults.MaxHops
+}
+
+// errLoop refuses a run from another organisation that has nowhere left to go.
+func (d *Decision) errLoop(a *run.Placing) error {
+	why := "The run is in a loop: from here it could only go on to where it has been, or to one organisation too many."
+	if slices.Contains(d.Missing, "hops") {
+		why += " " + d.noHops
+	}
+	return fault.New(fault.LoopDetected, "%s", why).With("via", a.Via).Because(d.refusal())
+}
+
+// ClusterOf returns the id of a paired organisation's cluster, or "" if no node of it is known.
+func (p *Placer) ClusterOf(organization string) (clusterID string) {
+	for _, peer := range p.related(p.o.Peers.ByName([]string{organization}, nil)) {
+		if peer.Peering != nil {
+			clusterID = cmp.Or(peer.Peering.ClusterID, peer.ClusterID)
+		}
+	}
+	return clusterID
+}
