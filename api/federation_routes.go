@@ -43,6 +43,9 @@ type explainedRun struct {
 	Input         run.Input              `json:"input"`
 	Context       run.Context            `json:"context"`
 	PolicyContext *tenancy.PolicyContext `json:"policy_context"`
+	Options       struct {
+		MaxHops *int `json:"max_hops"`
+	} `json:"run_options"`
 }
 
 // explainRoute responds with where a run would go, and why not elsewhere. It doesn't create the run.
@@ -50,6 +53,8 @@ func (c *call) explainRoute() error {
 	var body struct {
 		Run      *explainedRun `json:"run_request"`
 		Selector *run.Selector `json:"target_selector"`
+		// CalledFor is the partner for which an agent of the tenant works when it calls the run.
+		CalledFor string `json:"called_for"`
 	}
 	if err := c.body(&body); err != nil {
 		return err
@@ -63,11 +68,19 @@ func (c *call) explainRoute() error {
 		}
 	}
 	req := &run.Request{Input: body.Run.Input, Context: body.Run.Context, PolicyContext: body.Run.PolicyContext}
+	req.Options.MaxHops = body.Run.Options.MaxHops
 	placing, err := run.NewPlacing(c.auth, body.Run.AgentID, req)
 	if err != nil {
 		return within("run_request", err)
 	}
 	placing.Selector = body.Selector
+	if body.CalledFor != "" {
+		clusterID := c.s.o.Placement.ClusterOf(body.CalledFor)
+		if clusterID == "" {
+			return fault.Invalid("called_for", "No organisation of this name is paired with this one.")
+		}
+		placing.CalledFor(clusterID)
+	}
 	placed, err := c.s.o.Placement.Explain(c.ctx(), placing)
 	if err != nil {
 		return err

@@ -227,10 +227,22 @@ func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Gran
 			offer.Agents = append(offer.Agents, registry.AgentOffered{ID: agents[i].ID, Version: agents[i].Version})
 		}
 	}
+	if all = next == ""; by != nil && c.s.o.Routes != nil {
+		passed, named, err := c.s.o.Routes.PassedOn(c.ctx(), by)
+		if err != nil {
+			return false, err
+		}
+		all = all && named
+		for _, agentID := range passed {
+			if !slices.ContainsFunc(offer.Agents, func(a registry.AgentOffered) bool { return a.ID == agentID }) {
+				offer.Agents = append(offer.Agents, registry.AgentOffered{ID: agentID})
+			}
+		}
+	}
 	tools, _, _, err := c.s.o.Catalog.ListTools(c.ctx(), read, tenantID, "", maxOffered)
 	for i := range tools {
 		offer.Tools = append(offer.Tools, registry.ToolOffered{ID: tools[i].ID})
 	}
 	c.index = index
-	return next == "", err
+	return all, err
 }

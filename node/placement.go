@@ -10,9 +10,10 @@ import (
 // because a peer may send its next request to any of them.
 func gatedFeatures() map[string]feature.Feature {
 	return map[string]feature.Feature{
-		"tunnel":        feature.Tunnels,
-		"input_files":   feature.RemoteFiles,
-		"output_schema": feature.RemoteSchemas,
+		"tunnel":         feature.Tunnels,
+		"input_files":    feature.RemoteFiles,
+		"output_schema":  feature.RemoteSchemas,
+		"subcontracting": feature.Subcontracting,
 	}
 }
 

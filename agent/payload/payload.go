@@ -187,6 +187,8 @@ type ToolCallAnswered struct {
 // RunWaiting is the payload of run.waiting. The run has no worker until its calls have their outcomes.
 type RunWaiting struct {
 	Calls []WaitingCall `json:"calls"`
+	// Deadline is when a run from another organisation ends at the latest.
+	Deadline *time.Time `json:"deadline,omitempty"`
 }
 
 // WaitingCall is a tool call that a run waits for.
@@ -197,7 +199,9 @@ type WaitingCall struct {
 	Until  *time.Time `json:"until,omitempty"` // when the call ends by itself
 	// ChildRunID is the run that has to end first, if the call needs a run.
 	ChildRunID string `json:"child_run_id,omitempty"`
-	// Input is what the tool asks, if it has asked something by itself.
+	// ParentCallID is set for a call of a run below this one, and names the call that leads there.
+	ParentCallID string `json:"parent_call_id,omitempty"`
+	// Input is what the tool asks, if it has asked something by itself, or the input of a call below.
 	Input json.RawMessage `json:"input,omitempty"`
 }
 
@@ -207,6 +211,10 @@ type RunForwarded struct {
 	Organization string `json:"organization"`
 	RouteID      string `json:"route_id"`
 	RemoteRunID  string `json:"remote_run_id"`
+	// Hop says which border a run from another organisation crosses, counted from 1.
+	Hop int `json:"hop,omitempty"`
+	// ApprovalsElsewhere is set with Hop if the grant for this border lacks calls:approve.
+	ApprovalsElsewhere bool `json:"approvals_elsewhere,omitempty"`
 }
 
 // CancelRequested is the payload of run.cancel_requested.

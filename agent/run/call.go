@@ -108,6 +108,8 @@ type storedCall struct {
 	// ended.
 	Elsewhere string `json:"elsewhere,omitempty"`
 	Journaled bool   `json:"journaled,omitempty"`
+	// ParentCallID is set for a call that the executor has lifted from a run below this one.
+	ParentCallID string `json:"parent_call_id,omitempty"`
 	// Question is what the tool wants back with the answer, if the call goes on with that.
 	Question json.RawMessage `json:"question,omitempty"`
 	// OutputHash stands for Resolved.Output in an ended call. The journal has the output itself.

@@ -148,7 +148,11 @@ func (c *storedCall) setDeadline(r storage.Reader, k keys, ends map[string]int64
 		if err != nil {
 			return err
 		}
-		end = st.hardDeadline()
+		if end, _, err = st.latestEnd(r); unreadable(err) {
+			end = st.hardDeadline()
+		} else if err != nil {
+			return err
+		}
 		ends[k.runID] = end
 	}
 	if c.Until != nil {

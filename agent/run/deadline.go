@@ -96,6 +96,9 @@ func (st *state) check(tx storage.Tx, eventID string, a *overrunArgs) error {
 		}
 		return nil
 	}
+	if err := st.liftCalls(tx, eventID); err != nil {
+		return err
+	}
 	switch canceled, err := st.cancelOrphan(tx, eventID); {
 	case err != nil || st.Status.Final():
 		return err

@@ -51,6 +51,12 @@ type Forwarding struct {
 	Via  []Hop `json:"via,omitempty"`
 	// Subcontracts is the first origin's consent by max_hops. Onward says what a target is told.
 	Subcontracts bool `json:"subcontracts,omitempty"`
+	// Beyond lists the organisations to which the target has passed the run on. UnapprovedHop is the
+	// first hop there whose grant lacks calls:approve, or 0.
+	Beyond        []Stop `json:"beyond,omitempty"`
+	UnapprovedHop int    `json:"unapproved_hop,omitempty"`
+	// ExecutorDeadlineMS is when a waiting run ends at the latest according to its executor, or 0.
+	ExecutorDeadlineMS int64 `json:"executor_deadline_ms,omitempty"`
 	// Refusals holds the last refusal of each target, by its index.
 	Refusals    map[int]Refusal `json:"refusals,omitempty"`
 	LastRefusal *Refusal        `json:"last,omitempty"`
@@ -83,6 +89,7 @@ func (f *Forwarding) placement() Placement {
 	t := f.Target()
 	return Placement{
 		StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, Phase: f.Phase, LastRefusal: f.LastRefusal, LateResult: f.Late,
+		Path: f.path(),
 	}
 }
 

@@ -87,6 +87,14 @@ func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
 	if st.Status.Final() {
 		st.followTotalUsage(v.Payload)
 	}
+	if err := st.notifyOrigin(tx, event.Type(v.Type)); err != nil {
+		return err
+	}
+	if event.Type(v.Type) == event.RunForwarded {
+		if err := st.followForward(tx, f, v.Payload); err != nil {
+			return err
+		}
+	}
 	if err := st.followWait(tx, f, event.Type(v.Type), v.Payload, at); err != nil {
 		return err
 	}
@@ -100,7 +108,7 @@ func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
 // ended, and one of a run that waits what it waits for.
 func readable(t event.Type, payload []byte) error {
 	if t == event.RunWaiting {
-		_, err := remoteCalls(payload)
+		_, err := remoteWait(payload)
 		return err
 	}
 	if !t.Final() {

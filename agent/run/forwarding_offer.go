@@ -45,7 +45,7 @@ func (f *Forwarding) offer(tx storage.Tx, st *state, offerID string) error {
 	t := f.Target()
 	if to := t.Organization + "/" + t.StackID; f.LastOffered != to && st.Sequence < maxOffers {
 		f.LastOffered = to
-		body, err := payload.Encode(payload.RunForwarded{StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, RemoteRunID: st.runID})
+		body, err := payload.Encode(f.forwardedEvent(st.runID))
 		if err != nil {
 			return fmt.Errorf("run: encode forward: %w", err)
 		}
@@ -166,7 +166,10 @@ func (c *Commands) proceed(tx storage.Tx, st *state, f *Forwarding, eventID stri
 	left := true
 	if t := f.Target(); t.Local {
 		err := c.executeHere(tx, st, f)
-		if err == nil || fault.Is(err, fault.Internal) {
+		if err == nil {
+			return st.recordReturn(tx, f, eventID)
+		}
+		if fault.Is(err, fault.Internal) {
 			return err
 		}
 		why := fault.Of(err)

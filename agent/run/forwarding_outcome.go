@@ -17,6 +17,9 @@ func (st *state) sendOutcome(tx storage.Tx, c *storedCall, o Resolution, _ strin
 	if err := st.saveCall(tx, c); err != nil {
 		return err
 	}
+	if err := st.callsChanged(tx); err != nil {
+		return err
+	}
 	former := st.Session
 	if former != "" { // a new lease is what makes the relay look
 		if _, err := st.release(tx); err != nil {
@@ -50,6 +53,9 @@ func evalReopen(tx storage.Tx, a reopenArgs) (none struct{}, err error) {
 			return nil
 		}
 		if err != nil {
+			return err
+		}
+		if err := st.callsChanged(tx); err != nil {
 			return err
 		}
 		c.Resolved = nil

@@ -81,9 +81,9 @@ func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) er
 }
 
 // ended keeps a relay if the peer has to be told how the run ended. If that depends on the run's own origin, it is told after the
-// origin's report (Conclude).
+// origin's report (Conclude), unless the run ends while it waits: the peer would go on waiting.
 func (peer) ended(tx storage.Tx, st *state) error {
-	tells := st.Remote.owes() && !st.Remote.awaits()
+	tells := st.Remote.owes() && (!st.Remote.awaits() || st.phase() == awaitingCalls)
 	switch {
 	case tells && st.Session == "":
 		return st.leaseRelay(tx, "", "")

@@ -33,6 +33,9 @@ type Forward struct {
 	Waits bool
 	// Forbidden is set if the run's creator lost its rights while the run waited. Nothing more may be sent.
 	Forbidden *fault.Error
+	// GrantClosed is set while the grant that a waiting run came by is withdrawn or suspended. Its
+	// outcomes are kept until the grant is back.
+	GrantClosed bool
 	// Outcomes are those that people here have given to calls at the executor and that its journal doesn't have yet.
 	Outcomes []Call
 	// Last is the journal's last sequence number, and LastID the id of that event.
@@ -111,7 +114,9 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 	if err == nil && f.Waited && !f.Ended && (f.Phase == Offered || f.Waits || len(f.Outcomes) > 0) {
 		if f.Auth, err = s.Reauthorize(ctx, &f.Assignment); fault.Is(err, fault.Forbidden) {
 			f.Forbidden, err = fault.Of(err), nil
-		} else if errors.Is(err, ErrGrantClosed) { // a run that only passes through has no wait to be held in
+		} else if errors.Is(err, ErrGrantClosed) && f.Phase == Accepted {
+			f.GrantClosed, err = true, nil
+		} else if errors.Is(err, ErrGrantClosed) { // a run that is being offered has no wait to be held in
 			f.Forbidden, err = fault.New(fault.Forbidden, "The grant was withdrawn while the run waited."), nil
 		}
 	}

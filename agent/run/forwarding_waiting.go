@@ -50,8 +50,8 @@ func (f *Forwarding) maxWaitMS(o *RunOptions) int64 {
 // maxWaitingCalls is how many calls an executor may say that a run waits for: more than a model's answer may have open at a time.
 const maxWaitingCalls = 64
 
-// remoteCalls returns the calls that a run waits for according to its executor.
-func remoteCalls(body []byte) ([]payload.WaitingCall, error) {
+// remoteWait returns what a run waits for according to its executor.
+func remoteWait(body []byte) (*payload.RunWaiting, error) {
 	var w payload.RunWaiting
 	if err := json.Unmarshal(body, &w); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func remoteCalls(body []byte) ([]payload.WaitingCall, error) {
 			return nil, fmt.Errorf("call %d has a broken id", i)
 		}
 	}
-	return w.Calls, nil
+	return &w, nil
 }
 
 // followWait applies what an executor's event says about the calls that a run waits for there. The time that the run has waited is the difference
@@ -87,25 +87,27 @@ func (st *state) followWait(tx storage.Tx, f *Forwarding, t event.Type, body []b
 		return nil
 	}
 	st.resume(at.UnixMilli() - f.WaitingSinceMS)
-	if _, err := st.acquireSlot(tx); err != nil { // never refused: such a run counts under no grant
+	if err := st.retakeSlot(tx); err != nil {
 		return err
 	}
 	return st.scheduleCheck(tx)
 }
 
 func (st *state) beginWait(tx storage.Tx, f *Forwarding, body []byte, at time.Time) error {
-	calls, err := remoteCalls(body)
+	w, err := remoteWait(body)
 	if err != nil {
 		return err
 	}
+	calls := w.Calls
 	former, err := st.readCalls(tx)
 	if err != nil {
 		return err
 	}
 	for _, c := range former {
 		if !slices.ContainsFunc(calls, func(w payload.WaitingCall) bool { return w.CallID == c.ID }) {
-			tx.Delete(st.call(c.ID))
-			tx.Delete(c.listKey(st.tenantID))
+			if err := st.dropRemoteCall(tx, c); err != nil {
+				return err
+			}
 		}
 	}
 	for i := range calls {
@@ -113,8 +115,13 @@ func (st *state) beginWait(tx storage.Tx, f *Forwarding, body []byte, at time.Ti
 			return err
 		}
 	}
-	st.HasCalls, f.WaitingSinceMS = true, at.UnixMilli()
-	st.park(awaitingCalls, tx.Now())
+	if st.HasCalls = true; st.phase() != awaitingCalls { // otherwise only the calls have changed
+		f.WaitingSinceMS = at.UnixMilli()
+		st.park(awaitingCalls, tx.Now())
+	}
+	if w.Deadline != nil {
+		f.ExecutorDeadlineMS = w.Deadline.UnixMilli()
+	}
 	return f.save(tx, st.keys)
 }
 
@@ -130,8 +137,16 @@ func (st *state) keepRemoteCall(tx storage.Tx, f *Forwarding, w *payload.Waiting
 	c := storedCall{Call: Call{
 		ID: w.CallID, ToolID: w.ToolID, Needs: Needs(w.Needs), RunID: st.runID, AgentID: st.AgentID, Input: json.RawMessage("{}"), RequestedAt: tx.Now(), Until: w.Until,
 	}}
-	if c.Needs != NeedsAnswer && (c.Needs != NeedsApproval || !f.Target().Approving) {
-		c.Elsewhere = f.Target().Organization
+	if id.Valid(w.ParentCallID) {
+		c.ParentCallID = w.ParentCallID
+	}
+	if c.Needs == NeedsAnswer {
+		if c.Elsewhere, err = st.answeredAt(tx); err != nil {
+			return err
+		}
+	}
+	if c.Needs != NeedsAnswer && (c.Needs != NeedsApproval || !f.mayApprove()) {
+		c.Elsewhere = f.executorName()
 	} else if len(w.Input) > 0 {
 		c.Input = w.Input
 	} else if c.Input, err = st.argumentsOf(tx, c.ID); err != nil {
@@ -182,6 +197,9 @@ func (st *state) followCall(tx storage.Tx, t event.Type, body []byte, at time.Ti
 		return false, nil
 	}
 	calls, err := st.readCalls(tx)
+	if err == nil && t == event.ToolCallCompleted {
+		calls, err = st.dropLifted(tx, calls, o.CallID)
+	}
 	if err != nil {
 		return false, err
 	}

@@ -47,6 +47,10 @@ type Inbound struct {
 	FinalAck bool `json:"final_ack,omitempty"`
 	// Waiting says that the run may wait for calls here: its origin knows what that means, and all members of this cluster do.
 	Waiting bool `json:"run_waiting,omitempty"`
+	// LiftsCalls says that the origin resolves the questions of the runs below this one, and
+	// MayApprove that its grant has calls:approve.
+	LiftsCalls bool `json:"lifts_calls,omitempty"`
+	MayApprove bool `json:"may_approve,omitempty"`
 	// Hops is how many more organisations the run may cross.
 	Hops   int        `json:"hops,omitempty"`
 	Create createArgs `json:"create"`
@@ -79,6 +83,11 @@ type inboundRecord struct {
 	Superseded bool `json:"superseded,omitempty"`
 	// Hops is how many more organisations the run could cross when it arrived.
 	Hops int `json:"hops,omitempty"`
+	// LiftsCalls and MayApprove are those of Inbound. Lifted is a digest of the calls below the run
+	// that its last run.waiting event stands for.
+	LiftsCalls bool   `json:"lifts_calls,omitempty"`
+	MayApprove bool   `json:"may_approve,omitempty"`
+	Lifted     string `json:"lifted,omitempty"`
 	// Final is the event that ended the run at its origin, once the origin has reported it.
 	Final *final `json:"final,omitempty"`
 }
@@ -159,7 +168,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		}
 		return nil, err
 	}
-	a.Create, a.Prefix = *args, nil
+	a.Create, a.Prefix, a.LiftsCalls = *args, nil, a.Meta.chain().liftsCalls()
 	if a.Meta.Hops != nil {
 		a.Hops = *a.Meta.Hops
 	}

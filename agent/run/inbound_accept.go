@@ -126,13 +126,14 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		tx.Set(event.Key(st.tenantID, st.runID, uint64(i)+1), raw)
 	}
 	from := inboundRecord{Origin: in.Origin, Hash: a.Hash, Terms: in.Terms, Hops: in.Hops}
+	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.save(tx, st.keys); err != nil {
 		return err
 	}
 	if in.FinalAck {
 		st.Remote |= awaiting
 	}
-	if in.Waiting && a.Forwarding == nil {
+	if in.Waiting && (a.Forwarding == nil || a.Forwarding.mayWait()) {
 		st.Remote |= patient
 	}
 	return a.write(tx, st, &options)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -35,7 +36,10 @@ func (n *News) key(peeringID string) string {
 }
 
 // notifyOrigin records that the origin of a run that waits has to be told of an event which was just appended.
-func (st *state) notifyOrigin(tx storage.Tx) error {
+func (st *state) notifyOrigin(tx storage.Tx, t event.Type) error {
+	if st.ParentID != "" && st.changesCalls(t) {
+		return st.callsChanged(tx)
+	}
 	if st.phase() != awaitingCalls || !st.Remote.waits() {
 		return nil
 	}

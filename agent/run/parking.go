@@ -58,12 +58,10 @@ func (st *state) register(tx storage.Tx, calls []OpenCall) error {
 		if c.Child != nil {
 			stored.ChildRunID, stored.EndID = c.Child.RunID, c.Child.EventID
 		}
-		if c.Needs == NeedsAnswer && st.Remote.waits() { // those who have created the run answer
-			in, err := readInbound(tx, st.keys)
-			if err != nil {
+		if c.Needs == NeedsAnswer { // those who have created the run answer
+			if stored.Elsewhere, err = st.answeredAt(tx); err != nil {
 				return err
 			}
-			stored.Elsewhere = in.Organization
 		}
 		if !c.Until.IsZero() {
 			until := c.Until.UTC()

@@ -92,6 +92,9 @@ func read(r storage.Reader, k keys, withInput bool) (*Run, error) {
 		err = out.outcome(r, st)
 	} else {
 		out.Waiting, err = st.waitsFor(r, &out.Placement)
+		if w := out.Waiting; w != nil && w.Deadline != nil && w.Deadline.Before(out.Deadline) { // its executor allows less
+			out.Deadline = *w.Deadline
+		}
 	}
 	return out, err
 }

@@ -112,6 +112,10 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	if stored.Elsewhere != "" && !fromOrigin {
 		return nil, fault.New(fault.Conflict, "The outcome of this call is given at %s.", stored.Elsewhere).With("peer", stored.Elsewhere)
 	}
+	if stored.Elsewhere != "" && stored.Needs == NeedsApproval {
+		return nil, fault.New(fault.Forbidden, "A grant further on the run's path lacks the scope %s.", tenancy.CallsApprove).
+			With("scope", string(tenancy.CallsApprove))
+	}
 	needs, _ := stored.asks(&r)
 	if scope := needs.scope(); !by.Auth.Has(scope) {
 		return nil, fault.New(fault.Forbidden, "This call needs an %s, and the credential lacks the scope %s.", needs, scope).With("scope", string(scope))

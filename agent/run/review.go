@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -83,8 +84,14 @@ func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (
 	if again = args.Revoked; err == nil && !again && sent != nil {
 		by := &sent.Auth
 		creator := fmt.Sprintln(by.TenantID, by.HomeTenantID, by.Principal.ID, by.Scopes, by.Login, sent.startedRemotely)
+		if sent.Origin != "" { // a grant's rights also depend on the agent and the class
+			creator = k.tenantID + "/" + k.runID
+		}
 		if _, known := lost[creator]; !known {
-			if _, err = s.Reauthorize(ctx, sent); err == nil || fault.Is(err, fault.Forbidden) {
+			if _, err = s.Reauthorize(ctx, sent); errors.Is(err, ErrGrantClosed) {
+				err = nil
+			}
+			if err == nil || fault.Is(err, fault.Forbidden) {
 				lost[creator], err = err != nil, nil
 			}
 		}
@@ -100,7 +107,7 @@ func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (
 }
 
 // inspect compares a run with its peering, and notes the result in a. It returns the assignment of
-// a run that this organisation has created and sent.
+// a run that this organisation has sent.
 func (s *Service) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignment, error) {
 	if st.Remote.in() {
 		in, err := readInbound(r, st.keys)
@@ -116,8 +123,9 @@ func (s *Service) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignme
 		} else if limit != g.Limit {
 			a.Limit = &limit
 		}
-		a.Revoked, err = s.peerings.Revoked(r, in.PeeringID)
-		return nil, err
+		if a.Revoked, err = s.peerings.Revoked(r, in.PeeringID); err != nil || a.Revoked {
+			return nil, err
+		}
 	}
 	if !st.Remote.out() {
 		return nil, nil

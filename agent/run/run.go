@@ -163,6 +163,8 @@ type Placement struct {
 	Organization  string `json:"organization"`
 	ForwardedFrom string `json:"forwarded_from,omitempty"`
 	RouteID       string `json:"route_id,omitempty"`
+	// Path lists the organisations of a run that is passed on; the last one executes it.
+	Path []Stop `json:"path,omitempty"`
 	// Phase is the state of the forwarding, for a run that another organisation executes. LastRefusal says why the target that
 	// was asked last did not take the run.
 	Phase       Phase    `json:"phase,omitempty"`

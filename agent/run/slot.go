@@ -44,6 +44,23 @@ func (st *state) acquireSlot(tx storage.Tx) (admitted bool, err error) {
 	return true, g.acquire(tx, st)
 }
 
+// retakeSlot counts a forwarded run again that has continued at its executor. That has happened
+// already, so no limit can refuse it.
+func (st *state) retakeSlot(tx storage.Tx) error {
+	if !st.Slotless {
+		return nil
+	}
+	g, err := st.grant(tx)
+	if err == nil {
+		err = quota.WakeRun(tx, st.tenantID)
+	}
+	if err != nil {
+		return err
+	}
+	st.Slotless = false
+	return g.acquire(tx, st)
+}
+
 func (st *state) acquireTenantSlot(tx storage.Tx) (admitted bool, err error) {
 	if st.ParentID == "" || st.StartedMS != 0 {
 		return true, quota.WakeRun(tx, st.tenantID)

@@ -271,6 +271,13 @@ func (st *state) append(tx storage.Tx, d *event.Draft) error {
 		}
 		d = &final
 	}
+	if d.Type == event.RunWaiting && st.Remote.waits() {
+		waiting, err := *d, error(nil)
+		if waiting.Payload, err = st.waitingForOrigin(tx, d.Payload); err != nil {
+			return err
+		}
+		d = &waiting
+	}
 	if err := st.Next(d.Type, d.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())
 	}
@@ -288,7 +295,7 @@ func (st *state) append(tx storage.Tx, d *event.Draft) error {
 	if err := st.notify(tx, d.ID, d.Type, at); err != nil {
 		return err
 	}
-	if err := st.notifyOrigin(tx); err != nil {
+	if err := st.notifyOrigin(tx, d.Type); err != nil {
 		return err
 	}
 	return st.spendAbove(tx, before)

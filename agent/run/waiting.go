@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -40,6 +41,8 @@ type Waiting struct {
 	RunID string `json:"run_id,omitempty"`
 	// Calls are those that have no outcome yet.
 	Calls []WaitingCall `json:"calls,omitempty"`
+	// Deadline is when a run that waits for calls ends at the latest, if that is known.
+	Deadline *time.Time `json:"deadline,omitempty"`
 	// Until is the time of the next attempt, if it is known and in the future.
 	Until *time.Time `json:"until,omitempty"`
 }
@@ -112,7 +115,12 @@ func (st *state) waitsFor(r storage.Reader, place *Placement) (*Waiting, error) 
 		if len(calls) == 0 && st.Remote.out() { // their outcomes are on the way
 			return &Waiting{For: ForPeer, Peer: place.Organization}, err
 		}
-		return &Waiting{For: ForCall, Calls: calls}, err
+		w := &Waiting{For: ForCall, Calls: calls}
+		end, known, other := st.latestEnd(r)
+		if known {
+			w.Deadline = new(timeOf(end))
+		}
+		return w, cmp.Or(err, other)
 	case st.Remote.out() && st.StartedMS == 0:
 		return &Waiting{For: ForPeer, Peer: place.Organization}, nil
 	case st.Place != "" && !st.Remote.out():

@@ -70,6 +70,10 @@ type RouteExplain struct {
 	PolicyContext *PolicyContext
 	// Selector, if set, is the caller's own restriction on where the run may go.
 	Selector *TargetSelector
+	// MaxHops is the run's run_options.max_hops or, with CalledFor, that of the partner's run.
+	MaxHops *int
+	// CalledFor, if set, is the partner for which an agent of the tenant works when it calls the run.
+	CalledFor string
 }
 
 // TargetSelector restricts where a run may go. Zero fields don't restrict.
@@ -99,7 +103,13 @@ func (c *Client) ExplainRoute(ctx context.Context, e RouteExplain) (*RouteExplan
 	if e.PolicyContext != nil {
 		run["policy_context"] = e.PolicyContext
 	}
+	if e.MaxHops != nil {
+		run["run_options"] = RunOptions{MaxHops: e.MaxHops}
+	}
 	body := map[string]any{"run_request": run}
+	if e.CalledFor != "" {
+		body["called_for"] = e.CalledFor
+	}
 	if e.Selector != nil {
 		body["target_selector"] = e.Selector
 	}

@@ -158,6 +158,8 @@ type Waiting struct {
 	RunID  string     `json:"run_id"` // for a conversation: its unfinished run
 	// Calls are the tool calls that have no outcome yet.
 	Calls []WaitingCall `json:"calls"`
+	// Deadline is when a run that waits for calls ends at the latest; nil if that isn't known.
+	Deadline *time.Time `json:"deadline"`
 }
 
 // Final reports whether the run has ended.
@@ -201,6 +203,17 @@ type Placement struct {
 	// that stays in its cluster. LastRefusal is why the last peer that was asked did not take it.
 	Phase       string   `json:"phase"`
 	LastRefusal *Refusal `json:"last_refusal"`
+	// Path is set for a run that a partner passes on. It is a pointer so that Placement stays comparable.
+	Path *Path `json:"path"`
+}
+
+// Path lists the organisations that a run passes through; the last one executes it.
+type Path []Stop
+
+// Stop is one organisation on a run's path, and the node that was asked there.
+type Stop struct {
+	Organization string `json:"organization"`
+	StackID      string `json:"stack_id"`
 }
 
 // LateResult is how a run ended at a peer that had been given up as lost.

@@ -123,6 +123,9 @@ schema wants JSON that fits it.
 
 // latestEnd returns when a run that waits for calls ends at the latest. Its deadline moves while it waits, as far as its options allow.
 func latestEnd(r *client.Run) time.Time {
+	if r.Waiting.Deadline != nil {
+		return *r.Waiting.Deadline
+	}
 	end := r.CreatedAt.Add(time.Duration(r.Options.TimeoutMS+r.Options.MaxWaitMS) * time.Millisecond)
 	if r.Options.MaxWaitMS == 0 || end.Before(r.Deadline) {
 		return r.Deadline
@@ -151,11 +154,13 @@ func callsNeeded(r *client.Run) string {
 		text := need(c) + " for " + plain(c.ToolID)
 		switch {
 		case c.Needs == "timer":
-		case c.Until != nil:
+		case c.Until != nil && (r.Waiting.Deadline == nil || c.Until.Before(*r.Waiting.Deadline)):
 			text += ", until " + cell(c.Until)
+		case r.Waiting.Deadline == nil && r.Placement.Phase != "" && r.Options.MaxWaitMS == 0:
+			text += ", for as long as " + plain(r.Placement.Organization) + " lets it wait"
 		default:
 			text += ", until " + cell(latestEnd(r))
-			if r.Options.MaxWaitMS == 0 && !warned {
+			if r.Options.MaxWaitMS == 0 && !latestEnd(r).After(r.Deadline) && !warned {
 				text += ", when the run times out (--max-wait lets a run wait longer)"
 				warned = true
 			}

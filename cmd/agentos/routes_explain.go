@@ -14,6 +14,8 @@ type explainFlags struct {
 	agent, session, user, region, class string
 	labels                              []string
 	selector                            client.TargetSelector
+	maxHops                             optionalInt
+	calledFor                           string
 }
 
 func (a *app) routesExplainCommand() *cobra.Command {
@@ -33,6 +35,7 @@ chosen; others that pass every check are tried after it.`,
 				return err
 			}
 			ask := client.RouteExplain{AgentID: f.agent, Context: &client.RunContext{Labels: labels, SessionID: f.session, UserID: f.user}}
+			ask.MaxHops, ask.CalledFor = f.maxHops.value, f.calledFor
 			if f.region != "" || f.class != "" {
 				ask.PolicyContext = &client.PolicyContext{Region: f.region, DataClassification: f.class}
 			}
@@ -58,6 +61,8 @@ chosen; others that pass every check are tried after it.`,
 	flags.StringVar(&f.region, "region", "", "region that the run is bound to")
 	flags.StringVar(&f.class, "class", "", "class of the run's data: public, internal, confidential or restricted")
 	flags.StringVar(&f.selector.StackID, "to-stack", "", "request this node: NODE or ORG/NODE")
+	flags.Var(&f.maxHops, "max-hops", "max_hops of the run or, with --called-for, of the partner's run")
+	flags.StringVar(&f.calledFor, "called-for", "", "explain a call by an agent that works for this organisation")
 	flags.StringVar(&f.selector.Organization, "to-organization", "", "request this organisation")
 	flags.StringVar(&f.selector.Region, "to-region", "", "request a node of this region")
 	flags.StringArrayVar(&f.selector.RequiredCapabilities, "capability", nil, "capability that the node must have; may be repeated")
@@ -132,7 +137,7 @@ func judged(c *client.Candidate) (verdict string, reasons []client.Reason) {
 		return "no", reasons
 	}
 	for _, r := range c.Reasons {
-		if r.Check == "route" || r.Check == "live" {
+		if r.Check == "route" || r.Check == "live" || r.Check == "subcontracting" {
 			reasons = append(reasons, r)
 		}
 	}

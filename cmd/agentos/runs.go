@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -65,8 +66,7 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 		} else {
 			t.row("status", r.State())
 		}
-		t.row("node", r.Placement.StackID)
-		t.row("organisation", r.Placement.Organization)
+		placementRows(t, &r.Placement)
 		if r.Placement.RouteID != "" {
 			t.row("by route", r.Placement.RouteID)
 		}
@@ -107,6 +107,22 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 		_, err = fmt.Fprintln(a.out, "\n"+lines(readableJSON(r.Output.Text)))
 	}
 	return err
+}
+
+// placementRows shows who executes a run and, if it is passed on, its whole path.
+func placementRows(t *table, p *client.Placement) {
+	executor := client.Stop{Organization: p.Organization, StackID: p.StackID}
+	var path []string
+	if p.Path != nil {
+		for _, executor = range *p.Path {
+			path = append(path, executor.Organization)
+		}
+	}
+	t.row("node", executor.StackID)
+	t.row("organisation", executor.Organization)
+	if path != nil {
+		t.row("path", strings.Join(path, " > "))
+	}
 }
 
 // childRows shows the tree of the runs below a run.

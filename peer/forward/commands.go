@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
@@ -121,6 +122,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 		return c.runs.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
 	}
 	in.MaxRuns = grant.MaxRuns()
+	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
 	return c.runs.Accept(tx, *in)
 }
 

@@ -128,7 +128,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	origin := by.origin()
 	origin.TenantID = o.TenantID
 	hops := by.Claims.Hops
-	meta.Hops = &hops
+	meta.Hops, meta.MultiHopWaiting = &hops, o.MultiHopWaiting
 	for _, actor := range by.Claims.Actors {
 		meta.Via = append(meta.Via, run.Hop{Node: actor.Node, ClusterID: actor.ClusterID})
 	}

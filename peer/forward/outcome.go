@@ -30,11 +30,21 @@ func (c *Commands) evalResolve(tx storage.Tx, a resolveArgs) (run.Call, error) {
 
 // Resolve gives a call of a run its outcome, at the request of the peer that forwarded the run. by must own the run (Owns).
 func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
+	lifted, err := e.o.Runs.FindLifted(ctx, by.Auth.TenantID, runID, callID)
+	if err != nil {
+		return nil, 0, err
+	}
+	if lifted != nil {
+		runID, callID = lifted.RunID, lifted.CallID
+	}
 	outcome, err := e.o.Runs.PrepareResolve(ctx, tenancy.Actor{Auth: by.Auth, CorrelationID: correlationID}, runID, callID, r, true)
 	if err != nil {
 		return nil, 0, err
 	}
 	call, index, err := e.o.Commands.resolve.Do(ctx, e.o.Store, id.New(id.Command), resolveArgs{Token: tokenOf(by), PeeringID: by.Peering.ID, Outcome: *outcome})
+	if lifted != nil {
+		call = lifted.Show(&call)
+	}
 	return &call, index, err
 }
 
@@ -66,6 +76,8 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 			if now, err := r.f.o.Runs.LoadForward(r.ctx, r.lease); err != nil || now.Ended || now.Canceled || now.Forbidden != nil {
 				retry.Signal(r.wake)
 				return err
+			} else if now.GrantClosed {
+				return run.ErrGrantClosed
 			}
 		}
 		peer, ok := r.f.node(target, tries)

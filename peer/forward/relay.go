@@ -131,7 +131,7 @@ func (r *relay) load() error {
 			r.canceling = true
 			r.f.relays.Go(func() { r.sendCancel(it) })
 		}
-		if it.Phase == run.Accepted && it.Forbidden == nil {
+		if it.Phase == run.Accepted && it.Forbidden == nil && !it.GrantClosed {
 			r.sendOutcomes(it)
 		}
 		return nil

@@ -137,7 +137,8 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
 			RemainingMS: max(time.Until(it.Deadline).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
 			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
-			Files: r.describeFiles(),
+			Files:           r.describeFiles(),
+			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 		},
 	}})
 }

@@ -57,6 +57,9 @@ type Sender struct {
 	Terms *negotiation.Terms `json:"terms,omitempty"`
 	// Files describes the files that the input names.
 	Files []file.Description `json:"files,omitempty"`
+	// MultiHopWaiting says that the run may also wait beyond its receiver, because every organisation
+	// that it has come through relays such waits.
+	MultiHopWaiting bool `json:"multi_hop_waiting,omitempty"`
 	// Journal is the run's events so far, from the first, as {"event":{…}}.
 	Journal []json.RawMessage `json:"journal"`
 }

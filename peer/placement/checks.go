@@ -75,6 +75,7 @@ func (d *decision) remote(p *Peer) *option {
 	d.checkGrant(o, p)
 	d.checkRegion(o, p.Region)
 	d.checkDistance(o)
+	d.checkSubcontracting(o)
 	d.checkLoad(o, p)
 	if tier := d.selector.PreferredModelTier; tier != "" && (p.Capabilities == nil || !slices.Contains(p.Capabilities.Models.Tiers, tier)) {
 		o.second = true

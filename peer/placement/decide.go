@@ -80,6 +80,8 @@ type decision struct {
 	required []string
 	key      string
 	options  []*option
+
+	hostsPartners bool
 }
 
 func newDecision(in *Input) *decision {
@@ -103,7 +105,7 @@ func newDecision(in *Input) *decision {
 	}
 	slices.Sort(d.required)
 	d.required = slices.Compact(d.required)
-	d.key = d.sticky()
+	d.key, d.hostsPartners = d.sticky(), hostsPartners(in)
 	return d
 }
 

@@ -2,11 +2,13 @@ package placement
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/registry"
 )
 
 // subcontracting is the feature that lets a peer's agents call further organisations with the
@@ -54,4 +56,42 @@ func (p *Placer) ClusterOf(organization string) (clusterID string) {
 		}
 	}
 	return clusterID
+}
+
+// checkSubcontracting notes that a place which takes the tenant's own runs may not take those of
+// agents that work for its partners.
+func (d *decision) checkSubcontracting(o *option) {
+	if d.hostsPartners {
+		o.check("subcontracting", true, "", "Called for a partner's run, it goes there only if that partner allows subcontracting; "+
+			"explain that case with called_for (--called-for).")
+	}
+}
+
+// hostsPartners reports whether an explanation is for a tenant into which a partner has a grant.
+func hostsPartners(in *Input) bool {
+	into := func(g registry.Grant) bool { return g.LocalTenantID == in.Asked.Auth.TenantID }
+	return in.Asked.Explain && !in.Asked.Subcontracted && slices.ContainsFunc(in.Peers, func(p Peer) bool {
+		return p.Peering != nil && slices.ContainsFunc(p.Peering.Exports, into)
+	})
+}
+
+// PassedOn returns the agents whose runs the tenant's routes pass on to other organisations under a
+// grant. An agent that the tenant has bought is included only if the grant names it. all is false if
+// a route passes on agents that it doesn't name.
+func (r *Routes) PassedOn(ctx context.Context, g *registry.Grant) (agentIDs []string, all bool, err error) {
+	routes, err := r.of(ctx, g.LocalTenantID, false)
+	all = true
+	for _, route := range routes {
+		bought := slices.ContainsFunc(route.Targets, func(t Target) bool { return t.Terms != nil })
+		switch agentID := route.Match.AgentID; {
+		case !slices.ContainsFunc(route.Targets, func(t Target) bool { return !t.Local }):
+		case agentID == "" && g.Agents != nil:
+			agentIDs = append(agentIDs, g.Agents...)
+		case agentID == "":
+			all = false
+		case g.Allows(agentID) && (!bought || g.Agents != nil):
+			agentIDs = append(agentIDs, agentID)
+		}
+	}
+	return agentIDs, all, err
 }
