@@ -1815,7 +1815,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `run_waiting` and `input_messages` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `run_waiting`, `subcontracting` and `input_messages` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
@@ -2062,6 +2062,7 @@ components:
             timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000}
             max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
             stream_events: {type: boolean, default: true}
+            max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many further organisations the run may cross; it is the consent to subcontracting."}
             dry_run: {type: boolean, enum: [false], description: "`true` is refused: routes:explain says where a run would go."}
         idempotency_key: {type: string, maxLength: 256, description: "When the header is sent too, both must be the same."}
         policy_context: {$ref: "#/components/schemas/TighterPolicy"}
@@ -2094,6 +2095,7 @@ components:
           maxItems: 20
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
+        multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
         journal:
           type: array
           description: "The run's events so far, from the first."
@@ -2657,6 +2659,11 @@ components:
                 text: {type: string, maxLength: 262144}
             context: {$ref: "#/components/schemas/RunContext"}
             policy_context: {$ref: "#/components/schemas/TighterPolicy"}
+            run_options:
+              type: object
+              properties:
+                max_hops: {type: integer, minimum: 0, maximum: 3}
+        called_for: {type: string, description: "A paired organisation: explain a run that an agent calls while it works for that one."}
         target_selector: {$ref: "#/components/schemas/TargetSelector"}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}

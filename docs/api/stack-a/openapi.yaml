@@ -5223,7 +5223,8 @@ components:
         until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         peer: {type: string, description: "The organisation that gives the outcome, if another one does."}
-        input: {description: "In events: what the tool's server asks."}
+        parent_call_id: {type: string, description: "In events, of a call of a run below this one: the call that leads there."}
+        input: {description: "In events: what the tool's server asks, or the input of a call below."}
     Waiting:
       type: object
       description: What a run that has not ended waits for before it goes on; left out when it waits for nothing.
@@ -5232,6 +5233,7 @@ components:
         for: {type: string, enum: [worker, quota, model, peer, call, conversation]}
         run_id: {type: string, description: "Of a conversation: its unfinished run."}
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}, description: "Of calls: those that have no outcome yet."}
+        deadline: {type: string, format: date-time, pattern: "Z$", description: "Of calls: when the run ends at the latest, if that is known."}
         limit: {type: string, description: "Of a quota: which one."}
         region: {type: string, description: "Of a worker: the region that the run is bound to."}
         peer: {type: string, description: "Of a peer: its organisation."}
@@ -5326,6 +5328,15 @@ components:
       properties:
         stack_id: {type: string, description: The node that works on it; empty while a peer has yet to choose one.}
         organization: {type: string}
+        path:
+          type: array
+          description: The organisations of a run that a partner has passed on. The last one executes it.
+          items:
+            type: object
+            required: [organization, stack_id]
+            properties:
+              organization: {type: string}
+              stack_id: {type: string}
         forwarded_from: {type: string, description: The organisation that forwarded it here.}
         route_id: {type: string, description: The route that it was sent by.}
         phase: {type: string, enum: [held, offered, accepted], description: "How far the forwarding has come: not yet asked, asked, taken."}
@@ -5869,6 +5880,7 @@ components:
       required: [calls]
       properties:
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}}
+        deadline: {type: string, format: date-time, pattern: "Z$", description: "Of a run from another organisation: when it ends at the latest."}
     ModelRequestedPayload:
       type: object
       required: [model_ref, operation, requirements, input_summary]
@@ -5959,6 +5971,8 @@ components:
         organization: {type: string}
         route_id: {type: string}
         remote_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        hop: {type: integer, minimum: 1, description: "Of a run that is passed on: which border it crosses."}
+        approvals_elsewhere: {type: boolean, description: "With `hop`: the grant for this border lacks `calls:approve`."}
     CancelRequestedPayload:
       type: object
       required: [by]
