@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -14,21 +15,24 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// company is a site with one tenant.
-type company struct {
+// tenantSite is a site with one tenant.
+type tenantSite struct {
 	*harness.Site
 	tenant *harness.Tenant
 }
 
 // start starts count nodes, which have the same names in every company, and creates the tenant.
-func (c *company) start(t *testing.T, count int, args ...string) {
+func (c *tenantSite) start(t *testing.T, count int, args ...string) {
 	t.Helper()
+	if os.Getenv("AGENTOS_FAULTS") == "full" { // with fast timing, the load of the full form makes sessions expire again and again
+		args = append(args, "--timing=standard")
+	}
 	c.Start(t, []string{"agentos-0", "agentos-1", "agentos-2"}[:count], args...)
 	c.tenant = harness.NewTenant(t, c.Admin(t, 0), nil)
 }
 
 // fails runs a command as the platform's administrator, and checks that it fails with all these texts.
-func (c *company) fails(t *testing.T, args []string, texts ...string) string {
+func (c *tenantSite) fails(t *testing.T, args []string, texts ...string) string {
 	t.Helper()
 	out := c.CLI(t, c.AdminKey(t), false, args...)
 	printed := strings.Join(strings.Fields(out.Stdout+out.Stderr), " ")
@@ -44,20 +48,20 @@ func (c *company) fails(t *testing.T, args []string, texts ...string) string {
 }
 
 // invitation returns a new invitation; url may be "".
-func (c *company) invitation(t *testing.T, url string) string {
+func (c *tenantSite) invitation(t *testing.T, url string) string {
 	t.Helper()
 	return c.Admin(t, 0).Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"url":%q}`, url)).Str("token")
 }
 
 // accept runs "peering accept", and lets both tenants run each other's agent.
-func (c *company) accept(t *testing.T, inviter *company, args ...string) (peeringID string) {
+func (c *tenantSite) accept(t *testing.T, inviter *tenantSite, args ...string) (peeringID string) {
 	t.Helper()
 	out := c.CLI(t, c.AdminKey(t), false, append([]string{"peering", "accept", "--output", "json"}, args...)...)
 	if out.Code != 0 {
 		t.Fatalf("peering accept: exit code %d\n%s", out.Code, out.Stderr)
 	}
 	peeringID = harness.Answer{Body: []byte(out.Stdout)}.Str("peering.peering_id")
-	for _, pair := range [][2]*company{{c, inviter}, {inviter, c}} {
+	for _, pair := range [][2]*tenantSite{{c, inviter}, {inviter, c}} {
 		from, to := pair[0], pair[1]
 		to.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+peeringID+"/exports", harness.JSON(
 			`{"exports":[{"tenant_id":%q,"local_tenant_id":%q,"scopes":["%s"]}]}`,
@@ -69,7 +73,7 @@ func (c *company) accept(t *testing.T, inviter *company, args ...string) (peerin
 }
 
 // submit creates a run of another company's agent at the first node from i on that takes it.
-func (c *company) submit(nodes []*harness.Client, i int, to *company, text, key string) (runID string, err error) {
+func (c *tenantSite) submit(nodes []*harness.Client, i int, to *tenantSite, text, key string) (runID string, err error) {
 	harness.Poll(2*bound, 50*time.Millisecond, func() bool {
 		var a harness.Answer
 		a, err = nodes[i%len(nodes)].Try(context.Background(), "POST", "/v1/agents/"+to.tenant.Agent+"/runs",
@@ -84,7 +88,7 @@ func (c *company) submit(nodes []*harness.Client, i int, to *company, text, key 
 }
 
 // reaches checks that every node of c can reach another company, and that a run completes there.
-func (c *company) reaches(t *testing.T, to *company) {
+func (c *tenantSite) reaches(t *testing.T, to *tenantSite) {
 	t.Helper()
 	for i, node := range c.Clients(c.tenant.Key) {
 		id, err := c.submit([]*harness.Client{node}, 0, to, "/say hello", fmt.Sprint(to.Organization, i))
@@ -109,11 +113,11 @@ func TestReach(t *testing.T) {
 		return
 	}
 	internet := harness.NewInternet(t)
-	site := func(name string) *company {
-		return &company{Site: internet.AddSite(t, suite.Binary(t), &starter, name)}
+	site := func(name string) *tenantSite {
+		return &tenantSite{Site: internet.AddSite(t, suite.Binary(t), &starter, name)}
 	}
 	insurer, repairer, garage, supplier := site("insurer"), site("repairer"), site("garage"), site("supplier")
-	dialOut := []string{"--federation-advertise=none", "--federation-proxy=" + harness.ProxyURL}
+	dialOut := []string{"--federation-advertise=none", "--federation-proxy=" + harness.ProxyURL, "--session-ttl=10s"}
 	insurer.start(t, 3)
 	repairer.start(t, rounds(1, 3), dialOut...)
 	garage.start(t, 1, dialOut...)
@@ -142,7 +146,7 @@ func TestReach(t *testing.T) {
 	garage.accept(t, insurer, insurer.invitation(t, ""), "--url", insurer.URL())
 
 	t.Run("runs go both ways", func(t *testing.T) {
-		for _, pair := range [][2]*company{{garage, supplier}, {repairer, insurer}, {garage, insurer}} {
+		for _, pair := range [][2]*tenantSite{{garage, supplier}, {repairer, insurer}, {garage, insurer}} {
 			pair[0].reaches(t, pair[1])
 			pair[1].reaches(t, pair[0])
 		}
@@ -159,7 +163,7 @@ func TestReach(t *testing.T) {
 
 // onceUnderFaults sends runs through the tunnels while proxies and nodes are killed. Each must
 // complete once at the executor, with the same journal on both sides.
-func onceUnderFaults(t *testing.T, origin, executor *company, ingress, proxy *harness.Daemon) {
+func onceUnderFaults(t *testing.T, origin, executor *tenantSite, ingress, proxy *harness.Daemon) {
 	restart := func(n *harness.Node) func() {
 		n.Kill(t)
 		return func() { n.Launch(t); n.AwaitReady(t) }
@@ -202,7 +206,7 @@ func onceUnderFaults(t *testing.T, origin, executor *company, ingress, proxy *ha
 	}
 	for _, id := range ids {
 		if a := await(t, nodes[0], id, final); a.Str("run.status") != "completed" {
-			t.Fatalf("a run did not complete: %s", a.Body)
+			t.Fatalf("%s is %s: %v", id, a.Str("run.status"), a.At("run.error"))
 		}
 		journal := tell(t, nodes[0], id)
 		if diff := same(journal, tell(t, executor.tenant.Client, id)); diff != "" {
@@ -221,7 +225,7 @@ func onceUnderFaults(t *testing.T, origin, executor *company, ingress, proxy *ha
 }
 
 // tunnelHolder returns the node that holds the most tunnels, according to its log.
-func tunnelHolder(c *company) *harness.Node {
+func tunnelHolder(c *tenantSite) *harness.Node {
 	held := func(n *harness.Node) int {
 		return strings.Count(n.Output(), "a peer has opened a tunnel") - strings.Count(n.Output(), "a peer's tunnel has ended")
 	}
@@ -229,7 +233,7 @@ func tunnelHolder(c *company) *harness.Node {
 }
 
 // awaitSilentTunnel waits until the first node gives up a tunnel.
-func awaitSilentTunnel(t *testing.T, c *company) {
+func awaitSilentTunnel(t *testing.T, c *tenantSite) {
 	t.Helper()
 	noticed := func() int {
 		log := c.Nodes[0].Output()
