@@ -129,4 +129,7 @@ type RunDefaults struct {
 
 	MaxParallelCalls *int `json:"max_parallel_calls,omitempty"`
 	MaxHops          *int `json:"max_hops,omitempty"`
+
+	MaxCostUSD *float64 `json:"max_cost_usd,omitempty"`
+	MaxTokens  *int64   `json:"max_tokens,omitempty"`
 }

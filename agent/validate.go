@@ -149,6 +149,9 @@ func ParseRunDefaults(raw json.RawMessage) (RunDefaults, error) {
 	case d.MaxSteps != nil && (*d.MaxSteps < 1 || *d.MaxSteps > MaxSteps):
 		return d, fault.Invalid("agent.run_defaults.max_steps", "A run takes 1 to %d steps.", MaxSteps)
 	}
+	if err := ValidateLimits("agent.run_defaults", d.MaxTokens, d.MaxCostUSD); err != nil {
+		return d, err
+	}
 	return d, ValidateMaxHops("agent.run_defaults.max_hops", d.MaxHops)
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model/policy"
@@ -43,9 +44,7 @@ type explainedRun struct {
 	Input         run.Input              `json:"input"`
 	Context       run.Context            `json:"context"`
 	PolicyContext *tenancy.PolicyContext `json:"policy_context"`
-	Options       struct {
-		MaxHops *int `json:"max_hops"`
-	} `json:"run_options"`
+	Options       agent.RunDefaults      `json:"run_options"`
 }
 
 // explainRoute responds with where a run would go, and why not elsewhere. It doesn't create the run.
@@ -69,6 +68,7 @@ func (c *call) explainRoute() error {
 	}
 	req := &run.Request{Input: body.Run.Input, Context: body.Run.Context, PolicyContext: body.Run.PolicyContext}
 	req.Options.MaxHops = body.Run.Options.MaxHops
+	req.Options.MaxCostUSD, req.Options.MaxTokens = body.Run.Options.MaxCostUSD, body.Run.Options.MaxTokens
 	placing, err := run.NewPlacing(c.auth, body.Run.AgentID, req)
 	if err != nil {
 		return within("run_request", err)

@@ -25,6 +25,7 @@ type candidate struct {
 	bound   int64 // the lowest bound on output tokens that caller, policy and quotas set; 0 if there is none
 	sent    bool  // the backend is told the bound
 	reserve int64 // output tokens to reserve
+	ceiling Usage // the most that the call can spend; set only for a run with limits
 	cuts    int   // how often the backend has refused the call as too long
 }
 
@@ -66,7 +67,7 @@ func (c *chatCall) bound(m Info) (candidate, error) {
 func (c *chatCall) uncounted(m Info) (candidate, bool) {
 	b := candidate{Info: m, req: c.req}
 	meter, ok := c.g.o.Meter.(Estimator)
-	if e, err := c.g.catalog.find(m.Backend); !ok || err != nil || e.inProcess || c.req.Requirements.MaxCostUSD > 0 {
+	if e, err := c.g.catalog.find(m.Backend); !ok || err != nil || e.inProcess || c.req.Requirements.MaxCostUSD > 0 || c.caller.Limits != nil {
 		return b, false
 	}
 	empty := b
@@ -118,6 +119,9 @@ func (c *chatCall) limit(b *candidate) error {
 	}
 	if usual {
 		c.fit(b)
+	}
+	if c.caller.Limits != nil {
+		return c.fitRun(b, usual)
 	}
 	b.sent = b.tells(c.req.MaxOutputTokens != nil)
 	return nil

@@ -30,6 +30,9 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 	}
 	var err error
 	for i, m := range c.candidates {
+		if !c.refit(&m, result.Usage) {
+			break
+		}
 		result.Route.Backend, result.Route.Model, result.Route.FallbackUsed = m.Backend, m.Model, i > 0
 		var t *try
 		for t, err = c.attempt(ctx, callCtx, m, sink); c.shorter(&m, err); {

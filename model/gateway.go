@@ -35,6 +35,8 @@ type Caller struct {
 	AgentID, RunID string
 	// PolicyID overrides the tenant's default policy; "" means the default.
 	PolicyID string
+	// Limits bound the chat calls of a run that has limits; nil means none.
+	Limits *RunLimits
 }
 
 func (c Caller) policyID() string {

@@ -108,6 +108,8 @@ func (c *chatCall) reserve(ctx context.Context) error {
 		nusd, _ := c.g.o.Meter.Cost(m.Backend, m.Model, bounded.most())
 		c.reservation.Tokens = max(c.reservation.Tokens, bounded.most().TotalTokens)
 		c.reservation.CostNUSD = max(c.reservation.CostNUSD, nusd)
+		c.reservation.MaxTokens = max(c.reservation.MaxTokens, bounded.ceiling.TotalTokens)
+		c.reservation.MaxCostNUSD = max(c.reservation.MaxCostNUSD, bounded.ceiling.CostNUSD)
 	}
 	if len(c.candidates) == 0 {
 		return refused

@@ -46,6 +46,7 @@ func drawGrant(d *draw) *client.Grant {
 	if d.chance(60) {
 		g.Scopes = append(g.Scopes, "memory:read", "memory:write")
 	}
+	drawBudget(d, g)
 	return g
 }
 
@@ -124,7 +125,7 @@ func checkGrantLimit(w *world, r *modelRun, e *journalEvent) {
 		}
 	}
 	if !stateOf[grants](w)[r.org.index].ever(since, e.tick, func(g *client.Grant) bool {
-		return g != nil && (g.Quotas == nil || int64(len(working)) <= *g.Quotas.MaxConcurrentRuns)
+		return g != nil && (g.Quotas == nil || g.Quotas.MaxConcurrentRuns == nil || int64(len(working)) <= *g.Quotas.MaxConcurrentRuns)
 	}) && len(working) > 1 {
 		w.violate("a grant limits all that works under it", "%v work at once", working)
 	}

@@ -13,6 +13,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"tunnel":         feature.Tunnels,
 		"input_files":    feature.RemoteFiles,
 		"output_schema":  feature.RemoteSchemas,
+		"run_limits":     feature.RunLimits,
 		"subcontracting": feature.Subcontracting,
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // ErrorForPeer is what another organisation may know of err: of one that a limit of ours has caused only that there is such a limit, whose it
@@ -16,7 +17,7 @@ func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
 	}
 	var out *fault.Error
 	switch {
-	case err.Details["reason"] == "file_quota": // it was worded for the peer
+	case CallersLimit(err.Details), err.Details["reason"] == "file_quota": // it was worded for the peer
 		return err
 	case err.Code == fault.QuotaExceeded:
 		if until, ok := err.Details["resets_at"].(string); ok {
@@ -30,6 +31,12 @@ func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
 		return err
 	}
 	return out.With("peer", organization).After(err.RetryAfter).Because(err)
+}
+
+// CallersLimit reports whether an error with these details is about a limit of the caller's run or
+// about its grant's budget. Such an error has none of the host's figures.
+func CallersLimit(details map[string]any) bool {
+	return details["reason"] == quota.ReasonRunLimit || details["reason"] == quota.ReasonGrantBudget
 }
 
 // framesForPeer returns frames as another organisation may see them. They are shared, and so never changed.

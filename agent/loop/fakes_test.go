@@ -3,6 +3,7 @@ package loop_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -228,6 +229,10 @@ func (h *fakeNode) LoadNews(ctx context.Context, l run.Lease, after uint64) (*ru
 
 func (h *fakeNode) Follow(context.Context, run.Lease, uint64) (<-chan struct{}, func()) {
 	return nil, func() {}
+}
+
+func (h *fakeNode) Limits(context.Context, run.Lease, uint64) (*model.RunLimits, error) {
+	return nil, errors.New("no run of these tests has limits")
 }
 
 func (h *fakeNode) PrepareChild(context.Context, *run.Assignment, string, *run.Child) error {

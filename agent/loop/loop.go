@@ -35,6 +35,8 @@ type Runs interface {
 	Reauthorize(ctx context.Context, a *run.Assignment) (tenancy.Auth, error)
 	// PrepareChild decides where the run of a call goes that is about to be journaled.
 	PrepareChild(ctx context.Context, by *run.Assignment, spanID string, c *run.Child) error
+	// Limits returns what the run's limits allow the model call that follows the event after.
+	Limits(ctx context.Context, l run.Lease, after uint64) (*model.RunLimits, error)
 	// Release ends the leases of unfinished runs, so that other nodes can continue them.
 	Release(ctx context.Context, leases ...run.Lease) error
 	// Settle records what was spent by an attempt that may no longer write to its journal.

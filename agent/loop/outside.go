@@ -138,6 +138,7 @@ func (s *State) register(now time.Time, c *toolCall, open *run.OpenCall) Action 
 		open.EffectID = effectID
 	}
 	if open.Child != nil {
+		open.Child.Together = s.concurrentChildren()
 		requested := s.intent[1].Body.(*payload.ToolCallRequested)
 		requested.ChildRunID, requested.TimeoutMS = open.Child.RunID, max(s.plan.Deadline.Sub(now).Milliseconds(), 1)
 	}

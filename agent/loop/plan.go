@@ -59,6 +59,7 @@ func (w *worker) plan() (*Plan, error) {
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
 		CanPark: work.CanPark, NoQuestions: work.NoQuestions,
+		Limited:   work.Limited || work.Priced,
 		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval},
 	}
 	err := w.persist(func() error {

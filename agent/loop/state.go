@@ -58,6 +58,8 @@ type Plan struct {
 	ToolTimeout func(*agent.Tool) time.Duration
 	// MaxParallel is how many tool calls of one answer may be open at a time; 0 means 1.
 	MaxParallel int
+	// Limited is set if limits on tokens or cost bound the run's model calls.
+	Limited bool
 	// CanPark is set if the run may wait without a worker.
 	CanPark bool
 	// NoQuestions is set if nobody could answer the run's questions.

@@ -250,6 +250,8 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 		return s.pauseUntil(s.lingerUntil, true), true
 	case unanswered:
 		return s.park(now, Action{}), true
+	case s.plan.Limited && len(s.settle) > 0: // what is left depends on what the last call has spent
+		return s.appendAction(Action{}), true
 	}
 	return s.prepare(), true
 }

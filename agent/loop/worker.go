@@ -199,7 +199,9 @@ func (w *worker) loop(action Action) (Action, error) {
 		case Reload:
 			in, err = w.reload()
 		case PrepareModel:
-			in = w.prepareModel(action.Request)
+			if err = w.loadLimits(); err == nil {
+				in = w.prepareModel(action.Request)
+			}
 		case CallModel:
 			in, err = w.callModel()
 		case CallTool:

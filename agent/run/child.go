@@ -22,6 +22,8 @@ type Child struct {
 	Text    string `json:"-"`
 	// Options are those of the call's tool.
 	Options ChildOptions `json:"-"`
+	// Together is how many calls of agents in the same answer may be open at a time.
+	Together int `json:"-"`
 	// EventID is the id of the event that will end the call.
 	EventID string      `json:"event_id,omitempty"`
 	Create  *createArgs `json:"create,omitempty"`
@@ -59,7 +61,7 @@ func (s *Service) PrepareChild(ctx context.Context, by *Assignment, spanID strin
 	auth := by.Auth
 	args, err := s.prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)
 	if err == nil {
-		args.RunID, args.Continues = c.RunID, req.Conversation != nil
+		args.RunID, args.Continues, args.Together = c.RunID, req.Conversation != nil, c.Together
 		err = s.placeChild(ctx, args, &auth, &req, &meta)
 	}
 	switch {
@@ -148,6 +150,9 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state, callID string, a *cr
 		return err
 	}
 	if err := st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
+		return err
+	}
+	if err := st.inheritLimits(tx, parent, a.Together, options.limit()); err != nil {
 		return err
 	}
 	tx.Set(parentPrefix(st.tenantID, st.ParentID)+st.listEntry(), nil)

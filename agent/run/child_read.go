@@ -42,7 +42,13 @@ func (s spent) minus(o spent) spent {
 }
 
 // total returns what the run and all runs below it have spent.
-func (st *state) total() spent { return st.spent().plus(st.Below) }
+func (st *state) total() spent {
+	sum := st.spent().plus(st.Below)
+	if st.Charged {
+		sum.CostNUSD = st.ChargeNUSD
+	}
+	return sum
+}
 
 // withTotalUsage returns the payload of a final event with the member total_usage, from which the
 // origin of a run learns what its children here have spent.

@@ -20,13 +20,15 @@ type Constraints struct {
 	Subcontracts bool
 	// MultiHopWaiting says that all organisations in Via relay calls that wait further on.
 	MultiHopWaiting bool
+	// Limited says that a run above it, or its grant, limits its tokens or its cost.
+	Limited bool
 
 	child bool // the run is created by a call of an agent
 }
 
 // constraints returns what the run passes on to its children.
 func (a *Assignment) constraints() Constraints {
-	c := Constraints{Policy: a.Auth.PolicyContext, Origin: a.Origin, child: true}
+	c := Constraints{Policy: a.Auth.PolicyContext, Origin: a.Origin, Limited: a.Limited, child: true}
 	a.inheritHops(&c)
 	return c
 }

@@ -80,6 +80,9 @@ func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenan
 	if err := s.checkConversations(ctx, args); err != nil {
 		return nil, err
 	}
+	if err := s.checkLimits(ctx, req); err != nil {
+		return nil, err
+	}
 	return args, s.executable(ctx, req)
 }
 
@@ -129,6 +132,7 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 		Traceparent: meta.Traceparent, CorrelationID: meta.CorrelationID, StackID: s.stackID, Region: s.region,
 		Conversation: req.Conversation, HasMessages: req.Input.Type == messagesInput, Files: req.Input.fileIDs(),
 	}
+	args.Limited = meta.Limited
 	if args.Conversation != nil {
 		args.CancelID = id.New(id.Event)
 	}

@@ -53,6 +53,9 @@ type createArgs struct {
 	// HasMessages says that the input is a list of messages, which name Files.
 	HasMessages bool     `json:"has_messages,omitempty"`
 	Files       []string `json:"files,omitempty"`
+	// Limited is Constraints.Limited. Together is how many children of the run's parent may spend at a time.
+	Limited  bool `json:"limited,omitempty"`
+	Together int  `json:"together,omitempty"`
 	// OfferID is set if the receiving node can send the run immediately. The run is then created and offered in one command, and
 	// OfferID is the id of the offer's event.
 	OfferID string `json:"offer_id,omitempty"`
@@ -115,6 +118,9 @@ func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
 		if err := file.Keep(tx, a.TenantID, a.RunID, a.Files); err != nil {
 			return created{}, err
 		}
+	}
+	if err := st.addLimit(tx, options.limit()); err != nil {
+		return created{}, err
 	}
 	if err := turn.join(tx, &a, st); err != nil {
 		return created{}, err

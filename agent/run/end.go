@@ -12,6 +12,9 @@ import (
 
 // end appends a final event and finishes the run.
 func (st *state) end(tx storage.Tx, d *event.Draft) error {
+	if err := st.abandonAccount(tx); err != nil {
+		return err
+	}
 	if err := st.closeCalls(tx, d.ID); err != nil {
 		return err
 	}
@@ -64,6 +67,9 @@ func (st *state) endFailed(tx storage.Tx, eventID string, why *fault.Error) erro
 // the queue, its lease, its deadline and its reservation.
 func (st *state) finish(tx storage.Tx) error {
 	if err := st.forfeit(tx); err != nil {
+		return err
+	}
+	if err := st.closeAccount(tx); err != nil {
 		return err
 	}
 	if err := st.releaseSlot(tx); err != nil {

@@ -78,6 +78,8 @@ type Refusal struct {
 	StackID      string     `json:"stack_id"`
 	Code         fault.Code `json:"code"`
 	Message      string     `json:"message"`
+	// ResetsAt is when the grant's budget has room again, if that is why.
+	ResetsAt *time.Time `json:"resets_at,omitempty"`
 	// Permanent says that asking this target again would not help.
 	Permanent bool `json:"permanent,omitempty"`
 }
@@ -133,6 +135,9 @@ func (f *Forwarding) errNotTaken(st *state) *fault.Error {
 func (f *Forwarding) errRefused() *fault.Error {
 	last := f.LastRefusal
 	e := fault.New(last.Code, "%s does not take the run: %s", last.Organization, last.Message)
+	if last.ResetsAt != nil {
+		e = e.With("resets_at", last.ResetsAt.UTC().Format(time.RFC3339))
+	}
 	return f.withRefusals(e.With("peer", last.Organization))
 }
 

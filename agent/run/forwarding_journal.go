@@ -50,7 +50,7 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 		if st.Status.Final() {
 			return st.finish(tx)
 		}
-		return nil
+		return st.enforceSlice(tx)
 	})
 }
 
@@ -94,6 +94,9 @@ func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
 		if err := st.followForward(tx, f, v.Payload); err != nil {
 			return err
 		}
+	}
+	if err := st.followSlice(tx, event.Type(v.Type), v.Payload); err != nil {
+		return err
 	}
 	if err := st.followWait(tx, f, event.Type(v.Type), v.Payload, at); err != nil {
 		return err
@@ -298,6 +301,9 @@ func (in *ingest) save() error {
 			if err := r.st.leaseRelay(in.tx, "", ""); err != nil {
 				return err
 			}
+		}
+		if err := r.st.enforceSlice(in.tx); err != nil {
+			return err
 		}
 		r.st.save(in.tx)
 	}

@@ -20,6 +20,11 @@ func (f *Forwarding) begin(tx storage.Tx, st *state, session, offerID string) er
 		return err
 	}
 	if offerID != "" && session != "" && st.Session == session {
+		if err := st.reserveSlice(tx, f.Target(), offerID); sliceRefused(err) {
+			return f.save(tx, st.keys) // the relay's offer waits, or moves on
+		} else if err != nil {
+			return err
+		}
 		f.FirstEpoch = st.Epoch
 		if err := f.offer(tx, st, offerID); err != nil {
 			return err
@@ -119,6 +124,11 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		if a.StackID != "" {
 			f.Target().StackID = a.StackID
 		}
+		if err := st.reserveSlice(tx, f.Target(), a.EventID); fault.Is(err, fault.QuotaExceeded) {
+			return c.skipTarget(tx, st, f, fault.Of(err), a.EventID)
+		} else if err != nil {
+			return err
+		}
 		if err := f.offer(tx, st, a.EventID); err != nil {
 			return err
 		}
@@ -142,6 +152,9 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 		}
 		if f.Phase != Offered || f.Attempt != a.Attempt || st.Sequence != f.Mark {
 			return f.errPhase()
+		}
+		if err := st.releaseSlice(tx); err != nil {
+			return err
 		}
 		f.Phase = Held
 		st.Remote &^= owing
@@ -201,6 +214,9 @@ func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 	}
 	if st.Remote.in() { // the origin's time limit is all that it has
 		options.TimeoutMS = min(options.TimeoutMS, st.DeadlineMS-st.CreatedMS)
+	}
+	if err := st.addDefaultLimit(tx, options.limit(), rec.Options.limit()); err != nil {
+		return err
 	}
 	waited := st.WaitedMS // for its turn
 	st.setOptions(&options)

@@ -45,6 +45,8 @@ type Forward struct {
 	Input Input
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
+
+	slice *amount // the limits that the run is sent with, or nil
 }
 
 // Head returns the fields that all of the run's events share.
@@ -57,6 +59,9 @@ func (f *Forward) Options() agent.RunDefaults {
 	o := f.Given.of(f.Request.Options)
 	if hops, subcontracts := f.Onward(); subcontracts {
 		o.MaxHops = &hops
+	}
+	if f.slice != nil {
+		o.MaxTokens, o.MaxCostUSD = f.slice.options()
 	}
 	return o
 }
@@ -72,6 +77,9 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 		}
 		f.Forwarding = *fwd
 		if f.Assignment, err = st.assignment(r); err != nil {
+			return err
+		}
+		if f.slice, err = st.sliceLimit(r); err != nil {
 			return err
 		}
 		before, err := st.history(r, f.Auth.PolicyContext, maxMessageBytes)

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // Origin says where another organisation's run came from.
@@ -43,6 +44,9 @@ type Inbound struct {
 	// Terms are those that the origin has accepted when the run arrives, and those of the offer,
 	// which are no higher, when Accept is called. They are nil then if the agent isn't offered.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// Budget and MaxRunCostUSD are the grant's limits on cost; nil means no limit.
+	Budget        *quota.GrantBudget `json:"budget,omitempty"`
+	MaxRunCostUSD *float64           `json:"max_run_cost_usd,omitempty"`
 	// FinalAck says that the origin will report how the run ended there (Commands.Conclude).
 	FinalAck bool `json:"final_ack,omitempty"`
 	// Waiting says that the run may wait for calls here: its origin knows what that means, and all members of this cluster do.

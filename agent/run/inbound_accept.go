@@ -105,6 +105,10 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if options.TimeoutMS = min(options.TimeoutMS, in.RemainingMS); options.TimeoutMS <= 0 {
 		return fault.New(fault.Timeout, "The run's time is over.")
 	}
+	limits, err := c.admitLimits(tx, in, &options)
+	if err != nil {
+		return err
+	}
 	st := a.newState(tx, tenant, &options)
 	st.Remote, st.HasFiles = inward, len(a.Files) > 0
 	if err := in.prefix(st); err != nil {
@@ -128,6 +132,9 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	from := inboundRecord{Origin: in.Origin, Hash: a.Hash, Terms: in.Terms, Hops: in.Hops}
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.save(tx, st.keys); err != nil {
+		return err
+	}
+	if err := limits.open(tx, st); err != nil {
 		return err
 	}
 	if in.FinalAck {

@@ -30,6 +30,8 @@ func declareKinds(reg *storage.Registry) {
 		t+"runs/{run}/forward",       // where the run goes, if another organisation executes it
 		t+"runs/{run}/origin",        // where the run came from, if it is another organisation's
 		t+"runs/{run}/veil",          // written by nodes of the first release; see inbound_end.go
+		t+"runs/{run}/limit",         // the counter of a run with limits
+		t+"runs/{run}/account",       // what the run has reserved in the counters above it, and its price
 		t+"runs/{run}/ended-calls/{call}",
 		t+"run-list/{ms}/{run}",
 		t+"run-agent/{agent}/{ms}/{run}",

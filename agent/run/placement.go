@@ -177,6 +177,9 @@ func (a *createArgs) features(req *Request) (names []string) {
 	if len(a.Files) > 0 {
 		names = append(names, inputFiles)
 	}
+	if a.Limited || req.Options.limit() != noLimit() {
+		names = append(names, runLimits)
+	}
 	if len(req.Tooling.RequireApproval) > 0 {
 		names = append(names, runWaiting)
 	}

@@ -71,6 +71,9 @@ func read(r storage.Reader, k keys, withInput bool) (*Run, error) {
 		ConversationID: req.conversationID(),
 		CorrelationID:  rec.CorrelationID,
 	}
+	if st.Charged {
+		out.Usage.CostUSD = float64(st.ChargeNUSD) / 1e9
+	}
 	if out.Labels == nil {
 		out.Labels = map[string]string{}
 	}

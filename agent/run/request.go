@@ -82,6 +82,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	setOption(r, givenSteps, &r.Options.MaxSteps, o.MaxSteps)
 	setOption(r, givenStream, &r.Options.StreamEvents, o.StreamEvents)
 	setOption(r, givenWait, &r.Options.MaxWaitMS, o.MaxWaitMS)
+	r.Options.MaxCostUSD, r.Options.MaxTokens = o.MaxCostUSD, o.MaxTokens
 	setOption(r, givenParallel, &r.Options.MaxParallelCalls, o.MaxParallelCalls)
 	return nil
 }
@@ -154,6 +155,7 @@ func (g given) over(o RunOptions, d agent.RunDefaults) RunOptions {
 	}
 	pick(&full.MaxWaitMS, o.MaxWaitMS, g&givenWait != 0, d.MaxWaitMS)
 	pick(&full.MaxParallelCalls, o.MaxParallelCalls, g&givenParallel != 0, d.MaxParallelCalls)
+	full.MaxCostUSD, full.MaxTokens = cmp.Or(o.MaxCostUSD, d.MaxCostUSD), cmp.Or(o.MaxTokens, d.MaxTokens)
 	return full
 }
 
@@ -203,6 +205,9 @@ func (r *Request) validate() error {
 		return fault.Invalid("idempotency_key", "An idempotency key has 1 to %d bytes of printable text.", tenancy.MaxIdempotencyKey)
 	}
 	if err := agent.ValidateMaxHops("run_options.max_hops", r.Options.MaxHops); err != nil {
+		return err
+	}
+	if err := agent.ValidateLimits("run_options", r.Options.MaxTokens, r.Options.MaxCostUSD); err != nil {
 		return err
 	}
 	if err := r.Context.validate(); err != nil {

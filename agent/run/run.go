@@ -56,6 +56,9 @@ type RunOptions struct {
 	// MaxHops is how many organisations the run and the runs below it may cross. Setting it is the
 	// consent to subcontracting within that limit.
 	MaxHops *int `json:"max_hops,omitempty"`
+	// MaxCostUSD and MaxTokens limit what the run and all runs below it spend; nil means no limit.
+	MaxCostUSD *float64 `json:"max_cost_usd,omitempty"`
+	MaxTokens  *int64   `json:"max_tokens,omitempty"`
 
 	DryRun bool `json:"dry_run"`
 }

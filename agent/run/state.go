@@ -54,6 +54,7 @@ type state struct {
 	wait
 	position
 	family
+	billing
 
 	// Copied from the record.
 	AgentID     string
@@ -120,7 +121,7 @@ func (st *state) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote))
-	if st.wait == (wait{}) && st.position == (position{}) && st.family == (family{}) &&
+	if st.wait == (wait{}) && st.position == (position{}) && st.family == (family{}) && !st.HasAccount &&
 		!st.Slotless && !st.HasCalls && !st.HasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
 		return b // as nodes of the first release write it
 	}
@@ -136,8 +137,11 @@ func (st *state) encode() []byte {
 	for _, n := range [...]int64{st.Generation, below.InputTokens, below.OutputTokens, below.TotalTokens, below.CostNUSD} {
 		b = field.Int(b, n)
 	}
-	if b = field.Bool(b, st.HasFiles); st.HasWaited {
-		b = field.Bool(b, true)
+	if b = field.Bool(b, st.HasFiles); st.HasWaited || st.HasAccount {
+		b = field.Bool(b, st.HasWaited)
+	}
+	if st.HasAccount {
+		b = field.Int(field.Bool(field.Bool(b, true), st.Charged), st.ChargeNUSD)
 	}
 	return b
 }
@@ -166,6 +170,7 @@ func decodeState(k keys, raw []byte) (*state, error) {
 	st.ParentID, st.CallID, st.HasChildren, st.held = in.String(), in.String(), in.Bool(), in.Bool()
 	st.Generation, st.Below = in.Int(), spent{in.Int(), in.Int(), in.Int(), in.Int()}
 	st.HasFiles, st.HasWaited, st.listed = in.Bool(), in.Bool(), st.Status
+	st.billing = billing{in.Bool(), in.Bool(), in.Int()}
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, broken("state", k, err)
 	}
@@ -277,6 +282,12 @@ func (st *state) append(tx storage.Tx, d *event.Draft) error {
 			return err
 		}
 		d = &waiting
+	}
+	if d.Type.Final() && st.Remote.in() && st.HasAccount {
+		var err error
+		if d, err = st.withUnsettledUsage(tx, d); err != nil {
+			return err
+		}
 	}
 	if err := st.Next(d.Type, d.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())

@@ -35,6 +35,8 @@ type Assignment struct {
 	Origin string
 	// Waited is set if the run may continue long after it was created, and needs Reauthorize.
 	Waited bool
+	// Limited is set if a limit on tokens or cost binds the run and its children, and Priced if a peer pays for it.
+	Limited, Priced bool
 
 	startedRemotely bool
 	chain           *chain
@@ -107,6 +109,13 @@ func (st *state) assignment(r storage.Reader) (a Assignment, err error) {
 		Origin: rec.Origin, Waited: st.hasWaited(time.Now()), startedRemotely: st.Remote.out() && st.StartedMS != 0,
 	}
 	a.Auth.HomeTenantID, a.chain = rec.HomeTenantID, rec.Chain
+	if st.HasAccount {
+		account, err := st.readAccount(r)
+		if err != nil {
+			return a, err
+		}
+		a.Limited, a.Priced = len(account.Shares) > 0, account.Sale != nil
+	}
 	if st.Remote.in() && a.Origin == "" {
 		in, err := readInbound(r, st.keys)
 		if err != nil {
@@ -310,6 +319,9 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	case st.Sequence != a.After:
 		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and decide again.").With("last_sequence", st.Sequence)
 	}
+	if err := st.settleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
+		return 0, err
+	}
 	for i := range a.Events {
 		d := &a.Events[i]
 		if d.Type == event.StepStarted && st.Summary.Steps >= st.MaxSteps {
@@ -400,6 +412,9 @@ func (c *Commands) applyQuotas(tx storage.Tx, st *state, a *Append) error {
 		return err
 	}
 	st.Reserved = a.Reserve.ID
+	if err := st.reserveCall(tx, a.Reserve); err != nil {
+		return err
+	}
 	return quota.Reserve(tx, tenant, *a.Reserve)
 }
 
@@ -409,6 +424,9 @@ func (st *state) forfeit(tx storage.Tx) error {
 		return nil
 	}
 	lost := quota.Settlement{ReservationID: st.Reserved, Lost: true}
+	if err := st.settleCall(tx, lost); err != nil {
+		return err
+	}
 	st.Reserved = ""
 	return quota.Settle(tx, st.tenantID, lost)
 }
@@ -435,7 +453,7 @@ func evalSettle(tx storage.Tx, a settleArgs) (none struct{}, err error) {
 		if !st.Status.Final() && st.Stalled > 0 && st.Epoch >= a.Lease.Epoch {
 			st.Stalled--
 		}
-		return nil
+		return st.settleCall(tx, a.Settle...)
 	})
 	if unreadable(err) {
 		err = nil

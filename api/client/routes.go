@@ -68,6 +68,9 @@ type RouteExplain struct {
 	AgentID       string
 	Context       *RunContext
 	PolicyContext *PolicyContext
+	// MaxCostUSD and MaxTokens are the run's limits, which another organisation has to support.
+	MaxCostUSD *float64
+	MaxTokens  *int64
 	// Selector, if set, is the caller's own restriction on where the run may go.
 	Selector *TargetSelector
 	// MaxHops is the run's run_options.max_hops or, with CalledFor, that of the partner's run.
@@ -103,8 +106,8 @@ func (c *Client) ExplainRoute(ctx context.Context, e RouteExplain) (*RouteExplan
 	if e.PolicyContext != nil {
 		run["policy_context"] = e.PolicyContext
 	}
-	if e.MaxHops != nil {
-		run["run_options"] = RunOptions{MaxHops: e.MaxHops}
+	if e.MaxHops != nil || e.MaxCostUSD != nil || e.MaxTokens != nil {
+		run["run_options"] = RunOptions{MaxHops: e.MaxHops, MaxCostUSD: e.MaxCostUSD, MaxTokens: e.MaxTokens}
 	}
 	body := map[string]any{"run_request": run}
 	if e.CalledFor != "" {

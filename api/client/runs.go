@@ -84,6 +84,9 @@ type RunOptions struct {
 	// MaxHops is how many organisations the run and the runs below it may cross, 0 to 3. With 2 or
 	// more, a partner's agent may call further organisations.
 	MaxHops *int `json:"max_hops,omitempty"`
+	// MaxCostUSD and MaxTokens limit what the run and all runs below it spend, in any organisation.
+	MaxCostUSD *float64 `json:"max_cost_usd,omitempty"`
+	MaxTokens  *int64   `json:"max_tokens,omitempty"`
 }
 
 // PolicyContext restricts where the data of a request may go.
@@ -230,6 +233,8 @@ type Refusal struct {
 	Code         string `json:"code"`
 	Message      string `json:"message"`
 	Permanent    bool   `json:"permanent"`
+	// ResetsAt is when the grant's budget has room again, if that is why.
+	ResetsAt *time.Time `json:"resets_at,omitempty"`
 }
 
 // CreateRun creates a run of an agent. It can be retried safely: without Call.IdempotencyKey, it generates a key.

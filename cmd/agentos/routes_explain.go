@@ -16,6 +16,7 @@ type explainFlags struct {
 	selector                            client.TargetSelector
 	maxHops                             optionalInt
 	calledFor                           string
+	limits                              limitFlags
 }
 
 func (a *app) routesExplainCommand() *cobra.Command {
@@ -36,6 +37,7 @@ chosen; others that pass every check are tried after it.`,
 			}
 			ask := client.RouteExplain{AgentID: f.agent, Context: &client.RunContext{Labels: labels, SessionID: f.session, UserID: f.user}}
 			ask.MaxHops, ask.CalledFor = f.maxHops.value, f.calledFor
+			ask.MaxCostUSD, ask.MaxTokens = f.limits.maxCostUSD, f.limits.maxTokens
 			if f.region != "" || f.class != "" {
 				ask.PolicyContext = &client.PolicyContext{Region: f.region, DataClassification: f.class}
 			}
@@ -60,6 +62,7 @@ chosen; others that pass every check are tried after it.`,
 	flags.StringVar(&f.user, "user", "", "user of the run, for runs without a session")
 	flags.StringVar(&f.region, "region", "", "region that the run is bound to")
 	flags.StringVar(&f.class, "class", "", "class of the run's data: public, internal, confidential or restricted")
+	f.limits.add(flags)
 	flags.StringVar(&f.selector.StackID, "to-stack", "", "request this node: NODE or ORG/NODE")
 	flags.Var(&f.maxHops, "max-hops", "max_hops of the run or, with --called-for, of the partner's run")
 	flags.StringVar(&f.calledFor, "called-for", "", "explain a call by an agent that works for this organisation")

@@ -15,6 +15,7 @@ import (
 // runFlags are the flags of runs create.
 type runFlags struct {
 	inputFlags
+	limits                     limitFlags
 	agent, key, priority       string
 	conversation, ifBusy       string
 	session, user              string
@@ -63,6 +64,7 @@ generated, so that a repeated request creates no second run.`,
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long the run may take")
 	flags.DurationVar(&f.maxWait, "max-wait", 0, "how much longer it may take while it waits for approvals and answers, at most 720h")
 	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
+	f.limits.add(flags)
 	flags.IntVar(&f.parallel, "max-parallel-calls", 0, "how many tool calls of one answer may go on at a time, at most 16")
 	flags.Var(&f.maxHops, "max-hops", "how many organisations it may cross, 0 to 3; 2 or more lets a partner's agent subcontract")
 	flags.StringVar(&f.schema, "output-schema", "", "file with the JSON Schema that the answer has to fit")
@@ -93,6 +95,7 @@ func (a *app) request(f runFlags) (client.RunCreate, error) {
 		req.Options = cmp.Or(req.Options, new(client.RunOptions))
 		req.Options.MaxHops = f.maxHops.value
 	}
+	req.Options = f.limits.apply(req.Options)
 	if f.schema != "" {
 		if req.OutputSchema, err = a.readBounded(f.schema); err != nil {
 			return req, usage("--output-schema can't be read: %v", err)

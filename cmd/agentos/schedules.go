@@ -98,6 +98,7 @@ day of the week. The runs belong to you.`,
 	flags.StringVar(&f.text, "text", "", "input of each run; - reads standard input")
 	flags.StringArrayVar(&f.labels, "label", nil, "label of each run, KEY=VALUE; may be repeated")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long each run may take")
+	f.limits.add(flags)
 	flags.StringVar(&v.Cron, "cron", "", "cron line: minute, hour, day of the month, month, day of the week")
 	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the line, such as Europe/Berlin; UTC when left out")
 	flags.StringVar(&v.Overlap, "overlap", "", "what to do while the last run has not ended: skip, enqueue, cancel or allow")

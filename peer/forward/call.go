@@ -38,6 +38,8 @@ type refusal struct {
 	scope string
 	// received says how many bytes of each file the peer has, if the reason is filesMissing.
 	received []int64
+	// resetsAt is when an exhausted budget has room again, or nil.
+	resetsAt *time.Time
 }
 
 // TenantDeleted is the reason with which a peer refuses every call for a tenant that it has deleted. Unlike a grant that was withdrawn, a tenant
@@ -72,6 +74,7 @@ func refusalOf(r *http.Response) *refusal {
 				Reason   string  `json:"reason"`
 				Scope    string  `json:"scope"`
 				Received []int64 `json:"received"`
+				ResetsAt string  `json:"resets_at"`
 			} `json:"details"`
 		} `json:"error"`
 	}
@@ -79,11 +82,18 @@ func refusalOf(r *http.Response) *refusal {
 		return &refusal{status: r.StatusCode, code: fault.Unavailable, message: "the answer was HTTP status " + strconv.Itoa(r.StatusCode)}
 	}
 	e := &body.Error
-	return &refusal{
+	no := &refusal{
 		status: r.StatusCode, code: e.Code, message: clip(e.Message),
 		attempt: e.Details.Attempt, notTaken: e.Details.NotTaken, reason: e.Details.Reason, scope: e.Details.Scope,
 		received: e.Details.Received,
 	}
+	if at, err := time.Parse(time.RFC3339, e.Details.ResetsAt); err == nil {
+		no.resetsAt = new(at.UTC())
+		if year := no.resetsAt.Year(); year < 0 || year > 9999 { // it couldn't be encoded
+			no.resetsAt = nil
+		}
+	}
+	return no
 }
 
 // clip limits the length of a message from a peer.

@@ -123,6 +123,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 	}
 	in.MaxRuns = grant.MaxRuns()
 	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
+	in.Budget, in.MaxRunCostUSD = grant.Budget(), grant.MaxRunCost()
 	return c.runs.Accept(tx, *in)
 }
 

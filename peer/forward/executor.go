@@ -127,6 +127,9 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	}
 	origin := by.origin()
 	origin.TenantID = o.TenantID
+	if grant, ok := by.Peering.Export(o.TenantID); ok {
+		meta.Limited = grant.Budget() != nil || grant.MaxRunCost() != nil
+	}
 	hops := by.Claims.Hops
 	meta.Hops, meta.MultiHopWaiting = &hops, o.MultiHopWaiting
 	for _, actor := range by.Claims.Actors {

@@ -214,7 +214,11 @@ func (r *relay) offer() error {
 		return err
 	}
 	offerID := id.New(id.Event)
-	if err := r.store(func() error { return r.f.o.Runs.Offer(r.ctx, r.lease, target, peer.StackID, offerID) }); err != nil {
+	err := r.store(func() error { return r.f.o.Runs.Offer(r.ctx, r.lease, target, peer.StackID, offerID) })
+	if fault.Is(err, fault.RateLimited) { // other runs have reserved the rest of its limit
+		return r.idle(nil, run.LimitRetry)
+	}
+	if err != nil {
 		return err
 	}
 	r.outstanding, r.lastSeen = 0, r.f.o.Now()

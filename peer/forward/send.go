@@ -65,7 +65,10 @@ func (r *relay) send() error {
 		return r.sendFiles(&peer, no.received)
 	case refused && (no.attempt >= r.it.Attempt || r.outstanding == 0 && no.sure()):
 		r.f.observe(target.Organization, "refused", began)
-		return r.withdraw(peer.StackID, no.code, no.message, !no.code.Retryable() && no.code != fault.Unauthorized) // a peering may return
+		return r.recordRefusal(run.Refusal{
+			StackID: peer.StackID, Code: no.code, Message: no.message, ResetsAt: no.resetsAt,
+			Permanent: !no.code.Retryable() && no.code != fault.Unauthorized, // a peering may return
+		})
 	case refused && no.reason == TenantDeleted: // it may have taken the run before
 		return r.giveUp(r.errDeleted())
 	case !refused && r.f.o.Wire.Unsent(err) && r.outstanding == 0:
@@ -81,15 +84,20 @@ func (r *relay) send() error {
 
 // withdraw records that the run has definitely not been taken, so that it can go to another target.
 func (r *relay) withdraw(stackID string, code fault.Code, message string, permanent bool) error {
-	why := run.Refusal{Organization: r.it.Target().Organization, StackID: stackID, Code: code, Message: message, Permanent: permanent}
+	return r.recordRefusal(run.Refusal{StackID: stackID, Code: code, Message: message, Permanent: permanent})
+}
+
+// recordRefusal is withdraw for a refusal by the current target.
+func (r *relay) recordRefusal(why run.Refusal) error {
+	why.Organization = r.it.Target().Organization
 	r.log().Info("a peer did not take a run", zap.String("organization", why.Organization), zap.String("peer_stack_id", why.StackID),
-		zap.String("code", string(code)), zap.String("reason", message))
+		zap.String("code", string(why.Code)), zap.String("reason", why.Message))
 	if err := r.store(func() error { return r.f.o.Runs.Withdraw(r.ctx, r.lease, r.it.Attempt, why) }); err != nil {
 		return err
 	}
 	r.tries++
 	most := refusedPause
-	if !decides(code) {
+	if !decides(why.Code) {
 		most = longPause // a temporary problem, such as an election
 	}
 	if err := r.idle(nil, r.backoff(most)); err != nil {

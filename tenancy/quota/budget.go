@@ -20,6 +20,10 @@ type Reservation struct {
 	PrincipalID string `json:"principal_id,omitempty"`
 	AgentID     string `json:"agent_id,omitempty"`
 	Model       string `json:"model,omitempty"`
+	// MaxTokens and MaxCostNUSD are the most that the call can spend. They are set for the call of a
+	// run with limits, and reserved there; the tenant's budget reserves only what is usual.
+	MaxTokens   int64 `json:"max_tokens,omitempty"`
+	MaxCostNUSD int64 `json:"max_cost_nusd,omitempty"`
 }
 
 // Reserve reserves r in the tenant's budget, or returns fault.QuotaExceeded with the details that the API contract specifies.

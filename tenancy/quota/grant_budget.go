@@ -9,8 +9,12 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// ReasonGrantBudget is details.reason of a refusal by a grant's budget.
-const ReasonGrantBudget = "grant_budget"
+// The values of details.reason in errors that a limit on a run or a grant's budget causes. Their
+// figures are the caller's own, so another organisation may see them.
+const (
+	ReasonRunLimit    = "run_limit"
+	ReasonGrantBudget = "grant_budget"
+)
 
 // windowNames are the kinds of budget windows.
 var windowNames = [...]string{"minute", "hour", "day", "month"}
@@ -107,11 +111,12 @@ func (s *GrantSpend) Reserve(tx storage.Tx, nusd int64) time.Time {
 	return s.at
 }
 
-// Settle replaces a reservation by what was spent, in the windows in which it was made.
+// Settle replaces a reservation by what was spent, in the windows in which it was made. A negative
+// spent corrects an earlier settlement.
 func (s *GrantSpend) Settle(tx storage.Tx, made time.Time, reserved, spent int64) {
 	for i := range windowNames {
 		if s.covers(i, made) {
-			s.reserved[i], s.spent[i] = max(s.reserved[i]-reserved, 0), add(s.spent[i], spent)
+			s.reserved[i], s.spent[i] = max(s.reserved[i]-reserved, 0), max(add(s.spent[i], max(spent, 0))+min(spent, 0), 0)
 		}
 	}
 	s.save(tx)

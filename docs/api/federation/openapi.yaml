@@ -2063,6 +2063,8 @@ components:
             max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
             stream_events: {type: boolean, default: true}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many further organisations the run may cross; it is the consent to subcontracting."}
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+            max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
             dry_run: {type: boolean, enum: [false], description: "`true` is refused: routes:explain says where a run would go."}
         idempotency_key: {type: string, maxLength: 256, description: "When the header is sent too, both must be the same."}
         policy_context: {$ref: "#/components/schemas/TighterPolicy"}
@@ -2658,11 +2660,13 @@ components:
                 type: {type: string, enum: [text], default: text}
                 text: {type: string, maxLength: 262144}
             context: {$ref: "#/components/schemas/RunContext"}
-            policy_context: {$ref: "#/components/schemas/TighterPolicy"}
             run_options:
               type: object
               properties:
                 max_hops: {type: integer, minimum: 0, maximum: 3}
+                max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+                max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
+            policy_context: {$ref: "#/components/schemas/TighterPolicy"}
         called_for: {type: string, description: "A paired organisation: explain a run that an agent calls while it works for that one."}
         target_selector: {$ref: "#/components/schemas/TargetSelector"}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}

@@ -4969,6 +4969,8 @@ components:
             max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
             max_parallel_calls: {type: integer, minimum: 1, maximum: 16, default: 1, description: How many tool calls of one answer may go on at a time.}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: What the run and all runs below it may cost.}
+            max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: How many tokens they may use.}
             dry_run: {type: boolean, default: false, description: Only tell what would happen.}
         conversation:
           type: object
@@ -5141,6 +5143,8 @@ components:
         max_wait_ms: {type: integer, format: int64, minimum: 0}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
         max_hops: {type: integer, minimum: 0, maximum: 3}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
         dry_run: {type: boolean}
     CallNeeds:
       type: string
@@ -5350,6 +5354,7 @@ components:
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
             permanent: {type: boolean, description: Asking it again would not help.}
+            resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
         late_result:
           type: object
           description: What a peer that was given up as lost had made of the run. It does not count.
@@ -5985,6 +5990,7 @@ components:
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunFailedPayload:
       type: object
       required: [status, error]
@@ -5992,6 +5998,7 @@ components:
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunCanceledPayload:
       type: object
       required: [status, by]
@@ -5999,6 +6006,7 @@ components:
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
 
     # Agents.
     RunDefaults:
@@ -6012,6 +6020,8 @@ components:
         max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
         max_hops: {type: integer, minimum: 0, maximum: 3}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
     AgentPut:
       type: object
       required: [agent]

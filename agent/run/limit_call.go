@@ -1,0 +1,106 @@
+package run
+
+import (
+	"context"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+const nextModelCall = "the next model call"
+
+// Limits returns what the limits and the price of a leased run allow its next model call. after is
+// the journal's last sequence number; the error is fault.Unavailable while this node's copy of the
+// store is behind it.
+func (s *Service) Limits(ctx context.Context, l Lease, after uint64) (*model.RunLimits, error) {
+	limits := new(model.RunLimits)
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := readLeased(r, l)
+		if err != nil {
+			return err
+		}
+		if st.Sequence < after {
+			return fault.New(fault.Unavailable, "This node's copy of the run is behind.")
+		}
+		a, err := st.readAccount(r)
+		if err != nil {
+			return err
+		}
+		counters, err := st.readCounters(r, a)
+		for i, c := range counters {
+			limits.Allowances = append(limits.Allowances, c.allowances(a.Shares[i].Ways)...)
+		}
+		if a.Sale != nil {
+			limits.Allowances = append(limits.Allowances, a.Sale.allowance(st.InputTokens, st.OutputTokens))
+		}
+		return err
+	})
+	return limits, err
+}
+
+// allowances returns what remains of the counter's limits for one of so many runs.
+func (c *counter) allowances(ways int64) (list []model.Allowance) {
+	for u := range cost + 1 {
+		if c.Limit[u] != unlimited {
+			list = append(list, model.Allowance{
+				Left: c.left(u), Free: c.free(u), Share: c.left(u) / ways, Exceeded: c.exceeded(u, nextModelCall),
+				Measure: func(call model.Usage) int64 { return amount{call.TotalTokens, call.CostNUSD}[u] },
+			})
+		}
+	}
+	return list
+}
+
+// reserveCall reserves the most that a model call can spend in the run's counters.
+func (st *state) reserveCall(tx storage.Tx, r *quota.Reservation) error {
+	if !st.HasAccount {
+		return nil
+	}
+	a, err := st.readAccount(tx)
+	if err != nil {
+		return err
+	}
+	counters, err := st.readCounters(tx, a)
+	if err != nil || len(counters) == 0 {
+		return err
+	}
+	need := amount{max(r.Tokens, r.MaxTokens), max(r.CostNUSD, r.MaxCostNUSD)}
+	if err := checkFree(counters, need); err != nil {
+		return err
+	}
+	return st.reserve(tx, a, counters, need)
+}
+
+// settleCall settles the run's open model call in its counters, if it is among the settlements. A
+// lost call counts as in the tenant's budget, so this must precede its quota.Settle.
+func (st *state) settleCall(tx storage.Tx, settlements ...quota.Settlement) error {
+	if !st.HasAccount {
+		return nil
+	}
+	for _, s := range settlements {
+		if s.ReservationID != st.Reserved {
+			continue
+		}
+		a, err := st.readAccount(tx)
+		if err != nil || a.Held == (amount{}) {
+			return err
+		}
+		var used amount
+		switch {
+		case s.Lost:
+			r, err := quota.GetReservation(tx, st.tenantID, s.ReservationID)
+			if err != nil {
+				return err
+			}
+			if used = a.Held; r != nil {
+				used = amount{r.Tokens, r.CostNUSD}
+			}
+		case s.Usage != nil:
+			used = spent{InputTokens: s.Usage.InputTokens, OutputTokens: s.Usage.OutputTokens, CostNUSD: s.Usage.CostNUSD}.amount()
+		}
+		return st.settle(tx, a, used)
+	}
+	return nil
+}

@@ -1,0 +1,210 @@
+package run
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// runsPerBudget is the part of a grant's budget that one run may cost if nothing else says so.
+const runsPerBudget = 100
+
+// sale is the price of a peer's run. The limit on cost that the peer and the grant set applies to
+// it, not to the host's own cost.
+type sale struct {
+	Terms     negotiation.Terms `json:"terms"`
+	LimitNUSD int64             `json:"limit_nusd"`
+	Source    source            `json:"source,omitempty"`
+	// Buyer is the peer's trust domain.
+	Buyer string `json:"buyer"`
+}
+
+// counter returns the sale's limit as a counter, for a run with this charge so far.
+func (s *sale) counter(charge int64) *counter {
+	return &counter{Limit: amount{unlimited, s.LimitNUSD}, Spent: amount{0, charge}, Source: [2]source{cost: s.Source}}
+}
+
+// allowance returns what remains of the sale's limit for a run with so many tokens so far.
+func (s *sale) allowance(input, output int64) model.Allowance {
+	uncapped := s.Terms
+	uncapped.Cap = negotiation.MaxAmount + 1
+	charge := int64(uncapped.Charge(input, output, true))
+	c := s.counter(charge)
+	return model.Allowance{
+		Left: c.left(cost), Free: c.left(cost), Share: c.left(cost), Exceeded: c.exceeded(cost, nextModelCall),
+		Measure: func(call model.Usage) int64 {
+			return int64(uncapped.Charge(input+call.InputTokens, output+call.OutputTokens, true)) - charge
+		},
+	}
+}
+
+// grantHold is the reservation of a peer's run in its grant's budget.
+type grantHold struct {
+	PeeringID string    `json:"peering_id"`
+	TenantID  string    `json:"tenant_id"` // the peer's
+	Made      time.Time `json:"made"`
+	CostNUSD  int64     `json:"cost_nusd"`
+}
+
+// settle releases an amount in the grant's budget, and adds one that may be negative to its spending.
+// h may be nil.
+func (h *grantHold) settle(tx storage.Tx, tenantID string, released, spent int64) error {
+	if h == nil {
+		return nil
+	}
+	spend, err := quota.ReadGrantSpend(tx, tenantID, h.PeeringID, h.TenantID, tx.Now())
+	if err == nil {
+		spend.Settle(tx, h.Made, released, spent)
+	}
+	return err
+}
+
+// admission is what binds a peer's run that is about to be accepted.
+type admission struct {
+	account
+	counter counter
+	spend   *quota.GrantSpend // nil if the grant has no budget
+}
+
+// admitLimits determines the limits of a peer's run: the smallest of its slice, the grant's and the
+// agent's. It sets them in options, and refuses the run if the grant's budget has no room for it. The
+// result is nil for a run without limits. It writes nothing.
+func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *RunOptions) (*admission, error) {
+	asked, host := in.Create.Options.limit(), options.limit()
+	if asked != noLimit() { // it has hidden the agent's defaults
+		bare := in.Create
+		bare.Options.MaxTokens, bare.Options.MaxCostUSD = nil, nil
+		defaults, err := c.admissible(tx, &bare)
+		if err != nil {
+			return nil, err
+		}
+		host = defaults.limit()
+	}
+	ad := &admission{counter: counter{Limit: asked, Inbound: true}}
+	if granted := in.grantedCost(); granted < asked[cost] {
+		ad.counter.Limit[cost], ad.counter.Source[cost] = granted, byGrant
+	}
+	if in.Terms.Priced() {
+		ad.Sale = &sale{Terms: *in.Terms, LimitNUSD: int64(in.Terms.Cap), Source: byOffer, Buyer: in.Origin.TrustDomain}
+		if limit := ad.counter.Limit[cost]; limit < ad.Sale.LimitNUSD {
+			ad.Sale.LimitNUSD, ad.Sale.Source = limit, ad.counter.Source[cost]
+		}
+		if fee := int64(in.Terms.Fee); ad.Sale.LimitNUSD < fee {
+			return nil, ad.Sale.counter(0).exceeded(cost, "the price of "+cost.text(fee)+" per run")
+		}
+		ad.counter.Limit[cost] = unlimited
+	}
+	for u := range host {
+		if host[u] < ad.counter.Limit[u] {
+			ad.counter.Limit[u], ad.counter.Source[u] = host[u], byHost
+		}
+	}
+	limit := ad.counter.Limit
+	if ad.Sale != nil {
+		limit[cost] = ad.Sale.LimitNUSD
+	}
+	if limit == noLimit() {
+		return nil, nil
+	}
+	options.MaxTokens, options.MaxCostUSD = limit.options()
+	if in.Budget == nil {
+		return ad, nil
+	}
+	ad.Grant = &grantHold{PeeringID: in.Origin.PeeringID, TenantID: in.Origin.TenantID, CostNUSD: limit[cost]}
+	var err error
+	if ad.spend, err = quota.ReadGrantSpend(tx, in.Create.TenantID, ad.Grant.PeeringID, ad.Grant.TenantID, tx.Now()); err != nil {
+		return nil, err
+	}
+	return ad, ad.spend.Check(*in.Budget, limit[cost])
+}
+
+// grantedCost returns what the grant lets the run cost.
+func (in *Inbound) grantedCost() int64 {
+	granted := int64(unlimited)
+	if in.MaxRunCostUSD != nil {
+		granted = quota.NUSD(*in.MaxRunCostUSD)
+	}
+	if in.Budget == nil {
+		return granted
+	}
+	budget := quota.NUSD(in.Budget.MaxCostUSD)
+	if in.MaxRunCostUSD == nil && !in.Terms.Priced() {
+		return budget / runsPerBudget
+	}
+	if in.Terms.Priced() { // a budget below the fee is for the budget to refuse
+		budget = max(budget, int64(in.Terms.Fee))
+	}
+	return min(granted, budget)
+}
+
+// open stores the account of the admitted run, and reserves its limit in the grant's budget.
+func (ad *admission) open(tx storage.Tx, st *state) error {
+	if ad == nil {
+		return nil
+	}
+	if ad.spend != nil {
+		ad.Grant.Made = ad.spend.Reserve(tx, ad.Grant.CostNUSD)
+	}
+	if ad.counter.Limit == noLimit() {
+		return st.saveAccount(tx, &ad.account)
+	}
+	return st.addCounter(tx, &ad.account, &ad.counter)
+}
+
+// settleGrant settles the reservation of a peer's run that has ended. own is the run's counter, or nil.
+// What runs below it still have reserved counts as spent until they settle.
+func (st *state) settleGrant(tx storage.Tx, a *account, own *counter) error {
+	if a.Grant == nil {
+		return nil
+	}
+	charge := a.Grant.CostNUSD
+	if s := a.Sale; s != nil {
+		last, err := st.lastEvent(tx)
+		if err != nil {
+			return err
+		}
+		fee := st.feeDue(event.Type(last.Type), last.Payload, strings.HasSuffix(st.CancelBy, "@"+s.Buyer))
+		charge = min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.LimitNUSD)
+	} else if own != nil {
+		charge, own.Grant = own.Spent[cost]+own.Reserved[cost], a.Grant
+	}
+	return a.Grant.settle(tx, st.tenantID, a.Grant.CostNUSD, charge)
+}
+
+// unsettledUsage is the member of a final event that says how much more than its usage a peer's run
+// counts against its slice: calls and peers that were lost, and what runs below it still have reserved.
+const unsettledUsage = "unsettled_usage"
+
+// withUnsettledUsage returns the final event of a peer's run with that member, if there is any.
+func (st *state) withUnsettledUsage(r storage.Reader, d *event.Draft) (*event.Draft, error) {
+	c, err := findRecord[counter](r, st.counter())
+	if err != nil || c == nil {
+		return d, err
+	}
+	a, err := st.readAccount(r)
+	if err != nil {
+		return nil, err
+	}
+	var more amount
+	for u, reported := range st.total().amount() {
+		if c.Limit[u] != unlimited && (unit(u) == tokens || a.Sale == nil) {
+			more[u] = max(c.Spent[u]+c.Reserved[u]-reported, 0)
+		}
+	}
+	if more == (amount{}) {
+		return d, nil
+	}
+	usage, err := payload.Encode(&payload.Usage{
+		OutputTokens: more[tokens], TotalTokens: more[tokens], CostUSD: payload.USD(quota.USD(more[cost])),
+	})
+	final := *d
+	final.Payload = slices.Concat(d.Payload[:len(d.Payload)-1], []byte(`,"`+unsettledUsage+`":`), usage, []byte("}"))
+	return &final, err
+}

@@ -1,0 +1,271 @@
+package run
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// slice is the part of its limits that a run takes to another organisation. It is reserved with the
+// offer, and settled when the offer is withdrawn or the run ends.
+type slice struct {
+	Limit amount `json:"limit"`
+	// Terms are set if the run has a price. Reservation is then its reservation in the tenant's budget.
+	Terms       *negotiation.Terms `json:"terms,omitempty"`
+	Reservation *quota.Reservation `json:"reservation,omitempty"`
+	// Started is set once the executor has had its one chance to name lower terms.
+	Started bool `json:"started,omitempty"`
+	// Unsettled is what the executor's final event counts against the slice beyond its usage.
+	Unsettled amount `json:"unsettled,omitzero"`
+}
+
+const (
+	// peerOperation is the operation under which a priced run appears in the tenant's usage.
+	peerOperation = "run"
+	// reservationGrace is how long the reservation of a priced run outlives the run's latest possible
+	// deadline. The run's end always settles it, however long the cluster was down.
+	reservationGrace = 30 * 24 * time.Hour
+)
+
+// reserveSlice reserves what the run may spend at t. The error is fault.RateLimited if other runs'
+// reservations are in the way, and fault.QuotaExceeded if there isn't enough; nothing is written then.
+func (st *state) reserveSlice(tx storage.Tx, t *Target, offerID string) error {
+	if !st.HasAccount && !t.Terms.Priced() {
+		return nil
+	}
+	a, err := st.readAccount(tx)
+	if err != nil {
+		return err
+	}
+	counters, err := st.readCounters(tx, a)
+	if err != nil {
+		return err
+	}
+	if a.Slice, err = newSlice(a.Shares, counters, t.Terms); err != nil {
+		return err
+	}
+	var held amount
+	for u, limit := range a.Slice.Limit {
+		if limit != unlimited {
+			held[u] = limit
+		}
+	}
+	if err := checkFree(counters, held); err != nil {
+		return err
+	}
+	if a.Slice.Terms != nil {
+		if err := storage.Attempt(tx, func() error { return st.reservePrice(tx, a.Slice, t.Organization, offerID) }); err != nil {
+			return err
+		}
+		st.Charged = true
+	}
+	return st.reserve(tx, a, counters, held)
+}
+
+// newSlice returns the slice of a run: the offer's cap, or else an equal share, and never more than
+// is left. It may be more than is free.
+func newSlice(shares []share, counters []*counter, terms *negotiation.Terms) (*slice, error) {
+	s := &slice{Limit: noLimit()}
+	if terms.Priced() {
+		s.Terms, s.Limit[cost] = terms, int64(terms.Cap)
+	}
+	for i, c := range counters {
+		for u := range cost + 1 {
+			switch left, equal := c.left(u), c.left(u)/shares[i].Ways; {
+			case c.Limit[u] == unlimited:
+			case u == cost && s.Terms != nil && left < int64(terms.Fee):
+				return nil, c.exceeded(u, "the price of "+cost.text(int64(terms.Fee))+" per run")
+			case u == cost && s.Terms != nil:
+				s.Limit[u] = min(s.Limit[u], left)
+			default: // half a share now is better than waiting for a sibling, which may take days
+				s.Limit[u] = min(s.Limit[u], equal, max(c.free(u), equal/2))
+			}
+		}
+	}
+	return s, nil
+}
+
+// reservePrice reserves the slice of a priced run in the tenant's budget.
+func (st *state) reservePrice(tx storage.Tx, s *slice, organization, offerID string) error {
+	tenant, err := tenancy.GetTenant(tx, st.tenantID)
+	if err != nil {
+		return err
+	}
+	rec, err := readRecord(tx, st.keys)
+	if err != nil {
+		return err
+	}
+	s.Reservation = &quota.Reservation{
+		ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[cost], Expires: timeOf(st.hardDeadline()).Add(reservationGrace),
+		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: "peer/" + organization,
+	}
+	return quota.Reserve(tx, tenant, *s.Reservation)
+}
+
+// sliceRefused reports whether err, returned by reserveSlice, is a decision rather than a failure.
+func sliceRefused(err error) bool {
+	return fault.Is(err, fault.RateLimited) || fault.Is(err, fault.QuotaExceeded)
+}
+
+// skipTarget moves on from a target that the run can't afford, or ends the run if it was the last.
+func (c *Commands) skipTarget(tx storage.Tx, st *state, f *Forwarding, why *fault.Error, eventID string) error {
+	t := f.Target()
+	f.OfferID = eventID // so that a retry of the command is recognised
+	if f.refuse(Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true}) {
+		return c.proceed(tx, st, f, eventID)
+	}
+	if err := f.save(tx, st.keys); err != nil {
+		return err
+	}
+	return st.endFailed(tx, eventID, why)
+}
+
+// releaseSlice returns the slice of a run that its target has definitely not taken.
+func (st *state) releaseSlice(tx storage.Tx) error {
+	a, err := st.readAccount(tx)
+	if err != nil || a.Slice == nil {
+		return err
+	}
+	if r := a.Slice.Reservation; r != nil {
+		if err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID}); err != nil {
+			return err
+		}
+	}
+	a.Slice, st.Charged = nil, false
+	return st.settle(tx, a, amount{})
+}
+
+// followSlice updates the run's charge for an event of its executor, which has just been applied.
+func (st *state) followSlice(tx storage.Tx, t event.Type, body []byte) error {
+	if !st.HasAccount || t != event.RunStarted && t != event.ModelCompleted && !t.Final() {
+		return nil
+	}
+	a, err := st.readAccount(tx)
+	if err != nil || a.Slice == nil {
+		return err
+	}
+	s := a.Slice
+	if t == event.RunStarted && !s.Started && s.Terms != nil {
+		var named *negotiation.Terms
+		if json.Unmarshal(member(body, "terms"), &named) == nil && named != nil && !named.Exceeds(s.Terms) {
+			s.Terms = named
+		}
+	}
+	s.Started = s.Started || t == event.RunStarted
+	if unsettled, err := usageIn(body, unsettledUsage); err == nil && t.Final() {
+		s.Unsettled = unsettled.amount()
+	}
+	if s.Terms != nil {
+		fee := st.feeDue(t, body, st.CancelBy != "")
+		st.ChargeNUSD = min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.Limit[cost])
+	} else if st.total().CostNUSD > s.Limit[cost] {
+		st.Charged, st.ChargeNUSD = true, s.Limit[cost]
+	}
+	if t == event.ModelCompleted {
+		return nil
+	}
+	return st.saveAccount(tx, a)
+}
+
+// feeDue reports whether the buyer owes the fee of a run whose latest event this is: it has
+// completed, or the buyer's cancel or limit has stopped it after its start.
+func (st *state) feeDue(t event.Type, body []byte, canceledByBuyer bool) bool {
+	switch t {
+	case event.RunCompleted:
+		return true
+	case event.RunCanceled:
+		return st.StartedMS != 0 && canceledByBuyer
+	case event.RunFailed:
+		o, err := outcomeOf(body)
+		return st.StartedMS != 0 && err == nil && o.Error != nil && o.Error.Details["reason"] == quota.ReasonRunLimit
+	}
+	return false
+}
+
+// enforceSlice cancels an unfinished run whose executor has reported more than its slice.
+func (st *state) enforceSlice(tx storage.Tx) error {
+	if !st.HasAccount || st.Status.Final() || st.CancelMS != 0 {
+		return nil
+	}
+	a, err := st.readAccount(tx)
+	if err != nil || a.Slice == nil {
+		return err
+	}
+	s, reported := a.Slice, st.spent().amount()
+	if s.Terms != nil {
+		reported[cost] = int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, true))
+	}
+	if reported[tokens] <= s.Limit[tokens] && reported[cost] <= s.Limit[cost] {
+		return nil
+	}
+	// A peer has the run, so this appends no event.
+	return st.cancel(tx, &cancelArgs{By: tenancy.NodePrincipal})
+}
+
+// abandonSlice settles the slice of a run that ends without its executor's final event.
+func (st *state) abandonSlice(tx storage.Tx) error {
+	a, err := st.readAccount(tx)
+	if err != nil || a.Slice == nil {
+		return err
+	}
+	f, err := readForwarding(tx, st.keys)
+	if err != nil {
+		return err
+	}
+	if f.Lost && a.Slice.Terms != nil {
+		before := st.total()
+		st.ChargeNUSD = min(a.Slice.Limit[cost], int64(a.Slice.Terms.Cap))
+		if err := st.spendAbove(tx, before); err != nil {
+			return err
+		}
+	}
+	return st.settleSlice(tx, a, f.Lost)
+}
+
+// settleSlice replaces the slice, if the run has one, by what the executor has reported, which counts
+// up to the slice. If the executor is lost, all of the slice counts. It saves a.
+func (st *state) settleSlice(tx storage.Tx, a *account, lost bool) error {
+	s := a.Slice
+	if s == nil {
+		return nil
+	}
+	used := st.total().amount()
+	for u := range used {
+		if lost && s.Limit[u] != unlimited {
+			used[u] = s.Limit[u]
+		}
+		used[u] = min(used[u]+s.Unsettled[u], s.Limit[u])
+	}
+	if r := s.Reservation; r != nil {
+		used[cost] = st.ChargeNUSD
+		err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID, Usage: &quota.Usage{
+			PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.runID, Model: r.Model, Operation: peerOperation, Requests: 1,
+			InputTokens: max(st.InputTokens, 0), OutputTokens: max(st.OutputTokens, 0), CostNUSD: st.ChargeNUSD, Estimated: lost,
+		}})
+		if err != nil {
+			return err
+		}
+	}
+	a.Slice = nil
+	return st.settle(tx, a, used)
+}
+
+// sliceLimit returns the limits with which the run is sent to its executor, or nil.
+func (st *state) sliceLimit(r storage.Reader) (*amount, error) {
+	a, err := st.readAccount(r)
+	if err != nil || a.Slice == nil {
+		return nil, err
+	}
+	limit := a.Slice.Limit
+	if t := a.Slice.Terms; t != nil && limit[cost] >= int64(t.Cap) { // the terms say so
+		limit[cost] = unlimited
+	}
+	return &limit, nil
+}

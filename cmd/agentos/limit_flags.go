@@ -1,0 +1,47 @@
+package main
+
+import (
+	"errors"
+	"strconv"
+
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// limitFlags are the flags that limit what a run and all runs below it spend.
+type limitFlags struct {
+	maxCostUSD *float64
+	maxTokens  *int64
+}
+
+func (f *limitFlags) add(flags *pflag.FlagSet) {
+	flags.Func("max-cost", "most that the run and all runs below it may cost, in `USD`", func(text string) error {
+		amount, ok := parseDollars(text)
+		if !ok {
+			return errors.New("it is not an amount in USD, such as 0.50")
+		}
+		f.maxCostUSD = &amount
+		return nil
+	})
+	flags.Func("max-tokens", "highest `number` of tokens, input and output, that the run and all runs below it may use", func(text string) error {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < 0 {
+			return errors.New("it is not a whole number of 0 or more")
+		}
+		f.maxTokens = &n
+		return nil
+	})
+}
+
+// apply returns options, which may be nil, with the limits that were given.
+func (f *limitFlags) apply(options *client.RunOptions) *client.RunOptions {
+	if *f == (limitFlags{}) {
+		return options
+	}
+	if options == nil {
+		options = new(client.RunOptions)
+	}
+	options.MaxCostUSD, options.MaxTokens = f.maxCostUSD, f.maxTokens
+	return options
+}
