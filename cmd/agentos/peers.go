@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/spf13/cobra"
 )
 
@@ -41,7 +42,7 @@ func (a *app) peersListCommand() *cobra.Command {
 		},
 		end: func() {
 			for _, w := range away {
-				a.say("unreachable: %s of %s at TCP %s: %s", cell(w.StackID), plain(w.Organization), plain(w.Address), plain(w.Reason))
+				a.say("unreachable: %s of %s at %s: %s", cell(w.StackID), plain(w.Organization), plain(carrier.Describe(w.Address)), plain(w.Reason))
 			}
 		},
 	}
@@ -112,8 +113,8 @@ respond, the error contains its address and the reason.`,
 				if a.output == "json" {
 					return a.json(c.body())
 				}
-				text := fmt.Sprintf("%s of %s answered at TCP %s in %.2f ms (ready: %s, free slots: %d)",
-					plain(pong.StackID), plain(pong.Organization), plain(pong.Address), pong.TookMS, yes(pong.Ready, ""), pong.FreeSlots)
+				text := fmt.Sprintf("%s of %s answered at %s in %.2f ms (ready: %s, free slots: %d)",
+					plain(pong.StackID), plain(pong.Organization), plain(carrier.Describe(pong.Address)), pong.TookMS, yes(pong.Ready, ""), pong.FreeSlots)
 				if columns := screenWidth(a.out); columns > 0 {
 					text = strings.Join(fold(text, columns), "\n")
 				}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,6 +54,7 @@ func pairUp(t *testing.T, count int, args ...string) *couple {
 func pairOf(t *testing.T, acme, globex string, count int, args ...string) *couple {
 	t.Helper()
 	c := &couple{proxy: harness.NewProxy(t), route: "rte_globex"}
+	reachable := !slices.Contains(args, "--federation-advertise=none")
 	c.globex = harness.NewOrganization(t, globex, &starter, "globex")
 	c.globex.AddNode(t, "stk_globex_1", "--federation-advertise="+c.proxy.Addr())
 	c.proxy.To(c.globex.Nodes[0].FederationAddr())
@@ -72,7 +74,11 @@ func pairOf(t *testing.T, acme, globex string, count int, args ...string) *coupl
 		}
 	})
 	a, g := c.acme.Admin(t, 0), c.globex.Admin(t, 0)
-	c.peering = invite(t, a, g)
+	if reachable {
+		c.peering = invite(t, a, g)
+	} else {
+		c.peering = invite(t, g, a)
+	}
 	c.here, c.there = harness.NewTenant(t, a, nil), harness.NewTenant(t, g, nil)
 	c.grant(t, nil)
 	c.lead(t, nil)

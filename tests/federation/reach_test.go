@@ -142,7 +142,7 @@ func TestReach(t *testing.T) {
 	ingress.Kill(t)
 	supplier.HAProxySNI(t)
 	garage.accept(t, supplier, token)
-	repairer.accept(t, insurer, insurer.invitation(t, insurer.URL()))
+	peeringID := repairer.accept(t, insurer, insurer.invitation(t, insurer.URL()))
 	garage.accept(t, insurer, insurer.invitation(t, ""), "--url", insurer.URL())
 
 	t.Run("runs go both ways", func(t *testing.T) {
@@ -154,6 +154,10 @@ func TestReach(t *testing.T) {
 
 	onceUnderFaults(t, insurer, repairer, nginx, proxy)
 
+	peering := repairer.Admin(t, 0).Want(t, 200, "GET", "/v1/federation/peerings/"+peeringID, nil)
+	if addresses := fmt.Sprint(peering.At("peering.addresses")); addresses != "["+insurer.URL()+"]" {
+		t.Errorf("the insurer's internal addresses have replaced its URL: %s", addresses)
+	}
 	for _, n := range slices.Concat(repairer.Nodes, garage.Nodes) {
 		if strings.Contains(n.Output(), harness.ProxyPassword) {
 			t.Errorf("the log of %s contains the proxy's password", n.Name)
