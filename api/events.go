@@ -28,6 +28,9 @@ func (c *call) runEvents() error {
 	if err != nil {
 		return err
 	}
+	if c.peer != nil {
+		cursor.Filter(c.s.o.Runs.OriginFilter(c.auth.TenantID, runID))
+	}
 	if cursor.Ended() {
 		cursor.Close()
 		return c.noContent(0, nil)

@@ -88,7 +88,9 @@ func (c *call) explainRoute() error {
 	var decision struct {
 		Target  *string `json:"target"` // null: nowhere
 		RouteID *string `json:"route_id"`
+		Redact  string  `json:"redact,omitempty"`
 	}
+	decision.Redact = placed.Redact
 	if placed.RouteID != "" {
 		decision.RouteID = &placed.RouteID
 	}

@@ -166,7 +166,12 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 		if err != nil {
 			return err
 		}
-		infos = append(infos, more...)
+		for _, m := range more {
+			if g.Withholds() { // routes choose by tier
+				m = model.Info{Tiers: m.Tiers}
+			}
+			infos = append(infos, m)
+		}
 		all, err := c.offerAgents(read, g.LocalTenantID, g, offer)
 		if err != nil {
 			return err
@@ -203,7 +208,9 @@ func offered(infos []model.Info) registry.ModelsOffered {
 	o := registry.ModelsOffered{Tiers: []string{}, Backends: []string{}}
 	for i := range infos {
 		o.Tiers = append(o.Tiers, infos[i].Tiers...)
-		o.Backends = append(o.Backends, infos[i].Backend)
+		if infos[i].Backend != "" {
+			o.Backends = append(o.Backends, infos[i].Backend)
+		}
 		o.MaxContextTokens = max(o.MaxContextTokens, infos[i].ContextWindowTokens)
 	}
 	slices.Sort(o.Tiers)
@@ -212,7 +219,8 @@ func offered(infos []model.Info) registry.ModelsOffered {
 	return o
 }
 
-// offerAgents adds a tenant's agents and tools; with a grant, only the agents that it allows. It reports whether all of the
+// offerAgents adds a tenant's agents and tools; with a grant, only the agents that it allows, and no tools if it
+// withholds the host's work. It reports whether all of the
 // tenant's agents were considered.
 func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Grant, offer *registry.Capabilities) (all bool, err error) {
 	agents, next, index, err := c.s.o.Catalog.ListAgents(c.ctx(), read, tenantID, "", maxOffered)
@@ -239,10 +247,13 @@ func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Gran
 			}
 		}
 	}
+	c.index = index
+	if by != nil && by.Withholds() {
+		return all, nil
+	}
 	tools, _, _, err := c.s.o.Catalog.ListTools(c.ctx(), read, tenantID, "", maxOffered)
 	for i := range tools {
 		offer.Tools = append(offer.Tools, registry.ToolOffered{ID: tools[i].ID})
 	}
-	c.index = index
 	return all, err
 }

@@ -60,12 +60,13 @@ func (n *Node) openModels(context.Context) error {
 	w.prices = meter.NewPrices(meter.PricesOptions{Store: w.store, Commands: w.commands.meter, Meter: tariff, Logger: n.log.Named("prices")})
 	n.down.close("prices", w.prices.Close)
 	w.rulesets = policy.NewRulesets(w.store, w.commands.policy, n.log)
+	w.policy = policy.New(policy.Options{Lookup: w.rulesets.Lookup})
 	w.files = file.New(file.Options{Store: w.store, Commands: w.commands.file, Logger: n.log.Named("file")})
 	w.router = route.New(route.Options{})
 	w.gateway, err = model.New(model.Options{
 		Providers: own,
 		Connected: w.backends.Connected,
-		Policy:    policy.New(policy.Options{Lookup: w.rulesets.Lookup}),
+		Policy:    w.policy,
 		Routes:    w.router,
 		Meter:     tariff,
 		Observer:  w.metrics,

@@ -68,6 +68,7 @@ type wiring struct {
 	router                    *route.Router
 	gateway                   *model.Gateway
 	rulesets                  *policy.Rulesets
+	policy                    *policy.Engine
 	meter                     *meter.Meter
 	prices                    *meter.Prices
 	routes                    *placement.Routes
@@ -270,6 +271,7 @@ func (n *Node) openAgents(context.Context) error {
 		Region:            n.o.Region,
 		Session:           w.sessions,
 		Policy:            w.gateway,
+		Rulesets:          w.policy,
 		Placer:            w.placer,
 		Files:             w.files,
 		FilePolicy:        w.gateway,

@@ -37,6 +37,7 @@ type Cursor struct {
 	at              uint64 // offset in the topic's stream, valid if live
 	live            bool
 	forPeer         bool // the reader is the organisation that the run comes from
+	filter          Filter
 	ended           bool
 	close           sync.Once
 }
@@ -53,18 +54,24 @@ func (c *Cursor) Close() { c.close.Do(func() { c.hub.unsubscribe(c.topic) }) }
 // Poll returns what is available now, possibly nothing. It doesn't wait for events.
 func (c *Cursor) Poll(ctx context.Context) (Batch, error) {
 	b, err := c.poll(ctx)
-	return c.shown(b), err
+	if err != nil {
+		return Batch{}, err
+	}
+	return c.shown(ctx, b)
 }
 
 // shown is b as c's reader gets it: another organisation the stored bytes but for what is ours to know, and a client frames that
 // every reader of streams divides into the same lines.
-func (c *Cursor) shown(b Batch) Batch {
+func (c *Cursor) shown(ctx context.Context, b Batch) (_ Batch, err error) {
 	if c.forPeer {
 		b.Frames = framesForPeer(b.Frames, c.hub.organization)
 	} else {
 		b.Frames = sse.EscapeBreaks(b.Frames)
 	}
-	return b
+	if c.filter != nil && len(b.Frames) > 0 {
+		b.Frames, err = c.filter(ctx, b.Frames)
+	}
+	return b, err
 }
 
 func (c *Cursor) poll(ctx context.Context) (Batch, error) {
@@ -84,16 +91,21 @@ func (c *Cursor) poll(ctx context.Context) (Batch, error) {
 // ended and the reader has received everything, it returns at once with Final set and no frames.
 func (c *Cursor) Next(ctx context.Context) (Batch, error) {
 	b, quiet, err := c.next(ctx, c.hub.heartbeat)
-	if quiet {
-		b = Batch{Frames: []byte(Heartbeat), Last: c.last}
+	if err != nil {
+		return Batch{}, err
 	}
-	return c.shown(b), err
+	if quiet {
+		return Batch{Frames: []byte(Heartbeat), Last: c.last}, nil
+	}
+	return c.shown(ctx, b)
 }
 
 // Within is like Next, but waits for at most d (0 means forever) and then returns quiet = true instead of a heartbeat.
 func (c *Cursor) Within(ctx context.Context, d time.Duration) (b Batch, quiet bool, err error) {
-	b, quiet, err = c.next(ctx, d)
-	return c.shown(b), quiet, err
+	if b, quiet, err = c.next(ctx, d); err == nil {
+		b, err = c.shown(ctx, b)
+	}
+	return b, quiet, err
 }
 
 func (c *Cursor) next(ctx context.Context, patience time.Duration) (b Batch, quiet bool, err error) {

@@ -24,6 +24,8 @@ type DryRun struct {
 type Decision struct {
 	Target  string  `json:"target"` // a stack_id; "" if no place is suitable
 	RouteID *string `json:"route_id"`
+	// Redact is the ruleset that would redact what is sent to another organisation.
+	Redact string `json:"redact,omitempty"`
 }
 
 // Candidate is one place where a run could go, with the reasons for or against it.
@@ -81,6 +83,10 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 	if err != nil {
 		return nil, err
 	}
+	if s.rulesets != nil && !local && out.Decision.Target != "" {
+		out.PolicyOutcome, err = s.dryRunOutbound(ctx, args, &req, out.Decision.Redact)
+		return out, err
+	}
 	if s.policy != nil {
 		auth := *by.Auth
 		auth.PolicyContext = args.PolicyContext
@@ -115,7 +121,7 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, 
 	if err != nil && !nowhere {
 		return false, err
 	}
-	out.Candidates = placed.Candidates
+	out.Candidates, out.Decision.Redact = placed.Candidates, placed.Redact
 	if placed.RouteID != "" {
 		out.Decision.RouteID = &placed.RouteID
 	}

@@ -14,6 +14,7 @@ import (
 
 // Files reads uploaded files, and receives those of other organisations. A file.Service is one.
 type Files interface {
+	model.Files
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)
 	Load(ctx context.Context, tenantID, fileID string) ([]byte, error)
 	Piece(ctx context.Context, tenantID, fileID string, n int) ([]byte, error)

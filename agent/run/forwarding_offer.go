@@ -106,6 +106,8 @@ type offerArgs struct {
 	EventID string `json:"event_id"`
 	Target  int    `json:"target"`
 	StackID string `json:"stack_id"` // the node that is asked, if it isn't the one that the target names
+	// Redaction is how this offer's request is redacted, or nil.
+	Redaction *Redaction `json:"redaction,omitempty"`
 }
 
 // evalOffer records that a run is about to be sent to a target, or queues the run here if this cluster is the target. A retry is
@@ -129,6 +131,7 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		} else if err != nil {
 			return err
 		}
+		f.Redaction = a.Redaction
 		if err := f.offer(tx, st, a.EventID); err != nil {
 			return err
 		}
@@ -253,10 +256,10 @@ type giveUpArgs struct {
 }
 
 // evalGiveUp ends a run whose peer is lost or no longer trustworthy. Whatever that peer reports later does not count. A run that was to be canceled ends
-// as canceled.
+// as canceled. A held run has no peer to lose, but may fail because it must not be sent.
 func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
 	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
-		if f.Phase == Held || f.Attempt != a.Attempt {
+		if f.Phase == Held && a.Failure == nil || f.Attempt != a.Attempt {
 			return f.errPhase()
 		}
 		f.Attempt++

@@ -132,9 +132,15 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 }
 
 // Offer records that a run is about to be sent to the target with this index, at its node stackID ("" for the one that the target
-// names). Send nothing before Offer has returned. Retrying with the same offerID is harmless.
+// names). Send nothing before Offer has returned. Retrying with the same offerID is harmless. If the tenant's policy
+// doesn't let the run leave, Offer fails the run instead.
 func (s *Service) Offer(ctx context.Context, l Lease, target int, stackID, offerID string) error {
-	_, _, err := s.commands.offer.Do(ctx, s.store, "", offerArgs{Lease: l, EventID: offerID, Target: target, StackID: stackID})
+	redaction, failed, err := s.screenHeld(ctx, l)
+	if err != nil || failed {
+		return err
+	}
+	args := offerArgs{Lease: l, EventID: offerID, Target: target, StackID: stackID, Redaction: redaction}
+	_, _, err = s.commands.offer.Do(ctx, s.store, "", args)
 	return err
 }
 

@@ -47,6 +47,8 @@ type Inbound struct {
 	// Budget and MaxRunCostUSD are the grant's limits on cost; nil means no limit.
 	Budget        *quota.GrantBudget `json:"budget,omitempty"`
 	MaxRunCostUSD *float64           `json:"max_run_cost_usd,omitempty"`
+	// Withheld says that the origin doesn't see the host's work, whatever the grant says later.
+	Withheld bool `json:"withheld,omitempty"`
 	// FinalAck says that the origin will report how the run ended there (Commands.Conclude).
 	FinalAck bool `json:"final_ack,omitempty"`
 	// Waiting says that the run may wait for calls here: its origin knows what that means, and all members of this cluster do.
@@ -83,6 +85,8 @@ type inboundRecord struct {
 	Hash string `json:"hash"`
 	// Terms are those of the offer under which the run was accepted; nil if there was none.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// Withheld is Inbound.Withheld.
+	Withheld bool `json:"withheld,omitempty"`
 	// Superseded says that the run's end here is not its end at the origin.
 	Superseded bool `json:"superseded,omitempty"`
 	// Hops is how many more organisations the run could cross when it arrived.

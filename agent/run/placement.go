@@ -98,6 +98,8 @@ type Placed struct {
 	RouteID string
 	// MaxHops is the default of this cluster's agent, if it has one and the request has none.
 	MaxHops *int
+	// Redact is the ruleset that the route redacts with, if the run goes to another organisation.
+	Redact string
 	// Candidates explain the choice: every place that was considered, the chosen one first. They are omitted if the run stays
 	// here because no route says otherwise, unless Placing.Explain is set.
 	Candidates []Candidate
@@ -144,7 +146,7 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 		return nil
 	}
 	a.Forwarding = &Forwarding{
-		Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Given: a.Given,
+		Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact, Given: a.Given,
 	}
 	a.Forwarding.forwardHops(&meta.Constraints, &asked, placed)
 	if err := s.agreeToWait(ctx, a.Forwarding, meta.MultiHopWaiting); err != nil {
@@ -153,7 +155,7 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 	if s.session != nil {
 		a.Session = s.session.ID() // a relay occupies no worker
 	}
-	if placed.Live && a.Session != "" {
+	if placed.Live && a.Session != "" && s.mayOfferAtOnce(ctx, a) {
 		a.OfferID = id.New(id.Event)
 	}
 	return nil

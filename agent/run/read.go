@@ -37,6 +37,9 @@ func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runI
 		e := s.ErrorForPeer(&fault.Error{Code: fault.Code(out.Error.Code), Message: out.Error.Message, Details: out.Error.Details})
 		out.Error = &Error{Code: out.Error.Code, Message: e.Message, Retryable: out.Error.Retryable, Details: e.Details}
 	}
+	if err == nil {
+		err = s.withholdRun(ctx, index, out)
+	}
 	return out, index, err
 }
 

@@ -123,6 +123,9 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	if err := r.validate(needs); err != nil {
 		return nil, err
 	}
+	if err := s.screenOutcome(ctx, k, needs, &r); err != nil {
+		return nil, err
+	}
 	if r.Output != nil {
 		var line bytes.Buffer
 		if err := json.Compact(&line, r.Output); err != nil {

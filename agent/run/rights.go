@@ -20,10 +20,12 @@ type Principals interface {
 
 // Peerings looks up the rights of other organisations.
 type Peerings interface {
-	// Prefix returns the store prefix under which they change.
+	// Prefix returns the store prefix under which they are stored, each at its id.
 	Prefix() string
 	// Limit returns how many runs of from may have a slot in a tenant, as quota.GrantUsage has it.
 	Limit(r storage.Reader, from *Origin, tenantID string) (int64, error)
+	// Disclosure returns what from may see of its runs in a tenant. Without a grant, they are withheld.
+	Disclosure(r storage.Reader, from *Origin, tenantID string) (Disclosure, error)
 	// Revoked reports whether a peering has ended for good.
 	Revoked(r storage.Reader, peeringID string) (bool, error)
 	// Renew returns auth with the rights that the grant still gives a run of agentID, or

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 )
@@ -40,6 +41,8 @@ type Options struct {
 	Policy Policy
 	// FilePolicy, if set, is applied to the files of other organisations before their runs are accepted.
 	FilePolicy FilePolicy
+	// Rulesets, if set, are applied to everything that is sent to another organisation.
+	Rulesets *policy.Engine
 	// Placer, if set, decides where a run goes. Without one, every run stays in this cluster.
 	Placer Placer
 	// Files, if set, describes the files that messages name. Without it, messages can't name any.
@@ -71,6 +74,7 @@ type Service struct {
 	region     string
 	session    Session
 	policy     Policy
+	rulesets   *policy.Engine
 	placer     Placer
 	files      Files
 	filePolicy FilePolicy
@@ -99,7 +103,7 @@ func New(o Options) *Service {
 	s := &Service{
 		store: o.Store, commands: o.Commands, stackID: o.StackID, org: o.Organization, region: o.Region,
 		session: o.Session, policy: o.Policy, placer: o.Placer, files: o.Files, answers: o.CheckAnswer, schemas: o.CheckOutputSchema, log: o.Logger, reconciler: newReconciler(&o),
-		fetches: newFetches(o.Store), principals: o.Principals, peerings: o.Peerings,
+		fetches: newFetches(o.Store), rulesets: o.Rulesets, principals: o.Principals, peerings: o.Peerings,
 	}
 	s.filePolicy, s.values = o.FilePolicy, o.CheckValue
 	s.review = s.startReview()

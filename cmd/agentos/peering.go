@@ -217,6 +217,7 @@ func grantRows(t *table, who, as string, grants []client.Grant) {
 	}
 	for i := range grants {
 		t.row(who, fmt.Sprintf(as, grants[i].TenantID, grants[i].LocalTenantID)+grantTerms(&grants[i]))
+		t.row(strings.Replace(who, "may", "see", 1), journalExposure(&grants[i]))
 	}
 }
 

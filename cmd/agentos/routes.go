@@ -45,6 +45,9 @@ func routeRows(t *table, v *client.Route) {
 	for _, target := range v.Targets {
 		t.row("leads to", targets([]client.RouteTarget{target}))
 	}
+	if leavesCluster(v) {
+		t.row("peers get", "input, history, answers and files, "+redactionExposure(v.Redact))
+	}
 	t.row("lost after", lostAfter(v.LostAfterMS))
 	t.row("on lost", v.OnLost)
 	t.row("updated", v.UpdatedAt)
@@ -134,6 +137,7 @@ of weight 0 takes only what no other can.`,
 				err = routes.show(a, c, put)
 				if err == nil {
 					a.warnOfRoute(cmd.Context(), c, put)
+					a.warnOfRedaction(cmd.Context(), c, put.Redact)
 				}
 				return err
 			})

@@ -51,6 +51,7 @@ chosen; others that pass every check are tried after it.`,
 				if err != nil {
 					return err
 				}
+				defer a.warnOfRedaction(cmd.Context(), c, e.Decision.Redact)
 				return a.printExplanation(c, e)
 			})
 		},
@@ -92,10 +93,12 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 		}
 		groupRows(head, e.Candidates)
 		head.row("by route", route)
+		redactionRow(head, e.Candidates, e.Decision.Redact)
 		return head.flush()
 	}
 	head.row("goes to", target)
 	head.row("by route", route)
+	redactionRow(head, e.Candidates, e.Decision.Redact)
 	if err := head.flush(); err != nil {
 		return err
 	}

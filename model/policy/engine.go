@@ -33,6 +33,15 @@ func New(o Options) *Engine {
 
 // Rules implements model.Policy.
 func (e *Engine) Rules(ctx context.Context, tenantID, policyID string) (model.Rules, error) {
+	rules, err := e.Compiled(ctx, tenantID, policyID)
+	if err != nil {
+		return nil, err
+	}
+	return rules, nil
+}
+
+// Compiled returns one of a tenant's rulesets, or fault.NotFound. "" names the default one.
+func (e *Engine) Compiled(ctx context.Context, tenantID, policyID string) (*Rules, error) {
 	if policyID == "" || policyID == DefaultID {
 		return e.base, nil
 	}

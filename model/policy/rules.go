@@ -11,6 +11,7 @@ import (
 // Rules is a compiled ruleset. It implements model.Rules and is safe for concurrent use.
 type Rules struct {
 	id      string
+	source  Ruleset
 	in, out compiled
 	limits  Limits
 	// noFiles refuses calls with images and PDFs.

@@ -99,7 +99,7 @@ func Compile(r Ruleset) (*Rules, error) {
 	if !id.Valid(r.ID) {
 		return nil, fault.Invalid("policy_id", "A policy_id has 1 to %d characters of A-Z a-z 0-9 . _ -.", id.MaxLen)
 	}
-	rules := &Rules{id: r.ID, limits: r.Limits, reportOnly: r.ReportOnly}
+	rules := &Rules{id: r.ID, source: r, limits: r.Limits, reportOnly: r.ReportOnly}
 	if r.Limits.MaxInputTokens < 0 || r.Limits.MaxOutputTokens < 0 {
 		return nil, fault.Invalid("limits", "A token limit must not be negative; 0 sets none.")
 	}

@@ -124,6 +124,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 	in.MaxRuns = grant.MaxRuns()
 	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
 	in.Budget, in.MaxRunCostUSD = grant.Budget(), grant.MaxRunCost()
+	in.Withheld = grant.Withholds()
 	return c.runs.Accept(tx, *in)
 }
 

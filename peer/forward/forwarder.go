@@ -18,6 +18,7 @@ import (
 // Runs is the store of runs, as used by a relay.
 type Runs interface {
 	LoadForward(ctx context.Context, l run.Lease) (*run.Forward, error)
+	Screen(ctx context.Context, l run.Lease) (failed bool, err error)
 	Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string) error
 	Withdraw(ctx context.Context, l run.Lease, attempt uint64, why run.Refusal) error
 	Relay(ctx context.Context, r run.Relay) (last uint64, err error)

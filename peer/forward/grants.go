@@ -1,6 +1,8 @@
 package forward
 
 import (
+	"slices"
+
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
@@ -23,6 +25,19 @@ func (Grants) Limit(r storage.Reader, from *run.Origin, tenantID string) (int64,
 		return 0, nil
 	}
 	return p.RunLimit(from.TenantID, tenantID), err
+}
+
+// Disclosure implements run.Peerings.
+func (Grants) Disclosure(r storage.Reader, from *run.Origin, tenantID string) (run.Disclosure, error) {
+	p, err := registry.GetPeering(r, from.PeeringID)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return run.Disclosure{}, err
+	}
+	grant, ok := p.Export(from.TenantID)
+	if !ok || grant.LocalTenantID != tenantID {
+		return run.Disclosure{Withheld: true}, nil
+	}
+	return run.Disclosure{Withheld: grant.Withholds(), Approves: slices.Contains(grant.Scopes, tenancy.CallsApprove)}, nil
 }
 
 // Revoked implements run.Peerings.

@@ -30,6 +30,12 @@ func (c *Commands) evalResolve(tx storage.Tx, a resolveArgs) (run.Call, error) {
 
 // Resolve gives a call of a run its outcome, at the request of the peer that forwarded the run. by must own the run (Owns).
 func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
+	call, index, err := e.resolve(ctx, by, runID, callID, r, correlationID)
+	call, err = e.o.Runs.ResolvedForPeer(ctx, by.Auth.TenantID, runID, call, err)
+	return call, index, err
+}
+
+func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
 	lifted, err := e.o.Runs.FindLifted(ctx, by.Auth.TenantID, runID, callID)
 	if err != nil {
 		return nil, 0, err

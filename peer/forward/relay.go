@@ -206,6 +206,11 @@ func (r *relay) offer() error {
 	}
 	changed := r.f.peersChanged()
 	target, peer, ok := r.choose()
+	if !ok && r.tries == 0 {
+		if err := r.screen(); err != nil {
+			return err
+		}
+	}
 	if !ok {
 		r.tries++
 		return r.idle(changed, longPause)
@@ -223,6 +228,19 @@ func (r *relay) offer() error {
 	}
 	r.outstanding, r.lastSeen = 0, r.f.o.Now()
 	return r.load()
+}
+
+// screen returns errDone if the run has failed because it must not be sent. Such a run doesn't wait for a peer.
+func (r *relay) screen() error {
+	failed := false
+	err := r.store(func() (err error) {
+		failed, err = r.f.o.Runs.Screen(r.ctx, r.lease)
+		return err
+	})
+	if err == nil && failed {
+		return errDone
+	}
+	return err
 }
 
 // choose returns the next target that has a node that can be asked, starting with the current target.

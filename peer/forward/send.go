@@ -128,9 +128,13 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 		return nil, err
 	}
 	it := r.it
+	out, err := it.Outbound()
+	if err != nil {
+		return nil, err
+	}
 	wanted, err := storage.Encode(RunRequest{
-		AgentID: it.AgentID, Input: it.Input, Context: it.ForwardedContext(), Tooling: it.Request.Tooling, Options: it.Options(),
-		OutputSchema: it.Request.OutputSchema, IdempotencyKey: it.Request.IdempotencyKey,
+		AgentID: it.AgentID, Input: out.Input, Context: out.Context, Tooling: it.Request.Tooling, Options: it.Options(),
+		OutputSchema: out.OutputSchema, IdempotencyKey: it.Request.IdempotencyKey,
 	})
 	if err != nil {
 		return nil, err

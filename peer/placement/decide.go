@@ -198,6 +198,9 @@ func (d *decision) placed() *run.Placed {
 			p.Live = o.idle < 2
 		}
 	}
+	if d.route != nil && len(p.Targets) > 0 {
+		p.Redact = d.route.Redact
+	}
 	return p
 }
 

@@ -1,0 +1,144 @@
+package run
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+)
+
+// Disclosure is what a grant lets the origin of a run see.
+type Disclosure struct {
+	// Withheld hides the host's work.
+	Withheld bool
+	// Approves says that the origin may approve calls, and so has to see them.
+	Approves bool
+}
+
+// originView decides what the origin of one run sees of it. The journal here is always complete;
+// withhold.go reduces it on the way out.
+type originView struct {
+	s *Service
+	keys
+	inbound *inboundRecord // nil until the first refresh
+	// grant is the grant's present setting. It was read from the stored record peering.
+	grant   Disclosure
+	peering []byte
+}
+
+// refresh reads the grant again if its peering has changed, and reports whether the run is
+// withheld: by the grant at its arrival, or by the present one.
+func (v *originView) refresh(r storage.Reader) (withheld bool, err error) {
+	if v.inbound == nil {
+		if v.inbound, err = readInbound(r, v.keys); err != nil {
+			return false, err
+		}
+	}
+	if peerings := v.s.peerings; peerings != nil {
+		raw, err := r.Get(peerings.Prefix() + v.inbound.PeeringID)
+		if err != nil {
+			return false, err
+		}
+		if raw == nil || !bytes.Equal(raw, v.peering) {
+			if v.grant, err = peerings.Disclosure(r, &v.inbound.Origin, v.tenantID); err != nil {
+				return false, err
+			}
+			v.peering = bytes.Clone(raw)
+		}
+	}
+	return v.inbound.Withheld || v.grant.Withheld, nil
+}
+
+// withholding returns how to reduce the run for its origin, or nil if the origin sees all of it.
+// The result is valid as long as r.
+func (v *originView) withholding(r storage.Reader) (*withholding, error) {
+	if withheld, err := v.refresh(r); err != nil || !withheld {
+		return nil, err
+	}
+	st, err := readState(r, v.keys)
+	if err != nil {
+		return nil, err
+	}
+	w := &withholding{
+		r: r, st: st, organization: v.s.org, stackID: v.s.stackID, origin: &v.inbound.Origin, approves: v.grant.Approves,
+	}
+	if w.approves && st.Remote.out() { // the next organisation has to allow it too
+		f, err := readForwarding(r, v.keys)
+		if err != nil {
+			return nil, err
+		}
+		w.approves = f.Target().Approving
+	}
+	return w, nil
+}
+
+// withhold calls reduce if the run is withheld from its origin.
+func (v *originView) withhold(ctx context.Context, read storage.Read, reduce func(*withholding) error) error {
+	return v.s.store.View(ctx, read, func(r storage.Snapshot) error {
+		w, err := v.withholding(r)
+		if err != nil || w == nil {
+			return err
+		}
+		return reduce(w)
+	})
+}
+
+// OriginFilter returns the filter for a stream of a run's events to the organisation that it came
+// from. A change of the grant applies from the next event on.
+func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
+	view := &originView{s: s, keys: keys{tenantID, runID}}
+	return func(ctx context.Context, frames []byte) ([]byte, error) {
+		// This node's copy is at least as new as the frames.
+		err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) (err error) {
+			frames, err = event.ReplacePayloads(frames, w.payload)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		return frames, nil
+	}
+}
+
+// withholdRun reduces a run that its origin reads, if it is withheld. index is that of the read.
+func (s *Service) withholdRun(ctx context.Context, index uint64, out *Run) error {
+	if out.Placement.ForwardedFrom == "" {
+		return nil
+	}
+	view := originView{s: s, keys: keys{out.TenantID, out.ID}}
+	return view.withhold(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(w *withholding) error {
+		w.run(out)
+		return nil
+	})
+}
+
+// ResolvedForPeer returns what the origin of a run may see of the result of resolving a call. A
+// repeated approval would otherwise return what has become of the call since, and a conflict would
+// name who else has resolved it.
+func (s *Service) ResolvedForPeer(ctx context.Context, tenantID, runID string, c *Call, refused error) (*Call, error) {
+	view := originView{s: s, keys: keys{tenantID, runID}}
+	err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) error {
+		if fault.Is(refused, fault.Conflict) {
+			refused = fault.New(fault.Conflict, "The call doesn't wait for this outcome; the run's events say how it has ended.")
+		}
+		if refused != nil {
+			return nil
+		}
+		resolved := c.Resolved
+		c = &Call{
+			ID: c.ID, ToolID: withheldTool, Needs: c.Needs, RunID: c.RunID, AgentID: c.AgentID,
+			Input: json.RawMessage("{}"), RequestedAt: c.RequestedAt,
+		}
+		if resolved != nil && w.byOrigin(resolved.By) {
+			c.Resolved = resolved
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, refused
+}

@@ -1,0 +1,264 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/storage"
+)
+
+// Everything that leaves for another organisation is checked against the tenant's deny rules. A
+// run is checked before each offer, while no peer can have it, and the outcome of a call when
+// somebody gives it. Redaction is in outbound_redact.go.
+
+// outboundRules are the rulesets that apply to what a run sends to another organisation.
+type outboundRules struct {
+	blocking []*policy.Rules
+	// redacting is the route's ruleset, or nil. pseudonymKey is set with it.
+	redacting    *policy.Rules
+	pseudonymKey string
+}
+
+func (o *outboundRules) empty() bool { return len(o.blocking) == 0 && o.redacting == nil }
+
+// outboundRules returns the tenant's default ruleset, that of the local agent with this id if there
+// is one, and the ruleset named redact. The error is fault.NotFound if one of them doesn't exist.
+func (s *Service) outboundRules(ctx context.Context, tenantID, agentID, redact string) (*outboundRules, error) {
+	o := new(outboundRules)
+	if s.rulesets == nil {
+		return o, nil
+	}
+	ids := []string{redact}
+	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
+		tenant, err := s.commands.tenants.Tenant(r, tenantID)
+		if err != nil {
+			return err
+		}
+		if ids = append(ids, tenant.DefaultPolicyID); redact != "" {
+			o.pseudonymKey = pseudonymKey(tenant)
+		}
+		local, err := s.commands.agents.Agent(r, tenantID, agentID)
+		if err == nil {
+			ids = append(ids, local.PolicyID)
+		} else if !fault.Is(err, fault.NotFound) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(ids)
+	for _, policyID := range slices.Compact(ids) {
+		if policyID == "" {
+			continue
+		}
+		rules, err := s.rulesets.Compiled(ctx, tenantID, policyID)
+		if fault.Is(err, fault.NotFound) {
+			err = fault.New(fault.NotFound, "There is no policy %q; without its rules nothing is sent to another organisation.", policyID).
+				With("policy_id", policyID)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if rules.Blocks() {
+			o.blocking = append(o.blocking, rules)
+		}
+		if policyID == redact {
+			o.redacting = rules
+		}
+	}
+	return o, nil
+}
+
+// check returns fault.PolicyBlocked if a deny rule matches. what names the content, for the message.
+func (o *outboundRules) check(what string, texts []string, documents ...json.RawMessage) error {
+	for _, rules := range o.blocking {
+		if err := rules.CheckOutbound(texts, documents...); err != nil {
+			err.Message = "Nothing was sent to the other organisation, because of " + what + ". " + err.Message
+			return err
+		}
+	}
+	return nil
+}
+
+// screenRun returns fault.PolicyBlocked if the rules deny any part of the request for f.
+func (s *Service) screenRun(ctx context.Context, o *outboundRules, f *Forward) error {
+	if len(o.blocking) == 0 {
+		return nil
+	}
+	c, p := &f.Request.Context, &f.Auth.PolicyContext
+	metadata, err := json.Marshal(c.Metadata)
+	if err != nil {
+		return err
+	}
+	described := slices.Concat(
+		[]string{c.Locale, c.Timezone, c.Channel, c.UserID, c.SessionID, p.Purpose}, p.ConsentTags,
+		slices.Sorted(maps.Keys(c.Labels)), slices.Sorted(maps.Values(c.Labels)),
+	)
+	earlier := Input{Messages: f.Input.Messages[:f.earlierMessages()]}
+	err = cmp.Or(
+		o.check("the input", f.Request.Input.texts()),
+		o.check("an earlier turn of the conversation", earlier.texts()),
+		o.check("the run's context", described, metadata),
+		o.check("the output schema", nil, f.Request.OutputSchema),
+	)
+	if err != nil {
+		return err
+	}
+	for _, fileID := range f.Input.fileIDs() {
+		// A deleted file isn't sent, so there is nothing to check.
+		if err := s.screenFile(ctx, o, f.TenantID, fileID); err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+// earlierMessages returns how many messages of f.Input come from earlier turns of the conversation.
+func (f *Forward) earlierMessages() int {
+	return max(len(f.Input.Messages)-max(len(f.Request.Input.Messages), 1), 0)
+}
+
+// texts returns the text of the input, or that of each of its messages.
+func (in *Input) texts() []string {
+	if len(in.Messages) == 0 {
+		return []string{in.Text}
+	}
+	texts := make([]string, len(in.Messages))
+	for i := range in.Messages {
+		texts[i] = in.Messages[i].text()
+	}
+	return texts
+}
+
+// screenFile checks a file's name and text. Rules can't read images and PDFs, so a ruleset says
+// whether those may pass at all.
+func (s *Service) screenFile(ctx context.Context, o *outboundRules, tenantID, fileID string) error {
+	f, err := s.files.Describe(ctx, tenantID, fileID)
+	if err != nil {
+		return err
+	}
+	if f.Input() == "" {
+		if f.Data, err = s.files.Load(ctx, tenantID, fileID); err != nil {
+			return err
+		}
+	} else {
+		for _, rules := range o.blocking {
+			if _, err := rules.Files(); err != nil {
+				return err
+			}
+		}
+	}
+	return o.check("the file "+fileID, []string{f.Name, string(f.Data)})
+}
+
+// mayOfferAtOnce reports whether no rule applies to a new run, so that it can be offered by the
+// command that creates it. Otherwise its relay screens it first.
+func (s *Service) mayOfferAtOnce(ctx context.Context, a *createArgs) bool {
+	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, a.Forwarding.Redact)
+	return err == nil && o.empty()
+}
+
+// Screen fails a held run if the tenant's policy doesn't let it leave, and reports whether it has.
+// Offer does the same; Screen is for a run that can't be offered yet.
+func (s *Service) Screen(ctx context.Context, l Lease) (failed bool, err error) {
+	_, failed, err = s.screenHeld(ctx, l)
+	return failed, err
+}
+
+// screenHeld is Screen. It also returns the redaction to record with the offer, or nil.
+func (s *Service) screenHeld(ctx context.Context, l Lease) (_ *Redaction, failed bool, err error) {
+	if s.rulesets == nil {
+		return nil, false, nil
+	}
+	f, err := s.LoadForward(ctx, l)
+	if err != nil {
+		return nil, false, err
+	}
+	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.Redact)
+	if err == nil {
+		err = s.screenRun(ctx, o, f)
+	}
+	switch {
+	case fault.Is(err, fault.PolicyBlocked), fault.Is(err, fault.NotFound):
+		return nil, true, s.GiveUp(ctx, l, f.Attempt, fault.Of(err))
+	case err != nil || o.redacting == nil:
+		return nil, false, err
+	}
+	return &Redaction{Ruleset: *o.redacting.Ruleset(), PseudonymKey: o.pseudonymKey}, false, nil
+}
+
+// screenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
+func (s *Service) screenOutcome(ctx context.Context, k keys, needs Needs, r *Resolve) error {
+	var st *state
+	var f *Forwarding
+	err := storage.Find(ctx, s.store, storage.Read{}, func(v storage.Snapshot) (err error) {
+		if st, err = readState(v, k); err == nil && st.Remote.out() {
+			f, err = readForwarding(v, k)
+		}
+		return err
+	})
+	if err != nil || f == nil {
+		return err
+	}
+	o, err := s.outboundRules(ctx, k.tenantID, st.AgentID, f.Redact)
+	if err != nil {
+		return err
+	}
+	texts := []string{r.Reason}
+	if r.Error != nil {
+		texts = append(texts, r.Error.Code, r.Error.Message)
+	}
+	if err := o.check("the call's outcome", texts, r.Output); err != nil || o.redacting == nil {
+		return err
+	}
+	r.redact(o.redacting)
+	return r.validate(needs) // replacements can be longer than the originals
+}
+
+// dryRunOutbound returns what the policy would do to a run that goes to another organisation.
+func (s *Service) dryRunOutbound(ctx context.Context, a *createArgs, req *Request, redact string) (*model.PolicyOutcome, error) {
+	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, redact)
+	if err != nil {
+		return nil, err
+	}
+	f := new(Forward)
+	f.TenantID, f.Request, f.Input, f.Auth.PolicyContext = a.TenantID, *req, req.Input, a.PolicyContext
+	if a.Conversation != nil {
+		if f.Input, err = s.nextTurnInput(ctx, a, &req.Input); err != nil {
+			return nil, err
+		}
+	}
+	outcome := model.PolicyOutcome{Decision: model.Allowed, Reasons: []string{}, Redactions: []model.Redaction{}}
+	switch err = s.screenRun(ctx, o, f); {
+	case fault.Is(err, fault.PolicyBlocked):
+		outcome.Reasons, _ = fault.Of(err).Details["reasons"].([]string)
+		outcome.Decision, err = model.Blocked, nil
+	case err == nil && o.redacting != nil:
+		_, outcome, err = o.redacting.Texts([]string{req.Input.Text}, "content.text")
+	}
+	return &outcome, err
+}
+
+// nextTurnInput returns what an executor would get as the input of a conversation's next turn.
+func (s *Service) nextTurnInput(ctx context.Context, a *createArgs, in *Input) (Input, error) {
+	var before History
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		c, err := readConversation(r, a.TenantID, a.Conversation.ID)
+		if err != nil || c == nil {
+			return err
+		}
+		next := state{keys: keys{tenantID: a.TenantID}}
+		next.Previous = c.LastRunID
+		before, err = next.history(r, a.PolicyContext, maxMessageBytes)
+		return err
+	})
+	return in.After(before.Messages), err
+}

@@ -1,0 +1,257 @@
+package run
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+)
+
+// The placeholders for withheld names. Released origins require a name, and a valid tool id.
+const (
+	withheldName = "withheld"
+	withheldTool = "tool.withheld"
+)
+
+// withholding reduces a run to what its origin may see if the host's work is withheld. Payloads
+// are built anew from the members that may pass, so a member that is added later, here or by an
+// organisation further along, stays hidden until it is copied here.
+type withholding struct {
+	r            storage.Reader
+	st           *state
+	organization string // ours
+	stackID      string // this node's, which stands for that of a supplier
+	origin       *Origin
+	approves     bool // the origin may approve calls
+}
+
+// decodePayload decodes what it can. A payload from another organisation may have members of other
+// types; those stay zero.
+func decodePayload[T any](v *event.View) (p T) {
+	_ = json.Unmarshal(v.Payload, &p)
+	return p
+}
+
+// payload returns the payload that the origin gets for an event.
+func (w *withholding) payload(v *event.View) (json.RawMessage, error) {
+	var reduced any
+	var err error
+	switch t := event.Type(v.Type); {
+	case t == event.RunCreated:
+		return event.Created(), nil
+	case t == event.RunWaiting:
+		reduced, err = w.waiting(v)
+	case t.Final():
+		reduced = w.final(v)
+	case strings.HasPrefix(string(t), "agentos.tool.call."):
+		reduced = w.toolCall(v)
+	default:
+		reduced = w.progress(v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	raw, err := payload.Encode(reduced)
+	if err != nil || raw[0] != '{' { // a type of event that isn't handled below
+		return json.RawMessage(`{"withheld":true}`), err
+	}
+	return append(raw[:len(raw)-1], `,"withheld":true}`...), nil
+}
+
+// progress reduces the events about attempts, steps and model calls.
+func (w *withholding) progress(v *event.View) any {
+	switch event.Type(v.Type) {
+	case event.RunStarted:
+		p := decodePayload[payload.RunStarted](v)
+		if w.st.Remote.out() {
+			p.StackID = w.stackID
+		}
+		return payload.RunStarted{Status: p.Status, StackID: p.StackID, Attempt: p.Attempt, HistoryDropped: p.HistoryDropped}
+	case event.RunForwarded: // the host's suppliers are part of its work
+		return payload.RunForwarded{StackID: withheldName, Organization: withheldName, RemoteRunID: w.st.runID}
+	case event.CancelRequested:
+		return payload.CancelRequested{By: w.optionalPrincipal(decodePayload[payload.CancelRequested](v).By)}
+	case event.StepStarted:
+		return payload.StepStarted{Kind: decodePayload[payload.StepStarted](v).Kind, Name: withheldName}
+	case event.StepCompleted:
+		p := decodePayload[payload.StepCompleted](v)
+		return payload.StepCompleted{Status: p.Status, DurationMS: p.DurationMS}
+	case event.ModelRequested:
+		return payload.ModelRequested{ModelRef: withheldName, Operation: decodePayload[payload.ModelRequested](v).Operation}
+	case event.ModelCompleted:
+		p := decodePayload[payload.ModelCompleted](v)
+		return payload.ModelCompleted{
+			ModelRef: withheldName, Operation: p.Operation, Status: p.Status, Usage: *withoutCost(&p.Usage), LatencyMS: p.LatencyMS,
+			Error: w.error(p.Error), RetryInMS: p.RetryInMS, Lost: p.Lost,
+		}
+	}
+	return nil
+}
+
+// toolCall reduces the events about a tool call. What the origin's own people have said remains.
+func (w *withholding) toolCall(v *event.View) any {
+	switch event.Type(v.Type) {
+	case event.ToolCallRequested:
+		p := decodePayload[payload.ToolCallRequested](v)
+		return payload.ToolCallRequested{CallID: p.CallID, ToolID: withheldTool, Input: json.RawMessage("{}")}
+	case event.ToolCallDecided:
+		p := decodePayload[payload.ToolCallDecided](v)
+		out := payload.ToolCallDecided{CallID: p.CallID, Decision: p.Decision, By: w.principal(p.By)}
+		if w.byOrigin(string(p.By)) {
+			out.Reason = p.Reason
+		}
+		return out
+	case event.ToolCallAnswered:
+		p := decodePayload[payload.ToolCallAnswered](v)
+		out := payload.ToolCallAnswered{CallID: p.CallID, By: w.principal(p.By)}
+		if w.byOrigin(string(p.By)) {
+			out.Output = p.Output
+		}
+		return out
+	case event.ToolCallCompleted:
+		p := decodePayload[payload.ToolCallCompleted](v)
+		out := payload.ToolCallCompleted{
+			CallID: p.CallID, ToolID: withheldTool, Status: p.Status, DurationMS: p.DurationMS, Error: w.error(p.Error),
+		}
+		if w.byOrigin(string(p.By)) {
+			if out.By = p.By; p.ToolID == agent.Ask {
+				out.ToolID, out.Output = p.ToolID, p.Output
+			}
+		}
+		return out
+	}
+	return nil
+}
+
+// waiting reduces run.waiting. Calls that the origin may resolve get their input here, because the
+// model's answer, where the origin would look for it, is withheld.
+func (w *withholding) waiting(v *event.View) (out payload.RunWaiting, err error) {
+	then := *w.st
+	then.Sequence = v.Sequence
+	for _, c := range decodePayload[payload.RunWaiting](v).Calls {
+		shown := payload.WaitingCall{CallID: c.CallID, ToolID: withheldTool, Needs: c.Needs, Until: c.Until}
+		switch needs := Needs(c.Needs); {
+		case !w.resolvable(needs):
+		case len(c.Input) == 0:
+			shown.ToolID = c.ToolID
+			if shown.Input, err = then.argumentsOf(w.r, c.CallID); err != nil {
+				return out, err
+			}
+		case needs == NeedsAnswer: // a tool's question doesn't have to name the tool
+			shown.ToolID, shown.Input = agent.Ask, c.Input
+		default:
+			shown.ToolID, shown.Input = c.ToolID, c.Input
+		}
+		out.Calls = append(out.Calls, shown)
+	}
+	return out, nil
+}
+
+// resolvable reports whether the origin may give the outcome of a call.
+func (w *withholding) resolvable(needs Needs) bool {
+	return needs == NeedsAnswer || needs == NeedsApproval && w.approves
+}
+
+// finalPayload has the members of all three final events.
+type finalPayload struct {
+	Status         string          `json:"status"`
+	Output         json.RawMessage `json:"output,omitempty"`
+	Error          *payload.Error  `json:"error,omitempty"`
+	By             *payload.Text   `json:"by,omitempty"`
+	TotalUsage     *payload.Usage  `json:"total_usage,omitempty"`
+	UnsettledUsage *payload.Usage  `json:"unsettled_usage,omitempty"`
+}
+
+// final reduces the event that ends a run.
+func (w *withholding) final(v *event.View) finalPayload {
+	p := decodePayload[finalPayload](v)
+	out := finalPayload{Status: p.Status, TotalUsage: withoutCost(p.TotalUsage), UnsettledUsage: withoutCost(p.UnsettledUsage)}
+	switch event.Type(v.Type) {
+	case event.RunCompleted:
+		out.Output = p.Output
+	case event.RunFailed:
+		out.Error = w.error(p.Error)
+	default:
+		out.By = cmp.Or(w.optionalPrincipal(p.By), new(payload.Text(withheldName)))
+	}
+	return out
+}
+
+// withoutCost leaves only the token counts of u, which may be nil.
+func withoutCost(u *payload.Usage) *payload.Usage {
+	if u != nil {
+		u.CostUSD = 0
+	}
+	return u
+}
+
+// error reduces an error to its code and the details that tell the origin what to do next.
+func (w *withholding) error(e *payload.Error) *payload.Error {
+	if e == nil || e.Details["reason"] == "run_limit" || e.Details["reason"] == "grant_budget" { // the figures are the origin's
+		return e
+	}
+	out := &payload.Error{Code: e.Code, Retryable: e.Retryable, Details: payload.Details{"peer": w.organization}}
+	if !out.Code.Known() { // tool workers choose their own codes
+		out.Code = fault.Internal
+	}
+	out.Message = payload.Text(w.organization + " reports the error " + string(out.Code) + " and withholds the details.")
+	if e.Uncertain() {
+		out.Details["outcome"] = "unknown"
+	}
+	for _, name := range []string{"resets_at", "timeout_ms"} {
+		if value, ok := e.Details[name]; ok {
+			out.Details[name] = value
+		}
+	}
+	return out
+}
+
+// byOrigin reports whether a principal is one of the origin's. Each further organisation that an
+// outcome passes through appends another trust domain.
+func (w *withholding) byOrigin(principal string) bool {
+	return slices.Contains(strings.Split(principal, "@")[1:], w.origin.TrustDomain)
+}
+
+func (w *withholding) principal(by payload.Text) payload.Text {
+	if w.byOrigin(string(by)) {
+		return by
+	}
+	return withheldName
+}
+
+func (w *withholding) optionalPrincipal(by *payload.Text) *payload.Text {
+	if by == nil {
+		return nil
+	}
+	return new(w.principal(*by))
+}
+
+// run reduces the run's record, which GetForPeer has already cleared of its family and bounds.
+func (w *withholding) run(r *Run) {
+	r.AgentRevision, r.Usage.CostUSD = 0, 0
+	p := r.Placement
+	if w.st.Remote.out() {
+		p.StackID = w.stackID
+	}
+	r.Placement = Placement{StackID: p.StackID, Organization: w.organization, ForwardedFrom: p.ForwardedFrom, Superseded: p.Superseded}
+	if e := r.Error; e != nil {
+		shown := w.error(&payload.Error{
+			Code: fault.Code(e.Code), Message: payload.Text(e.Message), Retryable: e.Retryable, Details: e.Details,
+		})
+		r.Error = &Error{Code: string(shown.Code), Message: string(shown.Message), Retryable: shown.Retryable, Details: shown.Details}
+	}
+	if r.Waiting == nil {
+		return
+	}
+	waiting := &Waiting{For: r.Waiting.For, Until: r.Waiting.Until}
+	for _, c := range r.Waiting.Calls { // the journal describes those that the origin may resolve
+		waiting.Calls = append(waiting.Calls, WaitingCall{ID: c.ID, ToolID: withheldTool, Needs: c.Needs, Until: c.Until})
+	}
+	r.Waiting = waiting
+}

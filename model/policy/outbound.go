@@ -1,0 +1,60 @@
+package policy
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// Content that is sent to another organisation is subject to the rules for input. Denying and
+// redacting are separate steps there, because a route may send content without redacting it.
+
+// Ruleset returns the data that r was compiled from. It is shared and must not be modified.
+func (r *Rules) Ruleset() *Ruleset { return &r.source }
+
+// Blocks reports whether CheckOutbound or Files can refuse anything.
+func (r *Rules) Blocks() bool {
+	return !r.reportOnly && (r.noFiles || slices.ContainsFunc(r.in.custom, (*expression).denies))
+}
+
+func (e *expression) denies() bool { return isDenial(e.name) }
+
+// CheckOutbound returns fault.PolicyBlocked if a deny rule matches one of the texts, or a string in
+// one of the JSON documents. Unlike in a model call, a match also counts inside something that the
+// ruleset would redact.
+func (r *Rules) CheckOutbound(texts []string, documents ...json.RawMessage) *fault.Error {
+	if !r.Blocks() {
+		return nil
+	}
+	deny := compiled{custom: slices.DeleteFunc(slices.Clone(r.in.custom), func(e *expression) bool { return !e.denies() })}
+	p := pass{rules: &deny}
+	for _, text := range texts {
+		p.text(text, noPath)
+	}
+	for _, document := range documents {
+		p.json(document, noPath)
+	}
+	if _, err := p.outcome(r.id); err != nil {
+		return fault.Of(err)
+	}
+	return nil
+}
+
+// Redact returns text with the redactions for input applied.
+func (r *Rules) Redact(text string) string {
+	if r.reportOnly {
+		return text
+	}
+	return (&pass{rules: &r.in}).text(text, noPath)
+}
+
+// RedactJSON is like Redact, for the strings, member names and numbers of a JSON document.
+func (r *Rules) RedactJSON(document json.RawMessage) json.RawMessage {
+	if r.reportOnly {
+		return document
+	}
+	return (&pass{rules: &r.in}).json(document, noPath)
+}
+
+func noPath() string { return "" }
