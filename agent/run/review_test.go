@@ -24,6 +24,10 @@ import (
 type limitedPeerings struct{ limit atomic.Int64 }
 
 func (*limitedPeerings) Prefix() string                               { return "peerings/" }
+func (*limitedPeerings) Disclosure(storage.Reader, *run.Origin, string) (run.Disclosure, error) {
+	return run.Disclosure{}, nil
+}
+
 func (*limitedPeerings) Revoked(storage.Reader, string) (bool, error) { return false, nil }
 
 func (p *limitedPeerings) Limit(storage.Reader, *run.Origin, string) (int64, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -85,13 +86,25 @@ func (w *withholding) progress(v *event.View) any {
 	case event.ModelRequested:
 		return payload.ModelRequested{ModelRef: withheldName, Operation: decodePayload[payload.ModelRequested](v).Operation}
 	case event.ModelCompleted:
-		p := decodePayload[payload.ModelCompleted](v)
-		return payload.ModelCompleted{
-			ModelRef: withheldName, Operation: p.Operation, Status: p.Status, Usage: *withoutCost(&p.Usage), LatencyMS: p.LatencyMS,
-			Error: w.error(p.Error), RetryInMS: p.RetryInMS, Lost: p.Lost,
-		}
+		return w.modelCompleted(decodePayload[payload.ModelCompleted](v))
 	}
 	return nil
+}
+
+// modelCompleted reduces the end of a model call. It has no output: the final answer comes with
+// run.completed, and all others are intermediate.
+func (w *withholding) modelCompleted(p payload.ModelCompleted) payload.ModelCompleted {
+	out := payload.ModelCompleted{
+		ModelRef: withheldName, Operation: p.Operation, Status: p.Status, Usage: *withoutCost(&p.Usage),
+		LatencyMS: p.LatencyMS, Error: w.error(p.Error), RetryInMS: p.RetryInMS, Lost: p.Lost,
+	}
+	if p.PolicyOutcome != nil { // readers expect these two of every call that was made
+		out.PolicyOutcome = &payload.PolicyOutcome{Decision: p.PolicyOutcome.Decision}
+	}
+	if p.Route != nil {
+		out.Route = &model.RouteTaken{Backend: withheldName, Model: withheldName, Node: withheldName}
+	}
+	return out
 }
 
 // toolCall reduces the events about a tool call. What the origin's own people have said remains.

@@ -45,6 +45,7 @@ when both have the same name. Grants that differ from each other come from a fil
 				if err != nil {
 					return err
 				}
+				defer a.warnOfSharedMemory(cmd.Context(), c, p)
 				return peerings().show(a, c, p)
 			})
 		},

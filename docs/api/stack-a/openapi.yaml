@@ -5803,6 +5803,9 @@ components:
         trace: {$ref: "#/components/schemas/EventTrace"}
         payload: {$ref: "#/components/schemas/RunCanceledPayload"}
     # Payloads of events.
+    Withheld:
+      type: boolean
+      description: True if the organisation that executes the run has left its own work out of this payload.
     RunCreatedPayload:
       type: object
       required: [status]
@@ -5812,6 +5815,7 @@ components:
       type: object
       required: [status, stack_id, attempt]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [running]}
         stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
         attempt: {type: integer, format: int64, minimum: 1, description: How often a worker has begun it.}
@@ -5836,6 +5840,7 @@ components:
       type: object
       required: [step_kind, name]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         step_kind: {type: string, enum: [plan, model, tool]}
         name: {type: string, description: "The model's reference, or the tool's id."}
         message: {type: string}
@@ -5843,12 +5848,14 @@ components:
       type: object
       required: [status, duration_ms]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [ok, error]}
         duration_ms: {type: integer, format: int64, minimum: 0}
     ToolCallRequestedPayload:
       type: object
       required: [tool_call_id, tool_id, input, timeout_ms]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
         input: {description: "Any JSON, null too."}
@@ -5858,6 +5865,7 @@ components:
       type: object
       required: [tool_call_id, tool_id, status, output, duration_ms, error]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
         status: {type: string, enum: [ok, error, timeout, denied]}
@@ -5870,6 +5878,7 @@ components:
       type: object
       required: [tool_call_id, decision, by, reason]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         decision: {type: string, enum: [approve, deny]}
         by: {type: string, description: The principal who decided.}
@@ -5878,6 +5887,7 @@ components:
       type: object
       required: [tool_call_id, by, output]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         by: {type: string, description: The principal who answered.}
         output: {description: "The answer, any JSON value. The call goes on with it."}
@@ -5885,12 +5895,14 @@ components:
       type: object
       required: [calls]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "Of a run from another organisation: when it ends at the latest."}
     ModelRequestedPayload:
       type: object
       required: [model_ref, operation, requirements, input_summary]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         model_ref: {type: string}
         operation: {type: string, enum: [chat, embed]}
         requirements:
@@ -5915,6 +5927,7 @@ components:
       type: object
       required: [model_ref, operation, status, usage, latency_ms, policy_outcome, route, output, error]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         model_ref: {type: string}
         operation: {type: string, enum: [chat, embed]}
         status: {type: string, enum: [ok, error]}
@@ -5973,6 +5986,7 @@ components:
       type: object
       required: [stack_id, organization, route_id, remote_run_id]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         stack_id: {type: string}
         organization: {type: string}
         route_id: {type: string}
@@ -5983,11 +5997,13 @@ components:
       type: object
       required: [by]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         by: {type: string, nullable: true, description: Who asked.}
     RunCompletedPayload:
       type: object
       required: [status, output]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
@@ -5996,6 +6012,7 @@ components:
       type: object
       required: [status, error]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
@@ -6004,6 +6021,7 @@ components:
       type: object
       required: [status, by]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
