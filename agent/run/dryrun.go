@@ -54,7 +54,7 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 		return nil, err
 	}
 	out := &DryRun{}
-	local, err := s.explain(ctx, by, args, &req, out)
+	placed, err := s.explain(ctx, by, args, &req, out)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 		if tenant.Status != tenancy.Active {
 			return errDisabled()
 		}
-		if local {
+		if placed.Local {
 			if _, err := s.commands.admissible(r, args); err != nil {
 				return err
 			}
@@ -83,8 +83,8 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 	if err != nil {
 		return nil, err
 	}
-	if s.rulesets != nil && !local && out.Decision.Target != "" {
-		out.PolicyOutcome, err = s.dryRunOutbound(ctx, args, &req, out.Decision.Redact)
+	if s.rulesets != nil && len(placed.Targets) > 0 {
+		out.PolicyOutcome, err = s.dryRunOutbound(ctx, args, &req, placed)
 		return out, err
 	}
 	if s.policy != nil {
@@ -104,11 +104,11 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 	return out, nil
 }
 
-// explain fills in where the run would go, and reports whether that is this cluster.
-func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, req *Request, out *DryRun) (local bool, err error) {
+// explain fills in where the run would go, and returns the decision.
+func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, req *Request, out *DryRun) (*Placed, error) {
 	if s.placer == nil {
 		out.Decision.Target = s.stackID
-		return true, nil
+		return &Placed{Local: true}, nil
 	}
 	auth := *by.Auth
 	auth.PolicyContext = a.PolicyContext
@@ -119,7 +119,7 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, 
 	}
 	nowhere := fault.Is(err, fault.UnsupportedCapability) && placed != nil
 	if err != nil && !nowhere {
-		return false, err
+		return nil, err
 	}
 	out.Candidates, out.Decision.Redact = placed.Candidates, placed.Redact
 	if placed.RouteID != "" {
@@ -134,7 +134,7 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, 
 	default:
 		out.Decision.Target = s.stackID
 	}
-	return placed.Local, nil
+	return placed, nil
 }
 
 func errDisabled() error {

@@ -16,7 +16,6 @@ import (
 type Files interface {
 	model.Files
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)
-	Load(ctx context.Context, tenantID, fileID string) ([]byte, error)
 	Piece(ctx context.Context, tenantID, fileID string, n int) ([]byte, error)
 	Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, err error)
 	Verify(ctx context.Context, tenantID string, f *file.Incoming) (text []byte, err error)

@@ -34,7 +34,11 @@ func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward) ([]OutgoingFi
 				return nil, err
 			}
 		}
-		name, sent := f.Name, text
+		redacted, err := fwd.RedactFile(model.File{Name: f.Name, MediaType: f.MediaType, Data: text})
+		if err != nil {
+			return nil, err
+		}
+		name, sent := redacted.Name, redacted.Data
 		out := OutgoingFile{Description: file.Description{ID: f.ID, Name: name, MediaType: f.MediaType, Bytes: f.Bytes, SHA256: f.SHA256}}
 		if !bytes.Equal(sent, text) {
 			sum := sha256.Sum256(sent)

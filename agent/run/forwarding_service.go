@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -47,6 +48,7 @@ type Forward struct {
 	Prefix [][]byte
 
 	slice *amount // the limits that the run is sent with, or nil
+	history []model.Message // of which Input has as much as fits
 }
 
 // Head returns the fields that all of the run's events share.
@@ -86,6 +88,7 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 		if err != nil {
 			return err
 		}
+		f.history = before.Messages
 		if f.Input, err = f.input(r, before.Messages); err != nil {
 			return err
 		}

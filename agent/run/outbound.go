@@ -102,10 +102,15 @@ func (s *Service) screenRun(ctx context.Context, o *outboundRules, f *Forward) e
 		[]string{c.Locale, c.Timezone, c.Channel, c.UserID, c.SessionID, p.Purpose}, p.ConsentTags,
 		slices.Sorted(maps.Keys(c.Labels)), slices.Sorted(maps.Values(c.Labels)),
 	)
-	earlier := Input{Messages: f.Input.Messages[:f.earlierMessages()]}
+	var earlier []string // all that may be sent: how much of it fits depends on the target
+	for i := range f.history {
+		if f.history[i].Role != "tool" {
+			earlier = append(earlier, f.history[i].Content)
+		}
+	}
 	err = cmp.Or(
 		o.check("the input", f.Request.Input.texts()),
-		o.check("an earlier turn of the conversation", earlier.texts()),
+		o.check("an earlier turn of the conversation", earlier),
 		o.check("the run's context", described, metadata),
 		o.check("the output schema", nil, f.Request.OutputSchema),
 	)
@@ -119,11 +124,6 @@ func (s *Service) screenRun(ctx context.Context, o *outboundRules, f *Forward) e
 		}
 	}
 	return nil
-}
-
-// earlierMessages returns how many messages of f.Input come from earlier turns of the conversation.
-func (f *Forward) earlierMessages() int {
-	return max(len(f.Input.Messages)-max(len(f.Request.Input.Messages), 1), 0)
 }
 
 // texts returns the text of the input, or that of each of its messages.
@@ -224,15 +224,16 @@ func (s *Service) screenOutcome(ctx context.Context, k keys, needs Needs, r *Res
 }
 
 // dryRunOutbound returns what the policy would do to a run that goes to another organisation.
-func (s *Service) dryRunOutbound(ctx context.Context, a *createArgs, req *Request, redact string) (*model.PolicyOutcome, error) {
-	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, redact)
+func (s *Service) dryRunOutbound(ctx context.Context, a *createArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error) {
+	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, placed.Redact)
 	if err != nil {
 		return nil, err
 	}
-	f := new(Forward)
+	f := &Forward{Forwarding: Forwarding{Phase: Held, Targets: placed.Targets}}
 	f.TenantID, f.Request, f.Input, f.Auth.PolicyContext = a.TenantID, *req, req.Input, a.PolicyContext
 	if a.Conversation != nil {
-		if f.Input, err = s.nextTurnInput(ctx, a, &req.Input); err != nil {
+		err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return f.loadNextTurn(r, a.Conversation.ID) })
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -247,18 +248,19 @@ func (s *Service) dryRunOutbound(ctx context.Context, a *createArgs, req *Reques
 	return &outcome, err
 }
 
-// nextTurnInput returns what an executor would get as the input of a conversation's next turn.
-func (s *Service) nextTurnInput(ctx context.Context, a *createArgs, in *Input) (Input, error) {
-	var before History
-	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		c, err := readConversation(r, a.TenantID, a.Conversation.ID)
-		if err != nil || c == nil {
-			return err
-		}
-		next := state{keys: keys{tenantID: a.TenantID}}
-		next.Previous = c.LastRunID
-		before, err = next.history(r, a.PolicyContext, maxMessageBytes)
+// loadNextTurn completes f with the history that the next turn of a conversation would have.
+func (f *Forward) loadNextTurn(r storage.Reader, conversationID string) error {
+	c, err := readConversation(r, f.TenantID, conversationID)
+	if err != nil || c == nil {
 		return err
-	})
-	return in.After(before.Messages), err
+	}
+	next := state{keys: keys{tenantID: f.TenantID}}
+	next.Previous = c.LastRunID
+	before, err := next.history(r, f.Auth.PolicyContext, maxMessageBytes)
+	if err != nil {
+		return err
+	}
+	f.history = before.Messages
+	f.Input, err = f.input(r, f.history)
+	return err
 }

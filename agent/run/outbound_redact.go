@@ -50,6 +50,11 @@ func (f *Forward) Outbound() (*Outbound, error) {
 	return out, out.Context.redact(rules, f.Redaction.PseudonymKey)
 }
 
+// earlierMessages returns how many messages of f.Input come from earlier turns of the conversation.
+func (f *Forward) earlierMessages() int {
+	return max(len(f.Input.Messages)-max(len(f.Request.Input.Messages), 1), 0)
+}
+
 // RedactFile returns a file as it is sent: with its name and, unless it is an image or a PDF, its
 // Data redacted if the run's route says so.
 func (f *Forward) RedactFile(file model.File) (model.File, error) {

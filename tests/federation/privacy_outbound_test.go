@@ -1,6 +1,7 @@
 package federation_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,14 @@ func wantAbsentAtHost(t *testing.T, c *couple, marker, control string) {
 	if places := seen.places(control); !slices.Contains(places, "API") || !slices.Contains(places, "data directory") {
 		t.Errorf("%s was sent, but is only found in %v", control, places)
 	}
+}
+
+// withFile uploads a text file, and returns a request that names it.
+func withFile(t *testing.T, c *couple, name, text string, dryRun bool) json.RawMessage {
+	t.Helper()
+	fileID := c.here.Want(t, 201, "POST", "/v1/files?name="+name, text, "Content-Type", "text/plain").Str("file.file_id")
+	return harness.JSON(`{"input":{"type":"messages","messages":[{"role":"user","content":[{"type":"file","file_id":%q}]}]},
+		"run_options":{"dry_run":%t}}`, fileID, dryRun)
 }
 
 func deniedContent(t *testing.T, c *couple) {
@@ -50,6 +59,12 @@ func deniedContent(t *testing.T, c *couple) {
 			t.Errorf("%s: the dry run says %s", what, dry.Body)
 		}
 		blocked(what, c.here.Ask(t, c.there.Agent, request[0], request[1:]...))
+	}
+	for name, text := range map[string]string{"notes.txt": denied, "zqfraud.txt": "hello"} {
+		if dry := c.here.Want(t, 200, "POST", create, withFile(t, c, name, text, true)); dry.Str("dry_run.policy_outcome.decision") != "blocked" {
+			t.Errorf("%s: the dry run says %s", name, dry.Body)
+		}
+		blocked(name, c.here.Want(t, 201, "POST", create, withFile(t, c, name, text, false)).Str("run.run_id"))
 	}
 
 	request := fmt.Sprintf(`"run_request":{"agent_id":%q,"input":{"type":"text","text":%q}}`, c.there.Agent, denied)
@@ -106,6 +121,9 @@ func redactedContent(t *testing.T, c *couple) {
 	there := c.there.Want(t, 200, "GET", "/v1/runs/"+runID, nil)
 	wantText(t, string(there.Body), "Earlier: [REDACTED:email]", "Write to [REDACTED:email]", `"team":"red"`)
 	wantText(t, c.here.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.input.text"), address)
+
+	created := c.here.Want(t, 201, "POST", "/v1/agents/"+c.there.Agent+"/runs", withFile(t, c, address, "In the file: "+address, false))
+	wantText(t, await(t, c.here.Client, created.Str("run.run_id"), final).Str("run.output.text"), "In the file: [REDACTED:email]")
 
 	// The host can still tell users apart.
 	for user, same := range map[string]bool{address: true, "zqprivate2@example.com": false} {
