@@ -56,9 +56,6 @@ func (st *state) followForward(tx storage.Tx, f *Forwarding, body []byte) error 
 	return f.save(tx, st.keys)
 }
 
-// withheldName stands for a name that a partner withholds.
-const withheldName = "withheld"
-
 // path returns the organisations that a run passes through, or nil if its target executes it.
 func (f *Forwarding) path() []Stop {
 	if len(f.Beyond) == 0 {

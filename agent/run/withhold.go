@@ -75,7 +75,10 @@ func (w *withholding) progress(v *event.View) any {
 		}
 		return payload.RunStarted{Status: p.Status, StackID: p.StackID, Attempt: p.Attempt, HistoryDropped: p.HistoryDropped}
 	case event.RunForwarded: // the host's suppliers are part of its work
-		return payload.RunForwarded{StackID: withheldName, Organization: withheldName, RemoteRunID: w.st.runID}
+		p := decodePayload[payload.RunForwarded](v)
+		return payload.RunForwarded{
+			StackID: withheldName, Organization: withheldName, RemoteRunID: w.st.runID, Hop: p.Hop, ApprovalsElsewhere: p.ApprovalsElsewhere,
+		}
 	case event.CancelRequested:
 		return payload.CancelRequested{By: w.optionalPrincipal(decodePayload[payload.CancelRequested](v).By)}
 	case event.StepStarted:
@@ -144,31 +147,32 @@ func (w *withholding) toolCall(v *event.View) any {
 
 // waiting reduces run.waiting. Calls that the origin may resolve get their input here, because the
 // model's answer, where the origin would look for it, is withheld.
-func (w *withholding) waiting(v *event.View) (out payload.RunWaiting, err error) {
+func (w *withholding) waiting(v *event.View) (payload.RunWaiting, error) {
+	p := decodePayload[payload.RunWaiting](v)
+	out := payload.RunWaiting{Deadline: p.Deadline}
 	then := *w.st
 	then.Sequence = v.Sequence
-	for _, c := range decodePayload[payload.RunWaiting](v).Calls {
-		shown := payload.WaitingCall{CallID: c.CallID, ToolID: withheldTool, Needs: c.Needs, Until: c.Until}
-		switch needs := Needs(c.Needs); {
-		case !w.resolvable(needs):
-		case len(c.Input) == 0:
-			shown.ToolID = c.ToolID
-			if shown.Input, err = then.argumentsOf(w.r, c.CallID); err != nil {
+	room := MaxPayload - len(v.Payload)
+	for _, c := range p.Calls {
+		shown := payload.WaitingCall{CallID: c.CallID, ToolID: withheldTool, Needs: c.Needs, Until: c.Until, ParentCallID: c.ParentCallID}
+		switch {
+		case Needs(c.Needs) == NeedsAnswer: // a tool that asks something by itself stays unnamed, and so do its arguments
+			shown.ToolID, shown.Input = agent.Ask, c.Input
+		case Needs(c.Needs) == NeedsApproval && w.approves:
+			shown.ToolID, shown.Input = c.ToolID, c.Input
+		}
+		if shown.ToolID == c.ToolID && c.ToolID != withheldTool && len(c.Input) == 0 {
+			arguments, err := then.argumentsOf(w.r, c.CallID)
+			if err != nil {
 				return out, err
 			}
-		case needs == NeedsAnswer: // a tool's question doesn't have to name the tool
-			shown.ToolID, shown.Input = agent.Ask, c.Input
-		default:
-			shown.ToolID, shown.Input = c.ToolID, c.Input
+			if len(arguments) <= room {
+				shown.Input, room = arguments, room-len(arguments)
+			}
 		}
 		out.Calls = append(out.Calls, shown)
 	}
 	return out, nil
-}
-
-// resolvable reports whether the origin may give the outcome of a call.
-func (w *withholding) resolvable(needs Needs) bool {
-	return needs == NeedsAnswer || needs == NeedsApproval && w.approves
 }
 
 // finalPayload has the members of all three final events.
@@ -262,7 +266,7 @@ func (w *withholding) run(r *Run) {
 	if r.Waiting == nil {
 		return
 	}
-	waiting := &Waiting{For: r.Waiting.For, Until: r.Waiting.Until}
+	waiting := &Waiting{For: r.Waiting.For, Until: r.Waiting.Until, Deadline: r.Waiting.Deadline}
 	for _, c := range r.Waiting.Calls { // the journal describes those that the origin may resolve
 		waiting.Calls = append(waiting.Calls, WaitingCall{ID: c.ID, ToolID: withheldTool, Needs: c.Needs, Until: c.Until})
 	}

@@ -100,14 +100,14 @@ func redactedContent(t *testing.T, c *couple) {
 		a := c.here.Want(t, 200, "POST", "/v1/agents/"+c.there.Agent+"/runs", harness.Question(address, `"run_options":{"dry_run":true}`))
 		return a.Str("dry_run.policy_outcome.decision")
 	}
-	wantText(t, cli("routes", "explain", "--agent", c.there.Agent), "sent unredacted")
+	wantAll(t, cli("routes", "explain", "--agent", c.there.Agent), "sent unredacted")
 	await(t, c.here.Client, c.here.Ask(t, c.there.Agent, "zqpublic@example.com"), status("completed"))
 	if got := dryRun(); got != "allowed" {
 		t.Errorf("without redaction, the dry run says %s", got)
 	}
 	c.here.Want(t, 400, "PUT", "/v1/federation/routes/"+c.route, harness.JSON(`{"route":{"targets":[{"local":true}],"redact":"pol_none"}}`))
-	wantText(t, cli("routes", "put", c.route, "--agent", c.there.Agent, "--to", "globex", "--redact", "pol_default"), "redacted by pol_default")
-	wantText(t, cli("routes", "explain", "--agent", c.there.Agent), "sent redacted by pol_default")
+	wantAll(t, cli("routes", "put", c.route, "--agent", c.there.Agent, "--to", "globex", "--redact", "pol_default"), "redacted by pol_default")
+	wantAll(t, cli("routes", "explain", "--agent", c.there.Agent), "sent redacted by pol_default")
 	if got := dryRun(); got != "redacted" {
 		t.Errorf("with redaction, the dry run says %s", got)
 	}
@@ -119,11 +119,11 @@ func redactedContent(t *testing.T, c *couple) {
 	c.here.Want(t, 200, "POST", resolvePath(runID, awaitCall(t, c.here.Client, runID, "answer")), harness.JSON(`{"resolve":{"output":%q}}`, address))
 	c.alike(t, runID, "done")
 	there := c.there.Want(t, 200, "GET", "/v1/runs/"+runID, nil)
-	wantText(t, string(there.Body), "Earlier: [REDACTED:email]", "Write to [REDACTED:email]", `"team":"red"`)
-	wantText(t, c.here.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.input.text"), address)
+	wantAll(t, string(there.Body), "Earlier: [REDACTED:email]", "Write to [REDACTED:email]", `"team":"red"`)
+	wantAll(t, c.here.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.input.text"), address)
 
 	created := c.here.Want(t, 201, "POST", "/v1/agents/"+c.there.Agent+"/runs", withFile(t, c, address, "In the file: "+address, false))
-	wantText(t, await(t, c.here.Client, created.Str("run.run_id"), final).Str("run.output.text"), "In the file: [REDACTED:email]")
+	wantAll(t, await(t, c.here.Client, created.Str("run.run_id"), final).Str("run.output.text"), "In the file: [REDACTED:email]")
 
 	// The host can still tell users apart.
 	for user, same := range map[string]bool{address: true, "zqprivate2@example.com": false} {

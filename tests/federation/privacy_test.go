@@ -113,7 +113,7 @@ func command(t *testing.T, n *harness.Node, key string, args ...string) string {
 	return squeezed(out.Stdout + out.Stderr)
 }
 
-func wantText(t *testing.T, text string, want ...string) {
+func wantAll(t *testing.T, text string, want ...string) {
 	t.Helper()
 	for _, one := range want {
 		if !strings.Contains(text, one) {
@@ -128,7 +128,7 @@ func partnerMemory(t *testing.T, c *couple) {
 	second.here = harness.NewTenant(t, c.here.Root, nil)
 	out := command(t, c.globex.Nodes[0], c.globex.AdminKey(t), "peering", "exports", c.peering,
 		"--tenant", c.here.ID+"="+c.there.ID, "--tenant", second.here.ID+"="+c.there.ID)
-	wantText(t, out, "they see everything that the runs do", "memory_owner: partner",
+	wantAll(t, out, "they see everything that the runs do", "memory_owner: partner",
 		fmt.Sprintf("warning: acme/%s, acme/%s share the memory of %s", c.here.ID, second.here.ID, c.there.ID))
 	second.lead(t, nil)
 	second.awaitRoute(t)

@@ -151,9 +151,9 @@ func fullJournal(t *testing.T, c *couple, traces *collector.Collector) {
 			t.Errorf("with a full journal, the marker of the host's %s is only found in %v", marker, places)
 		}
 	}
-	wantText(t, string(seen["stream"]), "agentos.model.delta", "zqshownresult")
-	wantText(t, string(seen["peers"]), "zqshowntool", "zqshownbackend")
-	wantText(t, string(seen["traces"]), "540 EUR") // of a forwarded run, only the run itself is a span
+	wantAll(t, string(seen["stream"]), "agentos.model.delta", "zqshownresult")
+	wantAll(t, string(seen["peers"]), "zqshowntool", "zqshownbackend")
+	wantAll(t, string(seen["traces"]), "540 EUR") // of a forwarded run, only the run itself is a span
 }
 
 // A run is withheld if its grant said so at its arrival, or says so now. An approval that the
@@ -196,7 +196,7 @@ func TestPrivacy_ReleasedOrigin(t *testing.T) {
 			if commit == harness.LatestRelease {
 				runID = c.createWith(t, asking, nil)
 				call := awaitCall(t, c.here.Client, runID, "answer")
-				wantText(t, string(c.here.Want(t, 200, "GET", "/v1/calls", nil).Body), "Which order?")
+				wantAll(t, string(c.here.Want(t, 200, "GET", "/v1/calls", nil).Body), "Which order?")
 				c.here.Want(t, 200, "POST", resolvePath(runID, call), harness.JSON(`{"resolve":{"output":"4711"}}`))
 				c.alike(t, runID, "4711")
 			}
