@@ -47,7 +47,7 @@ type Forward struct {
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
-	slice *amount // the limits that the run is sent with, or nil
+	slice   *amount         // the limits that the run is sent with, or nil
 	history []model.Message // of which Input has as much as fits
 }
 

@@ -23,7 +23,7 @@ import (
 // peerings do under a leader of an earlier release.
 type limitedPeerings struct{ limit atomic.Int64 }
 
-func (*limitedPeerings) Prefix() string                               { return "peerings/" }
+func (*limitedPeerings) Prefix() string { return "peerings/" }
 func (*limitedPeerings) Disclosure(storage.Reader, *run.Origin, string) (run.Disclosure, error) {
 	return run.Disclosure{}, nil
 }

@@ -210,7 +210,7 @@ func withoutCost(u *payload.Usage) *payload.Usage {
 
 // error reduces an error to its code and the details that tell the origin what to do next.
 func (w *withholding) error(e *payload.Error) *payload.Error {
-	if e == nil || e.Details["reason"] == "run_limit" || e.Details["reason"] == "grant_budget" { // the figures are the origin's
+	if e == nil || event.CallersLimit(e.Details) { // the figures are the origin's
 		return e
 	}
 	out := &payload.Error{Code: e.Code, Retryable: e.Retryable, Details: payload.Details{"peer": w.organization}}

@@ -36,6 +36,7 @@ func TestHops(t *testing.T) {
 	run("the first grant can't approve", approvedFurtherOn, in, out, nil, approve)
 	run("the second grant can't approve", approvedFurtherOn, in, out, approve, nil)
 	run("cancel and deadline", endsThroughChain, in, out, nil, nil)
+	run("withheld in the middle", withheldInTheMiddle, in, out, nil, nil)
 	run("withdrawn grant", keptWhileWithdrawn, in, out, nil, nil)
 	run("released executor", omitsWaitingTools, in, toReleased, nil, nil)
 	run("released middle", omitsWaitingTools, toReleased, fromReleased, nil, nil)
