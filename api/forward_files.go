@@ -33,9 +33,6 @@ func (c *call) receivePiece() error {
 		return err
 	}
 	body.received()
-	received, err := c.s.o.Executor.ReceivePiece(c.ctx(), c.sender(), runID, fileID, offset, piece)
-	if err != nil {
-		return err
-	}
-	return c.reply(http.StatusOK, member{"received", received})
+	received, index, err := c.s.o.Executor.ReceivePiece(c.ctx(), c.sender(), runID, fileID, offset, piece)
+	return c.result(index, err, http.StatusOK, member{"received", received})
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
+// FileQuota is the reason of an error that says that a run's files don't fit the receiver's quota. Its
+// figures are meant for the sender.
+const FileQuota = "file_quota"
+
 // ErrorForPeer is what another organisation may know of err: of one that a limit of ours has caused only that there is such a limit, whose it
 // is, and until when. The figures are those of a tenant that nobody there need have heard of. organization is ours.
 func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
@@ -17,7 +21,7 @@ func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
 	}
 	var out *fault.Error
 	switch {
-	case CallersLimit(err.Details), err.Details["reason"] == "file_quota": // it was worded for the peer
+	case CallersLimit(err.Details), err.Details["reason"] == FileQuota: // it was worded for the peer
 		return err
 	case err.Code == fault.QuotaExceeded:
 		if until, ok := err.Details["resets_at"].(string); ok {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"mime"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -35,6 +36,7 @@ type Description struct {
 func (d *Description) Validate(field string) error {
 	name, err := cleanName(d.Name)
 	sum, notHex := hex.DecodeString(d.SHA256)
+	mediaType, _, _ := mime.ParseMediaType(d.MediaType)
 	switch {
 	case !id.Valid(d.ID):
 		return fault.Invalid(field+".file_id", "A file id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
@@ -47,7 +49,7 @@ func (d *Description) Validate(field string) error {
 		return fault.Invalid(field+".bytes", "The file %q is empty.", d.Name)
 	case notHex != nil || len(sum) != sha256.Size:
 		return fault.Invalid(field+".sha256", "sha256 must be 64 hexadecimal digits.")
-	case len(d.MediaType) > maxMediaType || !IsImage(d.MediaType) && !IsPDF(d.MediaType) && !IsText(d.MediaType):
+	case mediaType != d.MediaType, len(mediaType) > maxMediaType, !IsImage(mediaType) && !IsPDF(mediaType) && !IsText(mediaType):
 		return fault.Invalid(field+".media_type", "The file %q is %.100q; models take images, PDFs and texts.", d.Name, d.MediaType)
 	}
 	return nil
@@ -95,12 +97,12 @@ type appendArgs struct {
 // Append stores the piece at offset of a reserved file, and returns how many of its bytes are
 // there. A piece that is there already changes nothing. The error is fault.NotFound if the file
 // isn't reserved.
-func (s *Service) Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, err error) {
+func (s *Service) Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
 	err = s.inTurn(ctx, func() (err error) {
-		received, _, err = s.c.append.Do(ctx, s.store, "", appendArgs{tenantID, fileID, offset, piece})
+		received, index, err = s.c.append.Do(ctx, s.store, "", appendArgs{tenantID, fileID, offset, piece})
 		return err
 	})
-	return received, err
+	return received, index, err
 }
 
 func evalAppend(tx storage.Tx, a appendArgs) (received int64, err error) {

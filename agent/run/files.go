@@ -17,7 +17,7 @@ type Files interface {
 	model.Files
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)
 	Piece(ctx context.Context, tenantID, fileID string, n int) ([]byte, error)
-	Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, err error)
+	Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error)
 	Verify(ctx context.Context, tenantID string, f *file.Incoming) (text []byte, err error)
 }
 

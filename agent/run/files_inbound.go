@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -54,9 +55,9 @@ func (o *Origin) fileID(runID, theirs string) string {
 
 // ReceivePiece stores the piece at offset of a file that a run of the origin has announced, and
 // returns how many bytes of the file are there.
-func (s *Service) ReceivePiece(ctx context.Context, o Origin, tenantID, runID, fileID string, offset int64, piece []byte) (int64, error) {
+func (s *Service) ReceivePiece(ctx context.Context, o Origin, tenantID, runID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
 	if err := s.checkRemoteFiles(ctx); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	return s.files.Append(ctx, tenantID, o.fileID(runID, fileID), offset, piece)
 }
@@ -253,7 +254,7 @@ func (in *Inbound) expectFiles(tx storage.Tx) (received []int64, err error) {
 		} else if there != nil { // of an earlier run with this id
 			return nil, errForeignRun()
 		}
-		n, err := file.Reserve(tx, tenant, f, a.EventID, time.Duration(in.RemainingMS)*time.Millisecond)
+		n, err := file.Reserve(tx, tenant, f, a.EventID, time.Duration(min(in.RemainingMS, time.Hour.Milliseconds()))*time.Millisecond)
 		if fault.Is(err, fault.QuotaExceeded) {
 			return nil, in.errFileQuota(*tenant.Quotas.Storage.MaxFileBytes)
 		}
@@ -272,7 +273,7 @@ func (in *Inbound) errFileQuota(limit int64) error {
 		needed += in.Files[i].Charge()
 	}
 	return fault.New(fault.QuotaExceeded, "The run's files need %d bytes, and the quota for files there, %d bytes, has no room for them.", needed, limit).
-		With("reason", "file_quota").With("needed", needed).With("limit", limit)
+		With("reason", event.FileQuota).With("needed", needed).With("limit", limit)
 }
 
 // discardExcept removes the uploads that aren't among those in keep. Both may be nil.

@@ -83,6 +83,8 @@ type Refusal struct {
 	Message      string     `json:"message"`
 	// ResetsAt is when the grant's budget has room again, if that is why.
 	ResetsAt *time.Time `json:"resets_at,omitempty"`
+	// Reason is the peer's details.reason, if that is event.FileQuota.
+	Reason string `json:"reason,omitempty"`
 	// Permanent says that asking this target again would not help.
 	Permanent bool `json:"permanent,omitempty"`
 }
@@ -138,6 +140,9 @@ func (f *Forwarding) errNotTaken(st *state) *fault.Error {
 func (f *Forwarding) errRefused() *fault.Error {
 	last := f.LastRefusal
 	e := fault.New(last.Code, "%s does not take the run: %s", last.Organization, last.Message)
+	if last.Reason != "" {
+		e = e.With("reason", last.Reason)
+	}
 	if last.ResetsAt != nil {
 		e = e.With("resets_at", last.ResetsAt.UTC().Format(time.RFC3339))
 	}

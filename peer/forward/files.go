@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
@@ -35,9 +36,17 @@ func errFilesMissing(received []int64) error {
 		With("reason", filesMissing).With("received", received)
 }
 
+// fileReason returns the refusal's reason if that is the quota for files. Other reasons aren't passed on.
+func (e *refusal) fileReason() string {
+	if e.reason == event.FileQuota {
+		return e.reason
+	}
+	return ""
+}
+
 // ReceivePiece stores the piece at offset of a file that the caller's run has announced, and returns
 // how many bytes of the file are there.
-func (e *Executor) ReceivePiece(ctx context.Context, by *Caller, runID, fileID string, offset int64, piece []byte) (int64, error) {
+func (e *Executor) ReceivePiece(ctx context.Context, by *Caller, runID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
 	return e.o.Runs.ReceivePiece(ctx, by.origin(), by.Auth.TenantID, runID, fileID, offset, piece)
 }
 

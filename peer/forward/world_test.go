@@ -145,7 +145,7 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	}
 	c.runs = run.New(run.Options{
 		Store: c.store, Commands: runCommands, QueueCommands: c.queue, StackID: "stk_" + name + "_1", Organization: name, Region: "r1",
-		Session: &c.asked, Placer: placer, Grace: grace,
+		Session: &c.asked, Placer: placer, Grace: grace, CheckValue: checkValue,
 	})
 	c.executor = c.through(c.store)
 	away := new(peers)
@@ -235,6 +235,7 @@ func (p *pair) node(t *testing.T, name string) (stop func()) {
 	})
 	f := forward.New(forward.Options{
 		Runs: p.runs, Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: p.wire, ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
+		CheckOutput: p.acme.runs.CheckOutput,
 	})
 	p.acme.asked.at.Store(sessions)
 	sessions.Start()

@@ -120,7 +120,7 @@ func (d *listenerClient) token(t *testing.T, from, to harness.Answer, scope stri
 	}
 	signed := part(object{"alg": "ES256", "typ": "JWT"}) + "." + part(object{
 		"iss": from.Str("peer.trust_domain"), "sub": "usr_ann", "aud": to.Str("peer.cluster_id"), "iat": time.Now().Unix(), "exp": time.Now().Unix() + 50,
-		"jti": fresh("jti"), "tenant_id": "tnt_demo", "scope": scope, "policy_context": object{}, "hops": 2,
+		"jti": fresh("jti"), "tenant_id": "tnt_demo", "caller_tenant_id": "tnt_demo", "scope": scope, "policy_context": object{}, "hops": 2,
 		"cnf": object{"x5t#S256": base64.RawURLEncoding.EncodeToString(sum[:])}, "act": object{"sub": name, "cluster_id": from.Str("peer.cluster_id")},
 	})
 	digest := sha256.Sum256([]byte(signed))

@@ -119,6 +119,9 @@ func filesOfEarlierTurns(t *testing.T, c *couple) {
 	large := upload(t, c.here.Client, "large.png", photo(fileQuota))
 	refused := c.finish(t, c.there.Agent, withFiles("/say two", large), conversation)
 	wantFailure(t, refused, "quota_exceeded", "need 1052672 bytes", "1048576 bytes")
+	if refused.Str("run.error.details.reason") != "file_quota" { // without it, an organisation in between hides the figures
+		t.Errorf("the refusal has no reason: %s", refused.Body)
+	}
 	c.there.Want(t, 404, "GET", "/v1/runs/"+refused.Str("run.run_id"), nil)
 
 	// The refused file doesn't keep the conversation from going on.

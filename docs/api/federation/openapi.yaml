@@ -783,6 +783,7 @@ paths:
         "200":
           description: How many bytes of the file are there.
           headers:
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}

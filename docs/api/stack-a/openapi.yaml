@@ -5353,6 +5353,7 @@ components:
             stack_id: {type: string}
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
+            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota."}
             permanent: {type: boolean, description: Asking it again would not help.}
             resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
         late_result:
