@@ -19,11 +19,11 @@ type OutgoingFile struct {
 	redacted []byte
 }
 
-// OutgoingFiles returns the files that go with a run. The error is fault.NotFound if a file of an
-// earlier turn has been deleted since the run was loaded.
-func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward) ([]OutgoingFile, error) {
+// OutgoingFiles returns the files of sent, the input with which a run leaves. The error is
+// fault.NotFound if a file of an earlier turn has been deleted since the run was loaded.
+func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward, sent *Input) ([]OutgoingFile, error) {
 	var list []OutgoingFile
-	for _, fileID := range fwd.Input.fileIDs() {
+	for _, fileID := range sent.fileIDs() {
 		f, _, err := s.files.Get(ctx, storage.Read{}, fwd.TenantID, fileID)
 		if err != nil {
 			return nil, err
@@ -38,11 +38,12 @@ func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward) ([]OutgoingFi
 		if err != nil {
 			return nil, err
 		}
-		name, sent := redacted.Name, redacted.Data
-		out := OutgoingFile{Description: file.Description{ID: f.ID, Name: name, MediaType: f.MediaType, Bytes: f.Bytes, SHA256: f.SHA256}}
-		if !bytes.Equal(sent, text) {
-			sum := sha256.Sum256(sent)
-			out.redacted, out.Bytes, out.SHA256 = sent, int64(len(sent)), hex.EncodeToString(sum[:])
+		out := OutgoingFile{Description: file.Description{
+			ID: f.ID, Name: redacted.Name, MediaType: f.MediaType, Bytes: f.Bytes, SHA256: f.SHA256,
+		}}
+		if !bytes.Equal(redacted.Data, text) {
+			sum := sha256.Sum256(redacted.Data)
+			out.redacted, out.Bytes, out.SHA256 = redacted.Data, int64(len(redacted.Data)), hex.EncodeToString(sum[:])
 		}
 		list = append(list, out)
 	}

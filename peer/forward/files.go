@@ -18,7 +18,7 @@ import (
 
 // Files provides the files that go with forwarded runs.
 type Files interface {
-	OutgoingFiles(ctx context.Context, fwd *run.Forward) ([]run.OutgoingFile, error)
+	OutgoingFiles(ctx context.Context, fwd *run.Forward, sent *run.Input) ([]run.OutgoingFile, error)
 	ReadPiece(ctx context.Context, tenantID string, f *run.OutgoingFile, offset int64) ([]byte, error)
 }
 
@@ -51,9 +51,9 @@ func (e *Executor) ReceivePiece(ctx context.Context, by *Caller, runID, fileID s
 }
 
 // loadFiles reads the descriptions of the run's files.
-func (r *relay) loadFiles() (err error) {
+func (r *relay) loadFiles(sent *run.Input) (err error) {
 	if r.f.o.Files != nil {
-		r.files, err = r.f.o.Files.OutgoingFiles(r.ctx, r.it)
+		r.files, err = r.f.o.Files.OutgoingFiles(r.ctx, r.it, sent)
 	}
 	return err
 }

@@ -124,11 +124,11 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 
 // request returns the body with which the run is sent to a node.
 func (r *relay) request(peer *registry.Peer) ([]byte, error) {
-	if err := r.loadFiles(); err != nil {
-		return nil, err
-	}
 	it := r.it
 	out, err := it.Outbound()
+	if err == nil {
+		err = r.loadFiles(&out.Input)
+	}
 	if err != nil {
 		return nil, err
 	}

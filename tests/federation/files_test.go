@@ -95,6 +95,7 @@ func TestFiles(t *testing.T) {
 		{"tool flags", toolByFlags},
 		{"usage", usageByOrganization},
 		{"protocol", filesProtocol},
+		{"redaction", filesRedacted},
 		{"host's policy", filesRefusedByHost},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -222,6 +223,21 @@ func schemaCrosses(t *testing.T, c *couple) {
 	if got := run.Str("run.output.text"); got != `{"total":540}` {
 		t.Errorf("the call's output is %q, want the value: %s", got, run.Body)
 	}
+}
+
+// filesRedacted switches globex's own redaction off, so that its answer shows what has arrived.
+func filesRedacted(t *testing.T, c *couple) {
+	c.there.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_open", `{"ruleset":{"redact":[]}}`)
+	c.there.Want(t, 200, "PUT", "/v1/agents/"+c.there.Agent, `{"agent":{"name":"Open","model_ref":"tier:fast","policy_id":"pol_open"}}`)
+	c.here.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_out", `{"ruleset":{"redact":["email"]}}`)
+	c.lead(t, map[string]any{"redact": "pol_out"})
+	defer c.lead(t, nil)
+	text, image := upload(t, c.here.Client, "mail.txt", []byte("From ann@acme.example today")), upload(t, c.here.Client, "dent.png", photo(15))
+	input := withFiles("Look.", text, image)
+	wantText(t, c.finish(t, c.there.Agent, input), "From [REDACTED:email] today", "[dent.png, image/png, 15 bytes]")
+
+	c.here.Want(t, 200, "PUT", "/v1/policy/rulesets/pol_out", `{"ruleset":{"redact":["email"],"files":"refuse"}}`)
+	wantFailure(t, c.finish(t, c.there.Agent, input), "policy_blocked", "image")
 }
 
 func filesRefusedByHost(t *testing.T, c *couple) {
