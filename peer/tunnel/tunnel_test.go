@@ -135,10 +135,30 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	for i := range tunnel.MaxTunnels + 1 {
-		if _, refused := repairer.hello(t, m, "clu_repairer", "clu_hub"); strings.Contains(refused, "64") != (i == tunnel.MaxTunnels) {
+		conn, refused := repairer.hello(t, m, "clu_repairer", "clu_hub")
+		if strings.Contains(refused, "64") != (i == tunnel.MaxTunnels) {
 			t.Fatalf("tunnel %d: refused with %q", i+1, refused)
 		}
+		if refused == "" {
+			confirm(t, conn)
+		}
 	}
+}
+
+// confirm runs yamux on a tunnel and accepts its control stream, without which it would time out.
+func confirm(t *testing.T, conn net.Conn) *yamux.Session {
+	t.Helper()
+	config := yamux.DefaultConfig()
+	config.LogOutput = io.Discard
+	session, err := yamux.Client(conn, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = session.Close() })
+	if _, err := session.AcceptStream(); err != nil {
+		t.Fatal(err)
+	}
+	return session
 }
 
 // A stream behaves like TCP even if the other end never answers, and the reachable side accepts none.
@@ -148,22 +168,14 @@ func TestStream(t *testing.T) {
 	m := hub.members(t, 1)[0]
 	repairer.pair(hub)
 	conn, _ := repairer.hello(t, m, "clu_repairer", "clu_hub")
-	config := yamux.DefaultConfig()
-	config.LogOutput = io.Discard
-	session, err := yamux.Client(conn, config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer session.Close()
+	session := confirm(t, conn)
 	await(t, "the tunnel", func() bool { return m.Tunnels("repairer") == 1 })
 	stream, err := m.Open(t.Context(), "repairer")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // unconfirmed streams would end the tunnel
-		if _, err := session.AcceptStream(); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := session.AcceptStream(); err != nil {
+		t.Fatal(err)
 	}
 	_ = stream.SetReadDeadline(time.Unix(1, 0))
 	if _, err := stream.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
