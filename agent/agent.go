@@ -22,6 +22,10 @@ type Agent struct {
 	ToolIDs      []string        `json:"tool_ids"`
 	RunDefaults  json.RawMessage `json:"run_defaults"` // a run_options object
 	PolicyID     string          `json:"policy_id"`
+	// InputSchema is the JSON Schema of the inputs of its runs; nil means any text.
+	InputSchema json.RawMessage `json:"input_schema,omitempty"`
+	// OnlyTool, if set, is the tool that each run calls once with its input, without asking a model.
+	OnlyTool string `json:"only_tool,omitempty"`
 	// OutputSchema is the JSON Schema of the answers of its runs; nil means any text.
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
 	// MemoryOwner says whose memory the built-in tools of the agent's runs use; "" stands for the tenant's.

@@ -133,6 +133,12 @@ func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absen
 	if err := c.executable(ctx, a.A2A != "", feature.A2A); err != nil {
 		return nil, false, 0, err
 	}
+	if a.InputSchema, err = compactSchema("input", "agent.input_schema", a.InputSchema, c.schemas); err != nil {
+		return nil, false, 0, err
+	}
+	if err := c.executable(ctx, a.InputSchema != nil || a.OnlyTool != "", feature.Offers); err != nil {
+		return nil, false, 0, err
+	}
 	if a.OutputSchema, err = OutputSchema("agent.output_schema", a.OutputSchema, c.schemas); err != nil {
 		return nil, false, 0, err
 	}

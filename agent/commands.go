@@ -13,6 +13,7 @@ import (
 type Commands struct {
 	agents tenancy.Table[Agent]
 	tools  tenancy.Table[Tool]
+	reg    *storage.Registry
 
 	putAgent    storage.Call[putAgent, put[Agent]]
 	deleteAgent storage.Call[remove, struct{}]
@@ -22,9 +23,14 @@ type Commands struct {
 	refreshTool storage.Call[refreshTool, Refreshed]
 }
 
+// OnDelete is part of the command that deletes an agent of by's tenant. A package whose records go
+// with an agent declares one in the registry.
+type OnDelete func(tx storage.Tx, by tenancy.By, agentID string) error
+
 // Define registers this package's commands with reg.
 func Define(reg *storage.Registry) *Commands {
 	c := &Commands{
+		reg: reg,
 		agents: tenancy.Table[Agent]{
 			Part: "agents", Noun: "agent", Plural: "agents", ListedBy: "GET /v1/agents",
 			ID:    func(a *Agent) string { return a.ID },
@@ -61,6 +67,15 @@ func nameKey(tenantID, name string) string { return tenancy.TenantKey(tenantID, 
 // Agent reads an agent within a command or a view, or returns fault.NotFound. The result is shared and must not be modified.
 func (c *Commands) Agent(r storage.Reader, tenantID, agentID string) (*Agent, error) {
 	return c.agents.Get(r, tenantID, agentID)
+}
+
+// PutAgent validates an agent and stores it in by's tenant, as part of another package's command.
+func (c *Commands) PutAgent(tx storage.Tx, by tenancy.By, a *Agent) error {
+	if err := a.normalize(); err != nil {
+		return err
+	}
+	_, err := c.store(tx, by, a, nil)
+	return err
 }
 
 // RunRetention returns how long ended runs are kept, in milliseconds, of those agents of the tenant that have a period of their own.

@@ -89,6 +89,11 @@ func (c *Commands) forget(tx storage.Tx, r remove) (none struct{}, err error) {
 	if err := c.agents.Delete(tx, r.By, r.ID); err != nil {
 		return none, err
 	}
+	for _, deleted := range storage.Declared[OnDelete](c.reg) {
+		if err := deleted(tx, r.By, r.ID); err != nil {
+			return none, err
+		}
+	}
 	var keys []string
 	err = tx.Scan(storage.Prefix(revisionKey(r.By.TenantID, r.ID, 0)), func(key string, _ []byte) bool {
 		keys = append(keys, key)

@@ -49,6 +49,9 @@ func (a *Agent) normalize() error {
 	if a.ToolIDs == nil {
 		a.ToolIDs = []string{}
 	}
+	if a.OnlyTool != "" && len(a.ToolIDs) == 0 {
+		a.ToolIDs = []string{a.OnlyTool}
+	}
 	if a.MemoryOwner == "tenant" {
 		a.MemoryOwner = ""
 	}
@@ -66,6 +69,8 @@ func (a *Agent) normalize() error {
 		return fault.Invalid("agent.status", "An agent's status must be active, inactive or deprecated.")
 	case !ValidModelRef(a.ModelRef):
 		return fault.Invalid("agent.model_ref", "A model is named by tier:fast, tier:balanced, tier:premium, its id, or backend/model.")
+	case a.OnlyTool != "" && (!id.ValidTool(a.OnlyTool) || !slices.Equal(a.ToolIDs, []string{a.OnlyTool})):
+		return fault.Invalid("agent.only_tool", "only_tool is a tool's id, and tool_ids may name no other.")
 	case len(a.ToolIDs) > maxTools:
 		return fault.Invalid("agent.tool_ids", "An agent has at most %d tools.", maxTools)
 	case a.PolicyID != "" && !id.Valid(a.PolicyID):
@@ -215,15 +220,20 @@ func (t *Tool) normalize() error {
 // OutputSchema returns the output schema of an agent or a run, which is in the given field, as it is stored: on one line, and nil for null. check
 // may be nil.
 func OutputSchema(field string, raw json.RawMessage, check func(json.RawMessage) error) (json.RawMessage, error) {
+	return compactSchema("output", field, raw, check)
+}
+
+// compactSchema is OutputSchema for a schema of the given role, input or output.
+func compactSchema(role, field string, raw json.RawMessage, check func(json.RawMessage) error) (json.RawMessage, error) {
 	if len(raw) == 0 || string(raw) == "null" {
 		return nil, nil
 	}
 	if !isObject(raw) || len(raw) > maxSchema {
-		return nil, fault.Invalid(field, "The output schema has to be a JSON Schema object of at most %d bytes.", maxSchema)
+		return nil, fault.Invalid(field, "The %s schema has to be a JSON Schema object of at most %d bytes.", role, maxSchema)
 	}
 	var line bytes.Buffer
 	if err := json.Compact(&line, raw); err != nil {
-		return nil, fault.Invalid(field, "The output schema isn't JSON.")
+		return nil, fault.Invalid(field, "The %s schema isn't JSON.", role)
 	}
 	if check != nil {
 		if err := check(line.Bytes()); err != nil {

@@ -97,6 +97,8 @@ func (o *others) Peers() (list []registry.Peer) {
 
 func (o *others) ByName([]string, []string) []registry.Peer { return o.Peers() }
 
+func (o *others) All() []registry.Peering { return nil }
+
 func (o *others) First(int) []registry.Peer { return o.Peers() }
 
 func (o *others) ByID(peeringID string) (registry.Peering, bool) {

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -60,6 +61,7 @@ var federationRoutes = []Route{
 	{Method: "POST", Template: "/v1/federation/runs:notify", Node: true, serve: (*call).notifyRuns},
 	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: health("federation")},
 	{Method: "POST", Template: pairing.JoinPath, Open: true, MaxBody: pairing.MaxJoinBody, serve: (*call).joinPeering},
+	peerNode(offer.Path, (*call).publishedOffers),
 	peerNode("/v1/peer/info", (*call).peerInfo),
 	peerNode("/v1/federation/peer", (*call).peerInfo),
 	peerNode("/v1/peer/capabilities", (*call).peerCapabilities),

@@ -189,6 +189,9 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 	slices.SortFunc(offer.Tools, func(a, b registry.ToolOffered) int { return strings.Compare(a.ID, b.ID) })
 	offer.Tools = slices.Compact(offer.Tools)
 	offer.Tools = offer.Tools[:min(len(offer.Tools), maxOffered)]
+	if err := c.reportOffers(read, offer); err != nil {
+		return err
+	}
 	if c.s.o.Federation.Members != nil {
 		offer.Members = slices.Compact(slices.Sorted(slices.Values(c.s.o.Federation.Members()))) // the same list at every node
 	}

@@ -101,6 +101,7 @@ func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, er
 	caps := *p.Capabilities
 	caps.CAs = nil
 	caps.Grants = slices.DeleteFunc(slices.Clone(caps.Grants), func(g registry.Grant) bool { return g.TenantID != c.auth.TenantID })
+	caps.Offers = slices.DeleteFunc(slices.Clone(caps.Offers), func(o registry.OfferSummary) bool { return o.TenantID != c.auth.TenantID })
 	if len(caps.Grants) == 0 {
 		caps.Agents, caps.Tools = nil, nil
 	}

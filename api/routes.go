@@ -139,6 +139,14 @@ var apiRoutes = []Route{
 	at("PUT", "/v1/federation/peerings/{peering_id}/addresses", tenancy.PlatformAdmin, (*call).putAddresses),
 	at("PUT", "/v1/federation/peerings/{peering_id}/ca", tenancy.PlatformAdmin, (*call).putPeeringCA),
 
+	at("POST", "/v1/federation/offers", tenancy.PlatformAdmin, (*call).addOffer),
+	at("GET", "/v1/federation/offers", tenancy.TenantsAdmin, (*call).listOffers),
+	at("GET", "/v1/federation/offers/{offer_id}", tenancy.TenantsAdmin, (*call).getOffer),
+	at("DELETE", "/v1/federation/offers/{offer_id}", tenancy.PlatformAdmin, (*call).removeOffer),
+	at("GET", "/v1/federation/catalog", tenancy.AgentsRead, (*call).listCatalog),
+	at("GET", "/v1/federation/catalog/{organization}/{agent_id}", tenancy.AgentsRead, (*call).getCatalogEntry),
+	at("POST", "/v1/federation/catalog/{organization}/{agent_id}:use", tenancy.TenantsAdmin, (*call).useOffer),
+
 	at("GET", "/v1/federation/routes", tenancy.TenantsAdmin, list(routes)),
 	at("GET", "/v1/federation/routes/{route_id}", tenancy.TenantsAdmin, get(routes)),
 	at("PUT", "/v1/federation/routes/{route_id}", tenancy.TenantsAdmin, put(routes)),

@@ -180,6 +180,14 @@ var samples = map[string]sample{
 	"GET /v1/webhooks/{webhook_id}/deliveries": {status: 200, foreign: "webhook_id"},
 	"POST /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver": {status: 200, foreign: "delivery_id"},
 
+	"POST /v1/federation/offers":                                {status: 404, body: `{"offer":{"agent_id":"agt_a","organization":"globex"}}`}, // not paired
+	"GET /v1/federation/offers":                                 {status: 200},
+	"GET /v1/federation/offers/{offer_id}":                      {status: 404, foreign: "offer_id"},
+	"DELETE /v1/federation/offers/{offer_id}":                   {status: 404},
+	"GET /v1/federation/catalog":                                {status: 200},
+	"GET /v1/federation/catalog/{organization}/{agent_id}":      {status: 404, foreign: "agent_id"},
+	"POST /v1/federation/catalog/{organization}/{agent_id}:use": {status: 404, foreign: "agent_id"},
+
 	"GET /v1/calls": {status: 200},
 	"POST /v1/runs/{run_id}/calls/{tool_call_id}:resolve": {status: 200, body: `{"resolve":{"decision":"deny"}}`, foreign: "run_id"},
 
@@ -225,7 +233,7 @@ func eachRoute(t *testing.T, test func(t *testing.T, w *world, r api.Route, s sa
 			values := map[string]string{
 				"run_id": runID, "agent_id": "agt_a", "tool_id": "tool.mine", "ns": "notes", "key": "k", "model_id": "builtin/echo-1",
 				"policy_id": "pol_a", "id": "tnt_a", "key_id": keyID, "organization": "globex", "stack_id": "stk_a", "conversation_id": "cnv_a", "peering_id": "prg_a", "route_id": "rte_a",
-				"name": "stack-a", "secret_id": "jsc_a", "tier": "fast",
+				"name": "stack-a", "secret_id": "jsc_a", "offer_id": "ofr_a", "tier": "fast",
 			}
 			if strings.Contains(r.Template, "/backends/") {
 				s.body = w.connect(values["name"], s.body)
@@ -330,7 +338,7 @@ func TestRoutes_Foreign(t *testing.T) {
 	eachRoute(t, func(t *testing.T, w *world, r api.Route, s sample, fill func(string, string) string) {
 		if s.foreign == "" {
 			for _, name := range params(r.Template) {
-				if name != "ns" && name != "model_id" && name != "stack_id" && name != "organization" && name != "peering_id" && name != "secret_id" && name != "issuer_id" && name != "name" && name != "tier" && r.Method != http.MethodPut && !r.Open {
+				if name != "ns" && name != "model_id" && name != "stack_id" && name != "organization" && name != "peering_id" && name != "secret_id" && name != "offer_id" && name != "issuer_id" && name != "name" && name != "tier" && r.Method != http.MethodPut && !r.Open {
 					t.Errorf("nothing is said of whose {%s} may be asked for", name)
 				}
 			}

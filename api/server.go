@@ -26,6 +26,7 @@ import (
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
@@ -75,6 +76,9 @@ type Options struct {
 	Routes    *placement.Routes
 	Placement *placement.Placer
 	Peers     Peers
+	// Seller manages this cluster's offers, and Offered lists those of other organisations.
+	Seller  *offer.Seller
+	Offered *offer.Catalog
 	// Federation is what the federation listener needs; nil means that there is none.
 	Federation *Federation
 	// Executor accepts runs that other organisations forward.

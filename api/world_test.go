@@ -33,6 +33,7 @@ import (
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -114,6 +115,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	modelCommands, policyCommands, meterCommands := model.Define(reg), policy.Define(reg), meter.Define(reg)
 	memberCommands, peeringCommands := registry.Define(reg), registry.DefinePeerings(reg)
 	runCommands, routeCommands := run.Define(reg, tenantCommands, agentCommands), placement.Define(reg)
+	offerCommands := offer.Define(reg, agentCommands)
 	forwardCommands := forward.Define(reg, runCommands)
 	w := &world{t: t, org: trusttest.New(t, organization+".test"), federation: "127.0.0.1:8421"}
 	w.cut = storage.Define(reg, "test.cut", func(tx storage.Tx, a cutArgs) (none struct{}, err error) {
@@ -168,6 +170,8 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Executor: forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: forwardCommands, Runs: w.runs, ClusterID: record.ID}),
 		Store:    w.store, Tenants: w.tenants, Issuers: w.issuers, Runs: w.runs, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
 		Cluster: nobody{}, Peers: acquaintances{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
+		Seller:  offer.NewSeller(w.store, offerCommands, w.catalog),
+		Offered: offer.NewCatalog(offer.CatalogOptions{Store: w.store, Peerings: w.others, Routes: w.routes, Agents: w.catalog}),
 		About: api.About{
 			Version: "1.0", StackID: "stk_a", Organization: "acme", MaxConcurrentRuns: 16,
 			Capabilities: func() map[string]bool { return map[string]bool{"events_stream": true} },

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -37,6 +38,8 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Cluster:        n.cluster.membership,
 		Peerings:       n.pairing(),
 		Routes:         w.routes,
+		Seller:         offer.NewSeller(w.store, w.commands.offers, w.catalog),
+		Offered:        n.newCatalog(),
 		Placement:      w.placer,
 		OpenAI:         openaiwire.Dialect{Vocabulary: w.meter.Text},
 		A2A:            a2a.Protocol{},
@@ -65,6 +68,14 @@ func (n *Node) newAPI() (*api.Server, error) {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	return d, nil
+}
+
+// newCatalog returns the catalog of what other organisations offer.
+func (n *Node) newCatalog() *offer.Catalog {
+	return offer.NewCatalog(offer.CatalogOptions{
+		Store: n.w.store, Peers: n.federation.peers, Peerings: n.cluster.peerings, Routes: n.w.routes,
+		Agents: n.w.catalog, CheckSchema: n.w.tools.CheckSchema,
+	})
 }
 
 // about describes this node.

@@ -11,6 +11,7 @@ import (
 func gatedFeatures() map[string]feature.Feature {
 	return map[string]feature.Feature{
 		"tunnel":         feature.Tunnels,
+		"offers":         feature.Offers,
 		"input_files":    feature.RemoteFiles,
 		"output_schema":  feature.RemoteSchemas,
 		"run_limits":     feature.RunLimits,

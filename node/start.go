@@ -30,6 +30,7 @@ import (
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -105,6 +106,7 @@ type commands struct {
 	members  *registry.Commands
 	peerings *registry.PeeringCommands
 	routes   *placement.Commands
+	offers   *offer.Commands
 	reports  *registry.ReportCommands
 	forward  *forward.Commands
 }
@@ -123,6 +125,7 @@ func define() commands {
 	c.webhook, c.schedule = webhook.Define(reg), schedule.Define(reg)
 	c.members, c.peerings = registry.Define(reg), registry.DefinePeerings(reg)
 	c.routes = placement.Define(reg)
+	c.offers = offer.Define(reg, c.agent)
 	c.reports = registry.DefineReports(reg)
 	c.forward = forward.Define(reg, c.run)
 	return c
@@ -278,6 +281,7 @@ func (n *Node) openAgents(context.Context) error {
 		CheckValue:        n.checkValue,
 		Principals:        w.directory,
 		Peerings:          forward.Grants{},
+		InputValue:        w.tools.InputValue,
 		CheckAnswer:       w.tools.CheckAnswer,
 		CheckOutputSchema: n.checkOutputSchema,
 		Resumed:           w.running.Resumed,

@@ -97,6 +97,8 @@ type Tools interface {
 	Timeout(t *agent.Tool) time.Duration
 	// CheckInput returns an error if an input doesn't fit the tool's schema.
 	CheckInput(t *agent.Tool, input json.RawMessage) error
+	// InputValue returns the value that a run's input stands for, if it fits the agent's input schema.
+	InputValue(schema json.RawMessage, text string) (json.RawMessage, error)
 }
 
 var _ Tools = (*tool.Set)(nil)

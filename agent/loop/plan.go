@@ -94,7 +94,8 @@ func (w *worker) plan() (*Plan, error) {
 		}
 		p.omitUnsupported()
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
-		return nil
+		p.Terms = work.Terms
+		return w.planInput(p, a)
 	})
 	return p, err
 }

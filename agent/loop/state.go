@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -43,6 +44,10 @@ type Plan struct {
 	History        []model.Message
 	HistoryDropped int64
 	Input          string
+	// OnlyCall is the one call of an agent with only_tool, whose outcome ends the run.
+	OnlyCall *payload.ToolCall
+	// Terms are those of the offer under which a partner's run was accepted, or nil.
+	Terms *negotiation.Terms
 	// Files are the images and files that Input comes with.
 	Files []model.File
 	// Tools are the tools that the run may call; all others are denied.
@@ -156,6 +161,9 @@ func NewState(p *Plan) *State {
 	}
 	s.messages = append(s.messages, p.History...)
 	s.messages = append(s.messages, model.Message{Role: "user", Content: p.Input, Files: p.Files})
+	if p.OnlyCall != nil {
+		s.calls = []*toolCall{{ToolCall: p.OnlyCall}}
+	}
 	return s
 }
 

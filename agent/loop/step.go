@@ -209,7 +209,7 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 			Type: event.RunStarted, ID: s.plan.Source.ID(id.Event), At: now, SpanID: s.plan.Span,
 			Body: &payload.RunStarted{
 				Status: "running", StackID: s.plan.StackID, Attempt: s.plan.Epoch, AgentRevision: s.plan.AgentRevision,
-				ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.HistoryDropped,
+				ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.HistoryDropped, Terms: s.plan.Terms,
 			},
 		})
 		return Action{}, false

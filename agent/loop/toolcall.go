@@ -72,6 +72,9 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 		s.recordEffect(c, body.Error)
 		s.unreported = s.unreported || body.Error.Uncertain()
 	}
+	if c.ToolCall == s.plan.OnlyCall {
+		s.foldOnlyOutput(body)
+	}
 	if s.find(func(c *toolCall) bool { return c.answer == nil }) != nil {
 		return
 	}

@@ -4,7 +4,7 @@
 //
 // Journals are permanent and are shared with other organisations, so members may only be added, with omitempty.
 //
-// It imports model, storage and internal/….
+// It imports model, negotiation, storage and internal/….
 package payload
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/negotiation"
 )
 
 // RunCreated is the payload of run.created.
@@ -31,6 +32,8 @@ type RunStarted struct {
 	ToolsOmitted []OmittedTool `json:"tools_omitted,omitempty"`
 	// HistoryDropped is how many of the oldest runs of the conversation the run's model doesn't get.
 	HistoryDropped int64 `json:"history_dropped,omitempty"`
+	// Terms are those of the offer under which another organisation executes the run.
+	Terms *negotiation.Terms `json:"terms,omitempty"`
 }
 
 // OmittedTool is a tool that a run can't call, and why.

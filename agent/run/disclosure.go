@@ -99,7 +99,7 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 		if err != nil {
 			return nil, err
 		}
-		return frames, nil
+		return withTerms(frames, view.inbound.Terms)
 	}
 }
 

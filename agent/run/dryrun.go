@@ -121,6 +121,9 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, 
 	if err != nil && !nowhere {
 		return nil, err
 	}
+	if err := s.checkInput(ctx, a, &req.Input, placed); err != nil {
+		return nil, err
+	}
 	out.Candidates, out.Decision.Redact = placed.Candidates, placed.Redact
 	if placed.RouteID != "" {
 		out.Decision.RouteID = &placed.RouteID

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
@@ -93,6 +94,8 @@ type Placed struct {
 	// Targets are the places to try otherwise, best first. Each is tried only if the one before it has definitely not taken the
 	// run. The first is always another organisation's.
 	Targets []Target
+	// InputSchema is the one that the route has pinned for the first of Targets, or nil.
+	InputSchema json.RawMessage
 	// Live says that the first of Targets responds and is accepting runs.
 	Live    bool
 	RouteID string
@@ -140,6 +143,9 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 	placed, err := s.placer.Place(ctx, asked, fresh)
 	if err != nil {
 		return a.keptByFiles(err)
+	}
+	if err := s.checkInput(ctx, a, &req.Input, placed); err != nil {
+		return err
 	}
 	if placed.Local || len(placed.Targets) == 0 {
 		a.Wanted = placed.StackID

@@ -52,6 +52,8 @@ type Options struct {
 	Peerings   Peerings
 	// CheckAnswer, if set, checks an answer against the schema in the input of its call.
 	CheckAnswer func(input, output json.RawMessage) error
+	// InputValue, if set, checks the text of an input against an agent's input schema.
+	InputValue func(schema json.RawMessage, text string) (json.RawMessage, error)
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
 	CheckOutputSchema func(schema json.RawMessage) error
 	// CheckValue, if set, checks the answers of other organisations against the schemas of their runs.
@@ -76,6 +78,7 @@ type Service struct {
 	policy     Policy
 	rulesets   *policy.Engine
 	placer     Placer
+	inputValue func(json.RawMessage, string) (json.RawMessage, error)
 	files      Files
 	filePolicy FilePolicy
 	principals Principals
@@ -105,7 +108,7 @@ func New(o Options) *Service {
 		session: o.Session, policy: o.Policy, placer: o.Placer, files: o.Files, answers: o.CheckAnswer, schemas: o.CheckOutputSchema, log: o.Logger, reconciler: newReconciler(&o),
 		fetches: newFetches(o.Store), rulesets: o.Rulesets, principals: o.Principals, peerings: o.Peerings,
 	}
-	s.filePolicy, s.values = o.FilePolicy, o.CheckValue
+	s.filePolicy, s.values, s.inputValue = o.FilePolicy, o.CheckValue, o.InputValue
 	s.review = s.startReview()
 	return s
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
@@ -48,6 +49,8 @@ type Work struct {
 	Journal []event.Envelope // whole, in order
 	// History has what the run's model gets of the conversation before the run.
 	History History
+	// Terms are those of the offer under which a partner's run was accepted, or nil.
+	Terms *negotiation.Terms
 	// Turns has what vendors want back of the answers in the journal.
 	Turns []Turn
 	// Reserved is the reservation for the model call that is still open in the journal, or nil if there is none.
@@ -159,6 +162,13 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 		}
 		w.CanPark = (!st.Remote.in() || st.Remote.waits()) && feature.WaitingRuns.Require(r) == nil
 		w.NoQuestions = w.Origin != "" && st.ParentID != "" && !w.chain.liftsCalls()
+		if st.Remote.in() {
+			in, err := readInbound(r, k)
+			if err != nil {
+				return err
+			}
+			w.Terms = in.Terms
+		}
 		if err := st.readOutside(r, w); err != nil {
 			return err
 		}

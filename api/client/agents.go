@@ -22,6 +22,10 @@ type Agent struct {
 	ToolIDs      []string        `json:"tool_ids,omitempty"`
 	RunDefaults  json.RawMessage `json:"run_defaults,omitempty"` // a run_options object
 	PolicyID     string          `json:"policy_id,omitempty"`
+	// InputSchema is the JSON Schema of the inputs of its runs.
+	InputSchema json.RawMessage `json:"input_schema,omitempty"`
+	// OnlyTool, if set, is the tool that each run calls once with its input, without asking a model.
+	OnlyTool string `json:"only_tool,omitempty"`
 	// OutputSchema is the JSON Schema of the answers of its runs.
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
 	// MemoryOwner says whose memory the built-in tools use: run, user, agent, partner or tenant (the default).

@@ -39,8 +39,6 @@ type Offer struct {
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
-	// Warnings are only returned by AddOffer.
-	Warnings []string `json:"warnings,omitempty"`
 }
 
 // NewOffer describes an offer for AddOffer.
@@ -60,6 +58,9 @@ type NewOffer struct {
 	// From announces Terms for a later time. Until then the existing offer keeps its terms.
 	From    time.Time `json:"from,omitzero"`
 	Journal string    `json:"journal,omitempty"` // withheld, the default, or full
+	// Budget and MaxRunCostUSD are set in the partner's grant, unless they are nil.
+	Budget        *GrantBudget `json:"budget,omitempty"`
+	MaxRunCostUSD *float64     `json:"max_run_cost_usd,omitempty"`
 	// ShareMemory confirms that the partner's runs may use memory that other runs use too.
 	ShareMemory bool `json:"share_memory,omitempty"`
 	// KeepGrant confirms that the partner keeps a grant for all agents of the tenant.
@@ -138,9 +139,13 @@ type OfferUse struct {
 	// PolicyID is the ruleset that redacts what is sent. NoRedact turns redaction off.
 	PolicyID string `json:"policy_id,omitempty"`
 	NoRedact bool   `json:"no_redact,omitempty"`
-	// ExpectTerms and ExpectDigest refuse an offer that has changed since it was shown to a person.
-	ExpectTerms  *Terms `json:"expect_terms,omitempty"`
-	ExpectDigest string `json:"expect_digest,omitempty"`
+	// NoFiles keeps the calling run's files from the tool. History makes its calls in one run a conversation.
+	NoFiles bool `json:"no_files,omitempty"`
+	History bool `json:"history,omitempty"`
+	// The following refuse an offer that has changed since it was shown to a person.
+	ExpectAnnounced *Terms `json:"expect_announced,omitempty"`
+	ExpectTerms     *Terms `json:"expect_terms,omitempty"`
+	ExpectDigest    string `json:"expect_digest,omitempty"`
 }
 
 // UsedOffer is the result of UseOffer.

@@ -41,6 +41,7 @@ type RouteTarget struct {
 	// Terms are the accepted terms of the organisation's offer, and Pinned its details; UseOffer sets them.
 	Terms  *Terms        `json:"terms,omitempty"`
 	Pinned *OfferDetails `json:"pinned,omitempty"`
+	ToolID string        `json:"tool_id,omitempty"` // the tool that UseOffer keeps up to date
 }
 
 // GetRoute returns one route.

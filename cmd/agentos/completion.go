@@ -78,6 +78,9 @@ func arguments() map[string]completer {
 			err := a.readConfig(contextsFile, &all)
 			return all.names(), err
 		},
+		"ORGANISATION/AGENT": listed(roleUser, (*client.Client).Catalog, func(v *client.CatalogEntry) (string, string) {
+			return v.Organization + "/" + v.AgentID, price(v.Terms)
+		}),
 		"ROUTE":    listed(roleTenantAdmin, (*client.Client).Routes, func(v *client.Route) (string, string) { return v.ID, matches(v.Match) }),
 		"PEERING":  listed(rolePlatformAdmin, (*client.Client).Peerings, peeringName),
 		"TENANT":   listed(rolePlatformAdmin, (*client.Client).Tenants, func(v *client.Tenant) (string, string) { return v.ID, v.Name }),

@@ -12,10 +12,22 @@ import (
 
 // json writes v as indented JSON.
 func (a *app) json(v any) error {
-	enc := json.NewEncoder(a.out)
+	var encoded, safe strings.Builder
+	enc := json.NewEncoder(&encoded)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
-	return enc.Encode(v)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	for _, r := range encoded.String() { // JSON escapes only ASCII controls, but terminals obey these too
+		if r > unicode.MaxASCII && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
+			fmt.Fprintf(&safe, `\u%04x`, r)
+		} else {
+			safe.WriteRune(r)
+		}
+	}
+	_, err := fmt.Fprint(a.out, safe.String())
+	return err
 }
 
 // cell formats a value for a table.

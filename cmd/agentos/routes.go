@@ -44,6 +44,9 @@ func routeRows(t *table, v *client.Route) {
 	t.row("matches", matches(v.Match))
 	for _, target := range v.Targets {
 		t.row("leads to", targets([]client.RouteTarget{target}))
+		if target.Terms != nil {
+			t.row("accepted price", price(*target.Terms))
+		}
 	}
 	if leavesCluster(v) {
 		t.row("peers get", "input, history, answers and files, "+redactionExposure(v.Redact))

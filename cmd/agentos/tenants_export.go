@@ -30,6 +30,7 @@ var exportFiles = [...]struct{ member, file string }{
 	{"delivery", "deliveries.jsonl"},
 	{"ruleset", "rulesets.jsonl"},
 	{"route", "routes.jsonl"},
+	{"offer", "offers.jsonl"},
 	{"key", "keys.jsonl"},
 	{"usage", "usage.jsonl"},
 	{"audit_retention", "audit-retention.jsonl"},

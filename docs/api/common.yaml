@@ -465,6 +465,15 @@ components:
         details: {type: object, additionalProperties: true}
         correlation_id: {type: string}
         tenant_id: {$ref: "#/components/schemas/Name"}
+    Terms:
+      type: object
+      description: The conditions of an offer, in US dollars with at most nine decimals. Without a fee and token prices it is free.
+      properties:
+        per_run_usd: {type: number, minimum: 0, maximum: 1000000, description: "The fee of a run."}
+        per_million_input_usd: {type: number, minimum: 0, maximum: 1000000, description: "The price of a million input tokens."}
+        per_million_output_usd: {type: number, minimum: 0, maximum: 1000000, description: "The price of a million output tokens."}
+        cap_usd: {type: number, minimum: 0, maximum: 1000000, description: "The most that one run is charged; at least the fee."}
+        subcontracts: {type: boolean, description: The seller may pass work on to other organisations.}
     Usage:
       type: object
       required: [input_tokens, output_tokens, total_tokens, cost_usd]

@@ -147,6 +147,10 @@ func (f *Fleet) advice(ctx context.Context) []Advice {
 	for i, route := range far {
 		add(i == 0, "have "+route.Targets[0].Organization+" do a run for "+f.plan.Organizations[0].Organization, "runs create --agent "+route.Match.AgentID+" --text hello --watch")
 	}
+	if f.hasEditor(f.plan.Organizations[0]) {
+		add(false, "see what partners offer", "offers list")
+		add(false, "accept an offer of "+summarizerOrg, "offers use "+summarizerOrg+"/"+translatorID)
+	}
 	if len(f.plan.Organizations) > 1 {
 		add(false, "see the runs of another organisation", "runs list --org "+f.plan.Organizations[1].Organization)
 	}

@@ -36,6 +36,9 @@ func GrantScopes() []string {
 func (f *Fleet) connect(ctx context.Context, p *phase) error {
 	orgs := f.plan.Organizations
 	p.Total = len(orgs) + (3+len(orgs[0].Nodes)+1)*(len(orgs)-1) + len(f.wantedRoutes()) + 1
+	if f.hasEditor(orgs[0]) {
+		p.Total++ // the offer
+	}
 	var paired error
 	clustered := f.each(func(org planOrg) error {
 		if org.Organization == orgs[0].Organization { // pair while voters are still being added
@@ -167,7 +170,10 @@ func (w *pairing) do(ctx context.Context) (err error) {
 	if err := w.grant(ctx, w.ours, w.first, w.other); err != nil {
 		return err
 	}
-	if err := w.grant(ctx, w.theirs, w.other, w.first); err != nil || !w.isNew {
+	if err := w.grant(ctx, w.theirs, w.other, w.first); err != nil {
+		return err
+	}
+	if err := w.offer(ctx); err != nil || !w.isNew {
 		return err
 	}
 	w.f.plan.Wired = append(w.f.plan.Wired, w.id)

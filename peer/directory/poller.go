@@ -36,6 +36,7 @@ type poller struct {
 	address string
 	cancel  context.CancelFunc
 	soon    chan struct{} // capacity 1: try again as soon as the normal interval allows it
+	now     chan struct{} // capacity 1: poll at once, for Refresh
 	peering atomic.Pointer[registry.Peering]
 	last    *result // nil before the first attempt; guarded by Directory.mu
 
@@ -83,6 +84,8 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 				timer.Reset(time.Until(at))
 			}
 			continue
+		case <-p.now: // somebody waits for the report, so it has to be stored
+			writes = rate.NewLimiter(writes.Limit(), writes.Burst())
 		case <-timer.C:
 		}
 		last = time.Now()

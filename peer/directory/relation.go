@@ -79,7 +79,7 @@ func (d *Directory) poll(r *relation) {
 		if d.ctx.Err() != nil {
 			return
 		}
-		p := &poller{d: d, r: r, address: address, soon: make(chan struct{}, 1)}
+		p := &poller{d: d, r: r, address: address, soon: make(chan struct{}, 1), now: make(chan struct{}, 1)}
 		p.peering.Store(r.peering)
 		ctx, cancel := context.WithCancel(d.ctx)
 		p.cancel = cancel

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
@@ -55,6 +56,15 @@ func (e *refusal) sure() bool { return e.notTaken || decides(e.code) }
 func (e *refusal) permanent() bool {
 	withdrawn := e.code == fault.Unauthorized || e.code == fault.Forbidden && e.scope == ""
 	return !e.code.Retryable() && e.code != fault.Internal && !withdrawn
+}
+
+// publicReason returns the refusal's reason if it is one that is passed on to the run's creator.
+func (e *refusal) publicReason() string {
+	switch e.reason {
+	case event.FileQuota, priceChanged, termsNotAccepted:
+		return e.reason
+	}
+	return ""
 }
 
 // Error implements error.

@@ -125,6 +125,11 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
 	in.Budget, in.MaxRunCostUSD = grant.Budget(), grant.MaxRunCost()
 	in.Withheld = grant.Withholds()
+	if err := applyOffer(tx, &grant, in); fault.Is(err, fault.Internal) {
+		return run.InboundResult{}, err
+	} else if err != nil {
+		return c.runs.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
+	}
 	return c.runs.Accept(tx, *in)
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
@@ -34,14 +33,6 @@ const pieceTime = 30 * time.Second
 func errFilesMissing(received []int64) error {
 	return fault.New(fault.Conflict, "The run's files are expected; send them, and forward the run again.").
 		With("reason", filesMissing).With("received", received)
-}
-
-// fileReason returns the refusal's reason if that is the quota for files. Other reasons aren't passed on.
-func (e *refusal) fileReason() string {
-	if e.reason == event.FileQuota {
-		return e.reason
-	}
-	return ""
 }
 
 // ReceivePiece stores the piece at offset of a file that the caller's run has announced, and returns

@@ -66,7 +66,7 @@ func (r *relay) send() error {
 	case refused && (no.attempt >= r.it.Attempt || r.outstanding == 0 && no.sure()):
 		r.f.observe(target.Organization, "refused", began)
 		return r.recordRefusal(run.Refusal{
-			StackID: peer.StackID, Code: no.code, Message: no.message, ResetsAt: no.resetsAt, Reason: no.fileReason(),
+			StackID: peer.StackID, Code: no.code, Message: no.message, ResetsAt: no.resetsAt, Reason: no.publicReason(),
 			Permanent: !no.code.Retryable() && no.code != fault.Unauthorized, // a peering may return
 		})
 	case refused && no.reason == TenantDeleted: // it may have taken the run before

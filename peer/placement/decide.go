@@ -196,6 +196,9 @@ func (d *decision) placed() *run.Placed {
 		}
 		if p.Targets = append(p.Targets, o.target); len(p.Targets) == 1 {
 			p.Live = o.idle < 2
+			if o.pinned != nil {
+				p.InputSchema = o.pinned.InputSchema
+			}
 		}
 	}
 	if d.route != nil && len(p.Targets) > 0 {

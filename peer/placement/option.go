@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -22,6 +23,7 @@ type option struct {
 	local  bool
 	named  bool // the route or the caller names this node
 	target run.Target
+	pinned *agent.Details // of the offer that the route uses there
 
 	led    bool // the rule leads here
 	idle   int  // 0: has free capacity; 1: accepts runs; 2: responds, but accepts none; 3: doesn't respond
@@ -115,7 +117,7 @@ func (d *decision) weigh(o *option) bool {
 			o.spare, o.score, o.named = spare, score, t.StackID != ""
 		}
 		if t.Terms != nil && !o.local {
-			o.target.Terms = t.Terms
+			o.target.Terms, o.pinned = t.Terms, t.Pinned
 		}
 		led = true
 	}

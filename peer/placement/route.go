@@ -72,6 +72,9 @@ type Target struct {
 	Weight *int `json:"weight"`
 	// Terms are the accepted terms of the organisation's offer; nil if none were accepted.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// Pinned are the offer's details as they were when it was accepted, and ToolID is the tool that has them.
+	Pinned *agent.Details `json:"pinned,omitempty"`
+	ToolID string         `json:"tool_id,omitempty"`
 }
 
 func (t *Target) weight() int {
@@ -195,7 +198,7 @@ func (t *Target) validate(at string) error {
 	case *t.Weight < 0 || *t.Weight > MaxWeight:
 		return fault.Invalid(at+".weight", "A weight must be 0 to %d.", MaxWeight)
 	}
-	return nil
+	return t.validateOffer(at)
 }
 
 // tiers are the model tiers defined by the contract.

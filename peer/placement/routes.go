@@ -126,6 +126,9 @@ func (r *Routes) Put(ctx context.Context, by tenancy.Actor, route Route) (_ *Rou
 			return nil, false, 0, err
 		}
 	}
+	if err := r.checkOffers(ctx, &route); err != nil {
+		return nil, false, 0, err
+	}
 	done, index, err := r.commands.put.Do(ctx, r.store, id.New(id.Command), putRoute{By: by.ForTenant(), Route: route})
 	if err == nil {
 		err = r.reach(ctx, index)

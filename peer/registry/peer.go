@@ -45,6 +45,8 @@ type Capabilities struct {
 	Contract negotiation.Range `json:"contract"`
 	// Grants are what the caller's organisation may do here. They are sent to peers only, and are part of the digest.
 	Grants []Grant `json:"grants,omitzero"`
+	// Offers are the offers to the caller's organisation. They are sent to peers only.
+	Offers []OfferSummary `json:"offers,omitempty"`
 	// Members are the federation listeners (HOST:PORT) of the cluster's nodes. They are sent to peers only.
 	Members []string `json:"members,omitzero"`
 	// Nodes are the stack ids of the cluster's nodes; nil means that the node doesn't say. They are sent to peers only.

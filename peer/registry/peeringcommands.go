@@ -39,6 +39,7 @@ type PeeringCommands struct {
 // DefinePeerings adds the commands to reg.
 func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 	tenancy.Platform.Declare(reg, PeeringKeys+"{peering}", invitationKeys+"{peering}")
+	declareOffers(reg)
 	return &PeeringCommands{
 		Invite:       storage.Define(reg, "peering.invite", invite),
 		Join:         storage.Define(reg, "peering.join", joinPeering),
@@ -144,6 +145,9 @@ func (c *PeeringStateChange) apply(tx storage.Tx) error {
 		if err := deleteOldReports(tx); err != nil {
 			return err
 		}
+		if err := deleteOffers(tx, c.By, p.ID); err != nil {
+			return err
+		}
 	}
 	return putPeering(tx, &p, c.By, action, nil)
 }
@@ -176,7 +180,11 @@ func setExports(tx storage.Tx, c PeeringChange) (Peering, error) {
 			return Peering{}, err
 		}
 	}
-	return set(tx, &c, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, c.grants())
+	exports, err := protectOffers(tx, &c)
+	if err != nil {
+		return Peering{}, err
+	}
+	return set(tx, &c, "peering.exports", func(p *Peering) *[]Grant { return &p.Exports }, exports)
 }
 
 // setImports records what we may do at the other organisation, according to that organisation.

@@ -167,6 +167,9 @@ func TestAnswers_FederationListener(t *testing.T) {
 		stranger.want(t, 401, name, request{}, "")
 	}
 	at.want(t, 200, "GET /v1/federation/health", request{}, "")
+	at.want(t, 200, "GET /v1/peer/offers", request{query: "tenant_id=tnt_demo"}, "")
+	at.want(t, 400, "GET /v1/peer/offers", request{}, "")
+	stranger.want(t, 401, "GET /v1/peer/offers", request{}, "")
 
 	const forward = "POST /v1/federation/runs:forward"
 	id := fresh("run")

@@ -18,7 +18,12 @@ func TestReleased(t *testing.T) {
 			t.Parallel()
 			today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
 			t.Run("it executes", func(t *testing.T) { t.Parallel(); endsLate(t, pairOf(t, today, released, 1)) })
-			t.Run("it forwards", func(t *testing.T) { t.Parallel(); endsLate(t, pairOf(t, released, today, 1)) })
+			t.Run("it forwards", func(t *testing.T) {
+				t.Parallel()
+				c := pairOf(t, released, today, 1)
+				endsLate(t, c)
+				releasedBuyer(t, c)
+			})
 			t.Run("its peer only dials out", func(t *testing.T) { t.Parallel(); dialsOut(t, today, released) })
 			t.Run("a member is one", func(t *testing.T) { t.Parallel(); upgrades(t, pairOf(t, today, released, 1), today) })
 		})

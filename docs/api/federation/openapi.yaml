@@ -31,6 +31,7 @@ tags:
   - {name: runs, description: "Runs that go to another place, or have come from one."}
   - {name: events, description: Events that another organisation's node brings.}
   - {name: peerings, description: The relations to other organisations.}
+  - {name: offers, description: "Agents, tools and models that organisations share, and their terms."}
   - {name: routes, description: A tenant's rules of where its runs go.}
   - {name: receipts, description: Signed records of runs that crossed a boundary.}
   - {name: health, description: Whether it serves.}
@@ -1286,6 +1287,342 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/offers:
+    post:
+      operationId: offersAdd
+      summary: Offer an agent, a tool or a model to a partner
+      description: >-
+        Changes the offer for the same agent and partner, if there is one. Creates or extends the partner's grant, and leaves other grants alone.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/IfMatch"}
+        - {$ref: "../common.yaml#/components/parameters/IfNoneMatch"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OfferAddRequest"}
+            examples:
+              one: {externalValue: examples/offers-add.request.json}
+      responses:
+        "200":
+          description: The offer, changed.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferAnswer"}
+              examples:
+                one: {externalValue: examples/offers-add.response.json}
+        "201":
+          description: The offer, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferAnswer"}
+              examples:
+                one: {externalValue: examples/offers-add.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+    get:
+      operationId: offersList
+      summary: List this organisation's offers
+      description: >-
+        Those of the tenant; for a platform administrator who names no other tenant, those of all tenants.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The offers.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OffersAnswer"}
+              examples:
+                one: {externalValue: examples/offers-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/offers/{offer_id}:
+    parameters:
+      - {$ref: "#/components/parameters/OfferId"}
+    get:
+      operationId: offersGet
+      summary: Show one of this organisation's offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The offer.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferAnswer"}
+              examples:
+                one: {externalValue: examples/offers-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+    delete:
+      operationId: offersRemove
+      summary: Withdraw an offer
+      description: >-
+        Takes the agent out of the partner's grant. Refused while a grant for all agents would give a priced or withheld agent away.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/IfMatch"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/catalog:
+    get:
+      operationId: catalogList
+      summary: List what partners offer to the tenant
+      description: >-
+        Asks the partners. The entries of one that doesn't answer are as it last reported them.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: agents:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The entries, by organisation and agent, without schemas.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CatalogAnswer"}
+              examples:
+                one: {externalValue: examples/catalog-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/catalog/{organization}/{agent_id}:
+    parameters:
+      - {$ref: "#/components/parameters/Seller"}
+      - {$ref: "#/components/parameters/OfferedAgentId"}
+    get:
+      operationId: catalogGet
+      summary: Show a partner's offer with its schemas
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: agents:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The entry.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CatalogEntryAnswer"}
+              examples:
+                one: {externalValue: examples/catalog-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/catalog/{organization}/{agent_id}:use:
+    parameters:
+      - {$ref: "#/components/parameters/Seller"}
+      - {$ref: "#/components/parameters/OfferedAgentId"}
+    post:
+      operationId: catalogUse
+      summary: Accept a partner's offer
+      description: >-
+        Writes a route with the accepted terms and the pinned details, and a tool if asked. Fails if the seller doesn't answer.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OfferUseRequest"}
+            examples:
+              one: {externalValue: examples/catalog-use.request.json}
+      responses:
+        "200":
+          description: What was written.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferUseAnswer"}
+              examples:
+                one: {externalValue: examples/catalog-use.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/peer/offers:
+    get:
+      operationId: peerOffers
+      summary: List the offers to one of the calling organisation's tenants
+      description: >-
+        Only the response for one `agent_id` has the schemas.
+      tags: [offers]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {name: tenant_id, in: query, required: true, description: "The caller's tenant.", schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: agent_id, in: query, description: Only this agent., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The offers, by agent.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PublishedOffersAnswer"}
+              examples:
+                one: {externalValue: examples/peer-offers.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/federation/routes:
     get:
       operationId: routesList
@@ -1716,6 +2053,21 @@ components:
       description: The peering's id, or the other organisation's name.
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferId:
+      name: offer_id
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    Seller:
+      name: organization
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferedAgentId:
+      name: agent_id
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
     RouteId:
       name: route_id
       in: path
@@ -1870,6 +2222,7 @@ components:
           type: array
           description: "At the federation listener: the stack_ids of all of the cluster's nodes."
           items: {type: string}
+        offers: {type: array, description: "At the federation listener: the offers to the calling organisation, without details.", items: {$ref: "#/components/schemas/OfferSummary"}}
         cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string, description: "Of all the rest: the same digest, the same capabilities."}
     PeerCAs:
@@ -1906,6 +2259,7 @@ components:
         grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
         members: {type: array, items: {type: string}}
         nodes: {type: array, items: {type: string}}
+        offers: {type: array, items: {$ref: "#/components/schemas/OfferSummary"}}
         cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string}
     Agreement:
@@ -2099,6 +2453,7 @@ components:
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
         multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
           type: array
           description: "The run's events so far, from the first."
@@ -2559,6 +2914,173 @@ components:
         correlation_id: {type: string}
 
     # A tenant's rules of where its runs go.
+    AnnouncedTerms:
+      type: object
+      description: Terms that replace those of an offer at a later time.
+      required: [terms, from]
+      properties:
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        from: {$ref: "../common.yaml#/components/schemas/Time"}
+    Offer:
+      type: object
+      required: [offer_id, tenant_id, agent_id, peering_id, organization, partner_tenant_id, terms, journal, granted, created_at, updated_at]
+      properties:
+        offer_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        organization: {type: string}
+        partner_tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        journal: {type: string, enum: [withheld, full]}
+        share_memory: {type: boolean}
+        keep_grant: {type: boolean}
+        granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
+        created_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    OfferAddRequest:
+      type: object
+      required: [offer]
+      properties:
+        offer:
+          type: object
+          description: With `agent_id`, `tool_id` or `model_ref`. For an existing offer, what is left out stays.
+          required: [organization]
+          properties:
+            tenant_id: {type: string, description: "Our tenant; when left out, the one that the call acts for."}
+            agent_id: {type: string, description: "The agent; with `tool_id` or `model_ref`, the id of the agent that is created."}
+            tool_id: {type: string}
+            model_ref: {type: string}
+            organization: {$ref: "../common.yaml#/components/schemas/Name"}
+            partner_tenant_id: {type: string, description: "The partner's tenant; when left out, the one with the id of ours."}
+            terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+            from: {type: string, format: date-time, description: Announces the terms for this time.}
+            journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
+            budget:
+              type: object
+              description: Is set in the grant.
+              required: [max_cost_usd, window]
+              properties:
+                max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+                window: {type: string, enum: [minute, hour, day, month]}
+            max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
+            share_memory: {type: boolean, default: false, description: Confirms that the partner's runs may use memory that other runs use.}
+            keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    OfferAnswer:
+      type: object
+      required: [offer, tenant_id, correlation_id]
+      properties:
+        offer: {$ref: "#/components/schemas/Offer"}
+        warnings: {type: array, items: {type: string}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OffersAnswer:
+      type: object
+      required: [offers, next_cursor, tenant_id, correlation_id]
+      properties:
+        offers: {type: array, items: {$ref: "#/components/schemas/Offer"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferDetails:
+      type: object
+      description: The seller's text, which has to be escaped for display.
+      required: [kind, name, description]
+      properties:
+        kind: {type: string, enum: [agent, tool, model]}
+        name: {type: string, maxLength: 256}
+        description: {type: string, maxLength: 4096}
+        input_schema: {type: object, additionalProperties: true}
+        output_schema: {type: object, additionalProperties: true}
+    OfferSummary:
+      type: object
+      description: An offer to the tenant `tenant_id` of the calling organisation.
+      required: [tenant_id, agent_id, terms, journal, digest]
+      properties:
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        journal: {type: string, enum: [withheld, full]}
+        digest: {type: string, description: Identifies the details.}
+        details: {$ref: "#/components/schemas/OfferDetails"}
+    PublishedOffersAnswer:
+      type: object
+      required: [offers, next_cursor, correlation_id]
+      properties:
+        offers: {type: array, items: {$ref: "#/components/schemas/OfferSummary"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    CatalogEntry:
+      type: object
+      required: [organization, agent_id, terms, journal, digest, stale, seen_at, state]
+      properties:
+        organization: {type: string}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        journal: {type: string, enum: [withheld, full]}
+        digest: {type: string, description: Identifies the details.}
+        details: {$ref: "#/components/schemas/OfferDetails"}
+        stale: {type: boolean, description: "The seller did not answer: the entry is as it was at `seen_at`, and has no details."}
+        seen_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        state: {type: string, enum: [available, in_use, price_changed, details_changed]}
+        route_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
+    CatalogAnswer:
+      type: object
+      required: [entries, next_cursor, tenant_id, correlation_id]
+      properties:
+        entries: {type: array, items: {$ref: "#/components/schemas/CatalogEntry"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    CatalogEntryAnswer:
+      type: object
+      required: [entry, tenant_id, correlation_id]
+      properties:
+        entry: {$ref: "#/components/schemas/CatalogEntry"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferUseRequest:
+      type: object
+      properties:
+        use:
+          type: object
+          properties:
+            as_tool: {type: string, description: The id of a tool of kind `agent` to create.}
+            no_files: {type: boolean, default: false, description: The tool doesn't send the calling run's files.}
+            history: {type: boolean, default: false, description: The tool's calls in one run are a conversation.}
+            also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
+            announced: {type: boolean, default: false, description: Also accepts the announced terms.}
+            policy_id: {type: string, description: The ruleset that redacts what is sent; `pol_default` for a new route.}
+            no_redact: {type: boolean, default: false}
+            expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+            expect_announced: {$ref: "../common.yaml#/components/schemas/Terms"}
+            expect_digest: {type: string}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    OfferUseAnswer:
+      type: object
+      required: [used, tenant_id, correlation_id]
+      properties:
+        used:
+          type: object
+          required: [entry, route]
+          properties:
+            entry: {$ref: "#/components/schemas/CatalogEntry"}
+            route: {$ref: "#/components/schemas/Route"}
+            tool: {type: object, additionalProperties: true, description: A tool of Stack A.}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     RouteMatch:
       type: object
       description: Which runs the route is for; what is left out matches every run.
@@ -2582,6 +3104,9 @@ components:
         organization: {$ref: "../common.yaml#/components/schemas/Name"}
         local: {type: boolean, enum: [true]}
         weight: {type: integer, minimum: 0, maximum: 1000, description: The share of runs that go here. With 0 it takes what no other can.}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        pinned: {$ref: "#/components/schemas/OfferDetails"}
+        tool_id: {type: string, description: The tool that has the pinned details.}
     Route:
       type: object
       required: [route_id, tenant_id, match, targets, lost_after_ms, on_lost, created_at, updated_at]
@@ -2623,6 +3148,9 @@ components:
                   organization: {$ref: "../common.yaml#/components/schemas/Name"}
                   local: {type: boolean}
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
+                  terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+                  pinned: {$ref: "#/components/schemas/OfferDetails"}
+                  tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "`replace` is refused in this version: no two clusters may run one run."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}

@@ -2470,7 +2470,7 @@ paths:
       description: >-
         Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `key`, `usage`, `agent`,
         `agent_revision`, `tool`, `run`, `event`, `call`, `conversation`, `memory`, `file`, `file_content`, `schedule`, `webhook`, `delivery`,
-        `ruleset`, `route`, `audit_retention` or `audit_record`; `unreadable` names a damaged record. Secrets are left out. The
+        `ruleset`, `route`, `offer`, `audit_retention` or `audit_record`; `unreadable` names a damaged record. Secrets are left out. The
         last line is the `audit_head`; without it, the copy broke off, and an `error` in the last line says why. The audit log records the export.
       security:
         - bearer: []
@@ -5353,7 +5353,7 @@ components:
             stack_id: {type: string}
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
-            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota."}
+            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why."}
             permanent: {type: boolean, description: Asking it again would not help.}
             resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
         late_result:
@@ -5826,6 +5826,7 @@ components:
           description: The tools that the agent or the request names and that the run can't call.
           items: {$ref: "#/components/schemas/ToolOmission"}
         history_dropped: {type: integer, format: int64, minimum: 1, description: How many of the oldest runs of the conversation its model doesn't get.}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
     ToolOmission:
       type: object
       required: [tool_id, reason]
@@ -6072,6 +6073,12 @@ components:
               items: {$ref: "#/components/schemas/ToolId"}
             run_defaults: {$ref: "#/components/schemas/RunDefaults"}
             policy_id: {type: string, nullable: true, pattern: "^[A-Za-z0-9._-]{0,128}$", description: The ruleset of its runs; the tenant's default when it is left out.}
+            input_schema:
+              type: object
+              nullable: true
+              additionalProperties: true
+              description: JSON Schema that the inputs of its runs have to fit, at most 64 KiB.
+            only_tool: {type: string, description: "The tool that each run calls once with its input, without asking a model."}
             output_schema:
               type: object
               nullable: true
@@ -6114,6 +6121,8 @@ components:
         tool_ids: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
         run_defaults: {$ref: "#/components/schemas/RunDefaults"}
         policy_id: {type: string, nullable: true}
+        input_schema: {type: object, additionalProperties: true}
+        only_tool: {type: string}
         output_schema: {type: object, additionalProperties: true}
         memory_owner: {type: string, enum: [run, user, agent, partner], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}

@@ -1,0 +1,158 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/offer"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// offerScope returns the tenant whose offers the call is about, or "" for those of all tenants.
+func (c *call) offerScope() string {
+	if c.auth.Has(tenancy.PlatformAdmin) && c.auth.TenantID == c.auth.HomeTenantID {
+		return ""
+	}
+	return c.auth.TenantID
+}
+
+func (c *call) addOffer() error {
+	var req offer.Request
+	if err := c.object("offer", &req); err != nil {
+		return err
+	}
+	req.TenantID = cmp.Or(req.TenantID, c.auth.TenantID)
+	added, index, err := c.s.o.Seller.Add(c.ctx(), c.actor(), req)
+	if err != nil {
+		return err
+	}
+	c.edition(added.Offer.UpdatedAt)
+	members := append([]member{{"offer", added.Offer}}, warnings(slices.Concat(added.Warnings, c.offerWarnings(&added.Offer)))...)
+	return c.result(index, nil, created(added.Created), members...)
+}
+
+// offerWarnings returns the warnings about the offered agent, as its own tenant would get them.
+func (c *call) offerWarnings(o *offer.Listed) []string {
+	a, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, o.TenantID, o.AgentID)
+	if err != nil {
+		return nil
+	}
+	own, acting := c.auth, *c.auth
+	acting.TenantID, c.auth = o.TenantID, &acting
+	defer func() { c.auth = own }()
+	return c.agentWarnings(a)
+}
+
+func (c *call) listOffers() error {
+	return listAll(c, "offers", func(ctx context.Context, r storage.Read) ([]offer.Listed, uint64, error) {
+		return c.s.o.Seller.List(ctx, r, c.offerScope())
+	}, func(o offer.Listed) string { return o.Position() })
+}
+
+func (c *call) getOffer() error {
+	return getOne(c, "offer", "offer_id", func(ctx context.Context, r storage.Read, _, offerID string) (*offer.Listed, uint64, error) {
+		o, index, err := c.s.o.Seller.Get(ctx, r, c.offerScope(), offerID)
+		if err == nil {
+			c.edition(o.UpdatedAt)
+		}
+		return o, index, err
+	})
+}
+
+func (c *call) removeOffer() error {
+	return c.deleteOne("offer_id", func(ctx context.Context, by tenancy.Actor, offerID string) (uint64, error) {
+		return c.s.o.Seller.Remove(ctx, by, c.offerScope(), offerID)
+	})
+}
+
+// publishedOffers responds to a partner's node with the offers to one of its tenants. Only a single offer
+// has its schemas.
+func (c *call) publishedOffers() error {
+	_, cursor, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	tenantID, agentID := c.query.Get("tenant_id"), c.query.Get("agent_id")
+	if err := validID("tenant_id", tenantID); err != nil {
+		return err
+	}
+	// Another node of this cluster may have stored the offer a moment ago.
+	all, err := c.s.o.Seller.Published(c.ctx(), storage.Read{Consistency: storage.Linearizable}, c.peer.peering, true)
+	if err != nil {
+		return err
+	}
+	page := slices.DeleteFunc(all, func(o offer.Published) bool {
+		return o.TenantID != tenantID || o.AgentID <= cursor || agentID != "" && o.AgentID != agentID
+	})
+	slices.SortFunc(page, func(a, b offer.Published) int { return cmp.Compare(a.AgentID, b.AgentID) })
+	next := ""
+	if len(page) > limit {
+		page, next = page[:limit], page[limit-1].AgentID
+	}
+	for i := 0; i < len(page) && agentID == ""; i++ {
+		page[i].Details.InputSchema, page[i].Details.OutputSchema = nil, nil
+	}
+	return c.reply(http.StatusOK, listOf("offers", page), cursorOf(next))
+}
+
+// reportOffers adds the summaries of the offers to the caller's organisation to its capabilities.
+func (c *call) reportOffers(read storage.Read, caps *registry.Capabilities) error {
+	all, err := c.s.o.Seller.Published(c.ctx(), read, c.peer.peering, false)
+	for i := range all {
+		caps.Offers = append(caps.Offers, all[i].OfferSummary)
+	}
+	return err
+}
+
+func (c *call) listCatalog() error {
+	_, cursor, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	entries, next, err := c.s.o.Offered.List(c.ctx(), c.auth.TenantID, cursor, limit)
+	return c.result(0, err, http.StatusOK, listOf("entries", entries), cursorOf(next))
+}
+
+// catalogEntry returns the names in the path of a partner's offer.
+func (c *call) catalogEntry() (organization, agentID string, err error) {
+	if organization, err = c.ident("organization"); err == nil {
+		agentID, err = c.ident("agent_id")
+	}
+	return organization, agentID, err
+}
+
+func (c *call) getCatalogEntry() error {
+	organization, agentID, err := c.catalogEntry()
+	if err != nil {
+		return err
+	}
+	entry, err := c.s.o.Offered.Get(c.ctx(), c.auth.TenantID, organization, agentID)
+	return c.result(0, err, http.StatusOK, member{"entry", entry})
+}
+
+func (c *call) useOffer() error {
+	organization, agentID, err := c.catalogEntry()
+	if err != nil {
+		return err
+	}
+	var body struct {
+		Use offer.Use `json:"use"`
+	}
+	if err := c.optionalBody(&body); err != nil {
+		return err
+	}
+	if policyID := body.Use.PolicyID; policyID != "" {
+		if _, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, c.auth.TenantID, policyID); fault.Is(err, fault.NotFound) {
+			return fault.Invalid("use.policy_id", "There is no ruleset %.130q.", policyID)
+		} else if err != nil {
+			return err
+		}
+	}
+	used, index, err := c.s.o.Offered.Use(c.ctx(), c.actor(), organization, agentID, body.Use)
+	return c.result(index, err, http.StatusOK, member{"used", used})
+}

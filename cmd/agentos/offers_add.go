@@ -1,0 +1,199 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/peer/offer"
+)
+
+// offerFlags are the flags of offers add.
+type offerFlags struct {
+	offer                        client.NewOffer
+	to, from                     string
+	perRun, perIn, perOut, limit string
+	subcontracts                 bool
+	budget                       budgetFlags
+}
+
+func (a *app) offersAddCommand() *cobra.Command {
+	var f offerFlags
+	cmd := &cobra.Command{
+		Use:   "add (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
+		Short: "Offer an agent, a tool or a model to a partner",
+		Long: `Offer an agent of --tenant to a tenant of a paired organisation, and grant that tenant what it needs to run it. Other
+grants stay as they are. --tool and --model create an agent that stands for the tool or the model; AGENT then names it.
+Without a price the offer is free. Adding an offer again changes it: a price is replaced as a whole, and everything that
+you leave out stays.`,
+		Example: `  agentos offers add agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
+  agentos offers add --tool tool.crm.find --tenant tnt_partner --to acme/tnt_sales
+  agentos offers add --model tier:fast --tenant tnt_partner --to acme/tnt_sales --per-million-in 3 --per-million-out 15`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.complete(a, cmd, args); err != nil {
+				return err
+			}
+			return a.with(rolePlatformAdmin, func(c *conn) (err error) {
+				if f.offer.Terms, err = f.terms(cmd.Context(), cmd.Flags(), c); err != nil {
+					return err
+				}
+				o, err := c.AddOffer(cmd.Context(), f.offer)
+				if err != nil {
+					return err
+				}
+				return a.print(c, func(t *table) { offerRows(t, o) })
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.to, "to", "", "the partner, ORGANISATION/TENANT; without /TENANT, its tenant with the same id as yours")
+	flags.StringVar(&f.offer.ToolID, "tool", "", "offer this tool: each run calls it once, without a model")
+	flags.StringVar(&f.offer.ModelRef, "model", "", "offer this model or tier: text in, text out")
+	flags.StringVar(&f.perRun, "per-run", "", "price of a run, in USD")
+	flags.StringVar(&f.perIn, "per-million-in", "", "price of a million input tokens, in USD")
+	flags.StringVar(&f.perOut, "per-million-out", "", "price of a million output tokens, in USD")
+	flags.StringVar(&f.limit, "cap", "", "most that one run is charged, in USD; when left out, --per-run, plus 1 if tokens have a price")
+	flags.StringVar(&f.from, "from", "", "announce the terms for this date or RFC 3339 time, and keep the current ones until then")
+	flags.BoolVar(&f.subcontracts, "subcontracts", false, "say that you may pass work on to other organisations")
+	flags.StringVar(&f.offer.Journal, "journal", "", "what the partner sees of your work: withheld (the default) or full")
+	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false, "confirm that the partner's runs may use memory that other runs use")
+	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
+	f.budget.add(flags)
+	return cmd
+}
+
+// complete fills in f.offer, except for its terms.
+func (f *offerFlags) complete(a *app, cmd *cobra.Command, args []string) error {
+	o := &f.offer
+	if o.TenantID = a.tenant; o.TenantID == "" && a.apiURL == "" {
+		o.TenantID = node.DefaultTenantID
+	}
+	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
+	switch {
+	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":
+		return usage("%s needs one agent id, --tool or --model", cmd.CommandPath())
+	case o.Organization == "":
+		return usage("%s needs --to, the partner as ORGANISATION/TENANT", cmd.CommandPath())
+	case o.TenantID == "":
+		return usage("%s needs --tenant, the tenant of yours that has what is offered", cmd.CommandPath())
+	case len(args) == 1:
+		o.AgentID = args[0]
+	}
+	if f.from != "" {
+		var err error
+		if o.From, err = time.Parse(time.DateOnly, f.from); err != nil {
+			o.From, err = time.Parse(time.RFC3339, f.from)
+		}
+		if err != nil {
+			return usage("--from is %q, which is neither a date such as 2027-01-31 nor an RFC 3339 time", f.from)
+		}
+	}
+	var g client.Grant
+	err := f.budget.apply(&g)
+	if g.Quotas != nil {
+		o.Budget, o.MaxRunCostUSD = g.Quotas.Budget, g.Quotas.MaxRunCostUSD
+	}
+	return err
+}
+
+// terms returns the terms that the flags ask for, or nil if they say nothing about them. What they leave
+// out is taken from the existing offer, so that changing one thing doesn't make it free.
+func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *conn) (*client.Terms, error) {
+	priced := slices.ContainsFunc([]string{"per-run", "per-million-in", "per-million-out"}, flags.Changed)
+	if !priced && !flags.Changed("cap") && !flags.Changed("subcontracts") {
+		return nil, nil
+	}
+	o := &f.offer
+	agentID := cmp.Or(o.AgentID, offer.DerivedAgentID(cmp.Or(o.ToolID, o.ModelRef)))
+	existing, err := findOffers(ctx, c, o.TenantID, agentID, o.Organization+"/"+cmp.Or(o.PartnerTenantID, o.TenantID))
+	if err != nil {
+		return nil, err
+	}
+	var t client.Terms
+	if len(existing) > 0 {
+		t = existing[0].Terms
+	}
+	if priced {
+		t = client.Terms{Subcontracts: t.Subcontracts}
+	}
+	if flags.Changed("subcontracts") {
+		t.Subcontracts = f.subcontracts
+	}
+	for _, flag := range [...]struct {
+		name, text string
+		amount     *float64
+	}{
+		{"per-run", f.perRun, &t.PerRunUSD},
+		{"per-million-in", f.perIn, &t.PerMillionInputUSD},
+		{"per-million-out", f.perOut, &t.PerMillionOutputUSD},
+		{"cap", f.limit, &t.CapUSD},
+	} {
+		if !flags.Changed(flag.name) {
+			continue
+		}
+		amount, err := negotiation.ParseAmount(flag.text)
+		if err != nil {
+			return nil, usage("--%s is %q, but %v", flag.name, flag.text, err)
+		}
+		*flag.amount = amount.USD()
+	}
+	return &t, nil
+}
+
+// findOffers returns this cluster's offers of an agent. tenantID and to, as ORGANISATION[/TENANT], narrow
+// them unless they are "".
+func findOffers(ctx context.Context, c *conn, tenantID, agentID, to string) (found []client.Offer, err error) {
+	organization, theirs, _ := strings.Cut(to, "/")
+	for o, err := range c.Offers().All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if o.AgentID == agentID && cmp.Or(tenantID, o.TenantID) == o.TenantID && cmp.Or(theirs, o.PartnerTenantID) == o.PartnerTenantID &&
+			slices.Contains([]string{"", o.Organization, o.PeeringID}, organization) {
+			found = append(found, o)
+		}
+	}
+	return found, nil
+}
+
+func (a *app) offersRemoveCommand() *cobra.Command {
+	var to string
+	cmd := &cobra.Command{
+		Use: "remove AGENT", Short: "Withdraw an offer, and take its agent out of the partner's grant",
+		Long: `Withdraw an offer, named by its agent or by its id, and take the agent out of the partner's grant. Runs that are being
+executed keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
+		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales", Args: exactly(1, "one agent id or offer id"),
+		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+			offerID := args[0]
+			if !isOfferID(offerID) {
+				found, err := findOffers(cmd.Context(), c, a.tenant, args[0], to)
+				switch {
+				case err != nil:
+					return err
+				case len(found) == 0:
+					return fault.New(fault.NotFound, "There is no such offer of %s; 'agentos offers list --own' shows those there are.", args[0])
+				case len(found) > 1:
+					return usage("%s is offered %d times; say which offer is meant, such as --tenant %s --to %s",
+						args[0], len(found), found[0].TenantID, partner(&found[0]))
+				}
+				offerID = found[0].ID
+			}
+			if err := c.RemoveOffer(cmd.Context(), offerID); err != nil {
+				return err
+			}
+			return a.done("removed", offerID)
+		}),
+	}
+	cmd.Flags().StringVar(&to, "to", "", "the partner, ORGANISATION or ORGANISATION/TENANT")
+	return cmd
+}

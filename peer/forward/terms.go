@@ -1,0 +1,60 @@
+package forward
+
+import (
+	"slices"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+)
+
+// The reasons for refusing a run because of its offer's price.
+const (
+	priceChanged     = "price_changed"
+	termsNotAccepted = "terms_not_accepted"
+)
+
+// applyOffer replaces the terms that the origin has accepted by those of the agent's offer, or
+// returns the reason to refuse the run. An error of the store is fault.Internal.
+func applyOffer(tx storage.Tx, grant *registry.Grant, in *run.Inbound) error {
+	agentID, accepted := in.Create.AgentID, in.Terms
+	offer, err := registry.GetOffer(tx, in.Origin.PeeringID, grant, agentID)
+	switch {
+	case err != nil:
+		return err
+	case offer == nil && grant.Agents == nil && resells(in):
+		return fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+	case offer == nil && accepted != nil:
+		in.Terms = &negotiation.Terms{} // tells the origin that the run is free
+		return nil
+	case offer == nil:
+		return nil
+	}
+	terms := offer.At(tx.Now()).Terms
+	if !terms.Priced() || accepted != nil && !terms.Exceeds(accepted) {
+		in.Terms = &terms
+		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
+		return nil
+	}
+	cluster, err := registry.GetCluster(tx)
+	if err != nil {
+		return err
+	}
+	// Released origins pass on only the message, so it has the reason too.
+	const remedy = " Nothing is charged; accept the price with 'agentos offers use %s/%s'."
+	if accepted == nil {
+		return fault.New(fault.Conflict, "The agent costs %s, and the route has accepted no price (terms_not_accepted)."+remedy,
+			terms.Price(), cluster.Organization, agentID).With("reason", termsNotAccepted)
+	}
+	return fault.New(fault.Conflict, "The agent now costs %s; the route has accepted %s (price_changed)."+remedy,
+		terms.Price(), accepted.Price(), cluster.Organization, agentID).With("reason", priceChanged)
+}
+
+// resells reports whether the run would go on to an offer that the hosting tenant uses. A grant for
+// all of the tenant's agents doesn't include what the tenant buys from others.
+func resells(in *run.Inbound) bool {
+	f := in.Create.Forwarding
+	return f != nil && slices.ContainsFunc(f.Targets, func(t run.Target) bool { return t.Terms != nil })
+}

@@ -1,0 +1,172 @@
+package offer
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Commands are the store commands that change offers.
+type Commands struct {
+	agents *agent.Commands
+	add    storage.Call[addArgs, Added]
+	remove storage.Call[removeArgs, struct{}]
+}
+
+// Define adds the package's commands to reg. agents must belong to the same registry.
+func Define(reg *storage.Registry, agents *agent.Commands) *Commands {
+	c := &Commands{agents: agents}
+	c.add = storage.Define(reg, "offer.add", c.evalAdd)
+	c.remove = storage.Define(reg, "offer.remove", evalRemove)
+	reg.Declare(agent.OnDelete(removeAll))
+	return c
+}
+
+type addArgs struct {
+	By        tenancy.By `json:"by"`
+	PeeringID string     `json:"peering_id"`
+	Request   Request    `json:"request"`
+	// Agent is the agent to create for a tool or a model.
+	Agent *agent.Agent `json:"agent,omitempty"`
+}
+
+// Added is the result of Seller.Add.
+type Added struct {
+	Offer    Listed   `json:"offer"`
+	Created  bool     `json:"created"`
+	Warnings []string `json:"warnings"`
+}
+
+func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
+	req := &a.Request
+	if err := feature.Offers.Require(tx); err != nil {
+		return done, err
+	}
+	p, err := registry.GetPeering(tx, a.PeeringID)
+	if err != nil {
+		return done, err
+	}
+	if !p.Live() {
+		return done, fault.New(fault.Conflict, "The peering %s is %s; offers need one that is in force.", p.ID, p.State)
+	}
+	offered, err := c.offeredAgent(tx, &a)
+	if err != nil {
+		return done, err
+	}
+	g, err := grantFor(&p, req)
+	if err != nil {
+		return done, err
+	}
+	o, err := registry.GetOffer(tx, p.ID, &g, req.AgentID)
+	if err != nil {
+		return done, err
+	}
+	done.Created = o == nil
+	if o, err = req.update(o, &p, tx.Now(), a.By); err != nil {
+		return done, err
+	}
+	if done.Warnings, err = c.extend(tx, &g, o, offered); err != nil {
+		return done, err
+	}
+	done.Offer = listed(*o, &registry.Peering{Exports: []registry.Grant{g}}, tx.Now())
+	return done, registry.PutOffer(tx, a.By, &p, o, g)
+}
+
+// offeredAgent returns the agent that is offered. For a tool or a model it stores the agent first.
+func (c *Commands) offeredAgent(tx storage.Tx, a *addArgs) (*agent.Agent, error) {
+	tenantID, agentID := a.Request.TenantID, a.Request.AgentID
+	existing, err := c.agents.Agent(tx, tenantID, agentID)
+	switch missing := fault.Is(err, fault.NotFound); {
+	case missing && a.Agent == nil:
+		return nil, fault.New(fault.NotFound, "The tenant %s has no agent %s.", tenantID, agentID).With("field", "offer.agent_id")
+	case a.Agent == nil || err != nil && !missing:
+		return existing, err
+	case missing:
+	case a.Agent.OnlyTool != "" && existing.OnlyTool == a.Agent.OnlyTool:
+		refreshed := *existing
+		refreshed.Description, refreshed.InputSchema = a.Agent.Description, a.Agent.InputSchema
+		a.Agent = &refreshed
+	case a.Agent.OnlyTool == "" && existing.Details().Kind == agent.KindModel && existing.ModelRef == a.Agent.ModelRef:
+		return existing, nil
+	default:
+		return nil, fault.New(fault.Conflict, "The tenant has another agent %s; choose another id.", agentID).With("field", "offer.agent_id")
+	}
+	by, stored := a.By.In(tenantID), *a.Agent
+	by.Editions = "" // they are the offer's
+	return &stored, c.agents.PutAgent(tx, by, &stored)
+}
+
+// update returns the offer that r makes of o, which is nil if there is none yet.
+func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, by tenancy.By) (*registry.Offer, error) {
+	exists := o != nil
+	if !exists {
+		o = &registry.Offer{
+			TenantID: r.TenantID, AgentID: r.AgentID, PeeringID: p.ID, Organization: p.Organization,
+			PartnerTenantID: r.PartnerTenantID, CreatedAt: now,
+		}
+		o.ID = o.OfferID()
+	}
+	if err := by.Unchanged("offer", exists, o.UpdatedAt); err != nil {
+		return nil, err
+	}
+	o.Conditions, o.UpdatedAt = o.At(now), now
+	o.Journal = cmp.Or(r.Journal, o.Journal, registry.JournalWithheld)
+	o.ShareMemory, o.KeepGrant = o.ShareMemory || r.ShareMemory, o.KeepGrant || r.KeepGrant
+	switch {
+	case r.Terms == nil:
+	case r.From.IsZero():
+		o.Terms, o.Announced = *r.Terms, nil
+	case !exists:
+		return nil, fault.Invalid("offer.from", "Only a change of an existing offer can be announced.")
+	case !r.From.After(now):
+		return nil, fault.Invalid("offer.from", "from has to be in the future.")
+	default:
+		o.Announced = &registry.AnnouncedTerms{Terms: *r.Terms, From: r.From.UTC()}
+	}
+	return o, nil
+}
+
+type removeArgs struct {
+	By    tenancy.By     `json:"by"`
+	Offer registry.Offer `json:"offer"`
+}
+
+func evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
+	named := registry.Grant{TenantID: a.Offer.PartnerTenantID, LocalTenantID: a.Offer.TenantID}
+	o, err := registry.GetOffer(tx, a.Offer.PeeringID, &named, a.Offer.AgentID)
+	if err != nil || o == nil {
+		return none, cmp.Or(err, errNoOffer())
+	}
+	if err := a.By.Unchanged("offer", true, o.UpdatedAt); err != nil {
+		return none, err
+	}
+	p, err := registry.GetPeering(tx, o.PeeringID)
+	if err != nil {
+		return none, err
+	}
+	if g, _ := p.Export(o.PartnerTenantID); o.GrantedBy(&p) && g.Agents == nil && o.Restrictive() {
+		return none, fault.New(fault.Conflict, "%s/%s has a grant for all agents, under which %s would stay available without the "+
+			"offer's price and privacy. Narrow the grant first: %s.", p.Organization, g.TenantID, o.AgentID, narrow(o))
+	}
+	return none, registry.RemoveOffer(tx, a.By, o)
+}
+
+// removeAll removes the offers of an agent that is deleted. The grants lose it too, so that a new
+// agent with the same id isn't shared by accident.
+func removeAll(tx storage.Tx, by tenancy.By, agentID string) error {
+	offers, err := registry.TenantOffers(tx, by.TenantID, agentID)
+	for i := 0; i < len(offers) && err == nil; i++ {
+		err = registry.RemoveOffer(tx, by, &offers[i])
+	}
+	return err
+}
+
+func errNoOffer() error {
+	return fault.New(fault.NotFound, "There is no such offer; see GET /v1/federation/offers for those there are.")
+}

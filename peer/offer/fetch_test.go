@@ -1,0 +1,72 @@
+package offer_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/offer"
+)
+
+const valid = `{"tenant_id":"tnt_a","agent_id":"agt_x","terms":{"per_run_usd":0.02,"cap_usd":0.02},"journal":"withheld",` +
+	`"digest":"d","details":{"kind":"agent","name":"X","description":"Answers.","input_schema":{"type":"object"}}}`
+
+func page(offers ...string) []byte {
+	return fmt.Appendf(nil, `{"offers":[%s]}`, strings.Join(offers, ","))
+}
+
+// One bad offer of a partner must neither be shown nor hide its other offers.
+func TestDecodePage_Invalid(t *testing.T) {
+	for _, c := range []struct{ old, bad, named string }{
+		{"Answers.", strings.Repeat("x", 4097), "4096"},
+		{`"X"`, `"` + strings.Repeat("x", 257) + `"`, "256"},
+		{`"object"`, `"` + strings.Repeat("x", 64<<10) + `"`, "65536"},
+		{`{"type":"object"}`, `[]`, "JSON Schema object"},
+		{"tnt_a", "tnt_b", "another tenant"},
+		{"agt_x", `agt_\u001b[2J`, "agent id"},
+		{`"cap_usd":0.02`, `"cap_usd":0`, "needs a cap"},
+		{"withheld", "secret", "journal"},
+		{`"agent",`, `"virus",`, "kind"},
+	} {
+		got, invalid, err := offer.DecodePage(page(strings.Replace(valid, c.old, c.bad, 1), valid), "tnt_a")
+		if err != nil || len(got.Offers) != 1 || invalid == nil || !strings.Contains(invalid.Error(), c.named) {
+			t.Errorf("%.40s: %d offers, invalid: %v, error: %v", c.bad, len(got.Offers), invalid, err)
+		}
+	}
+}
+
+// A partner's schema must not make this node read files or URLs.
+func TestDetails_References(t *testing.T) {
+	for _, ref := range []string{"file:///schema.json", "https://schemas.invalid/x.json"} {
+		got, _, err := offer.DecodePage(page(strings.Replace(valid, `"type":"object"`, `"$ref":"`+ref+`"`, 1)), "tnt_a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = got.Offers[0].Details.Normalize("details", tool.New(tool.Options{}).CheckSchema)
+		if err == nil || !strings.Contains(err.Error(), "only to itself") {
+			t.Errorf("%s: %v", ref, err)
+		}
+	}
+}
+
+func FuzzDecodePage(f *testing.F) {
+	f.Add(page(valid))
+	f.Add(page(strings.Replace(valid, `"journal"`, `"announced":{"terms":{"cap_usd":1e6},"from":"9999-12-31T23:59:59Z"},"journal"`, 1)))
+	f.Add(page(strings.Replace(valid, `"type":"object"`, `"allOf":[{"$ref":"#"},{"$ref":"#"}],"pattern":"(a+)+$"`, 1)))
+	f.Add(page("null", "{}"))
+	tools := tool.New(tool.Options{})
+	f.Fuzz(func(t *testing.T, body []byte) {
+		got, _, _ := offer.DecodePage(body, "tnt_a")
+		for _, o := range got.Offers {
+			if _, err := json.Marshal(o); err != nil || !id.Valid(o.AgentID) || o.Terms.Validate() != nil || len(o.Details.Description) > 4096 {
+				t.Fatalf("accepted %+v: %v", o, err)
+			}
+			if o.Details.Normalize("details", tools.CheckSchema) == nil {
+				_, _ = tools.InputValue(o.Details.InputSchema, strings.Repeat("a", 100)+"!") // must return
+			}
+		}
+	})
+}

@@ -1,0 +1,105 @@
+package offer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// grantFor returns a copy of the partner's grant, or a new one without agents, with r's limits on cost.
+func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
+	g, ok := p.Export(r.PartnerTenantID)
+	switch {
+	case !ok:
+		g = registry.Grant{TenantID: r.PartnerTenantID, LocalTenantID: r.TenantID, Agents: []string{}}
+	case g.LocalTenantID != r.TenantID:
+		return g, fault.New(fault.Conflict, "%s/%s has a grant into the tenant %s, and can have only one; offer an agent of that "+
+			"tenant, or remove the grant.", p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
+	}
+	g.Scopes, g.Agents = slices.Clone(g.Scopes), slices.Clone(g.Agents)
+	if r.Budget != nil || r.MaxRunCostUSD != nil {
+		quotas := *cmp.Or(g.Quotas, &registry.GrantQuotas{})
+		quotas.Budget, quotas.MaxRunCostUSD = cmp.Or(r.Budget, quotas.Budget), cmp.Or(r.MaxRunCostUSD, quotas.MaxRunCostUSD)
+		g.Quotas = &quotas
+	}
+	return g, nil
+}
+
+// extend changes g so that the partner can run the offered agent.
+func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer, a *agent.Agent) (warnings []string, err error) {
+	if g.Agents == nil && !o.KeepGrant {
+		return nil, fault.New(fault.Conflict, "%s/%s has a grant for all agents, which gives the others away. Narrow it first: %s. "+
+			"Or confirm that it stays with --keep-grant.", o.Organization, g.TenantID, narrow(o)).With("field", "offer.keep_grant")
+	}
+	// The grant may include agents without an offer. What changes for them needs a warning.
+	plain, shared := g.Agents == nil, g.Agents == nil
+	journal := o.Journal
+	for _, agentID := range g.Agents {
+		if agentID == a.ID {
+			continue
+		}
+		offer, err := registry.GetOffer(r, o.PeeringID, g, agentID)
+		if err != nil {
+			return nil, err
+		}
+		other, err := c.agents.Agent(r, g.LocalTenantID, agentID)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+		if offer != nil && offer.Journal == registry.JournalFull {
+			journal = offer.Journal
+		}
+		plain, shared = plain || offer == nil, shared || err == nil && sharesMemory(other)
+	}
+	added := missingScopes(g, a)
+	if opens := slices.Contains(added, tenancy.MemoryRead) || slices.Contains(added, tenancy.MemoryWrite); !o.ShareMemory &&
+		(sharesMemory(a) || opens && shared) {
+		return nil, fault.New(fault.Conflict, "The partner's runs could read and overwrite memory that other runs use. Set memory_owner "+
+			"of the grant's agents to partner, user or run, or confirm it with --share-memory.").With("field", "offer.share_memory")
+	}
+	if g.Scopes = append(g.Scopes, added...); plain && len(added) > 0 {
+		warnings = append(warnings, fmt.Sprintf("The grant gains the scopes %v, also for its other agents.", added))
+	}
+	if !g.Allows(a.ID) {
+		g.Agents = append(g.Agents, a.ID)
+	}
+	switch {
+	case !plain: // every agent of the grant has an offer that decides for itself
+		g.Journal = journal
+	case o.Journal == registry.JournalFull && g.Withholds():
+		warnings = append(warnings, "The grant withholds the journal, and so it stays withheld for this agent too.")
+	}
+	return warnings, nil
+}
+
+// missingScopes returns the scopes that g lacks for runs of a. Memory is granted only if a uses it now,
+// so that a later change of the agent doesn't share any.
+func missingScopes(g *registry.Grant, a *agent.Agent) []tenancy.Scope {
+	needed := []tenancy.Scope{tenancy.RunsCreate, tenancy.RunsRead, tenancy.RunsCancel, tenancy.ToolsInvoke}
+	if slices.Contains(a.ToolIDs, tool.KVGet) {
+		needed = append(needed, tenancy.MemoryRead)
+	}
+	if slices.Contains(a.ToolIDs, tool.KVPut) {
+		needed = append(needed, tenancy.MemoryWrite)
+	}
+	return slices.DeleteFunc(needed, func(s tenancy.Scope) bool { return slices.Contains(g.Scopes, s) })
+}
+
+// sharesMemory reports whether a partner's runs of a would use the same memory as other runs.
+func sharesMemory(a *agent.Agent) bool {
+	return (a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory) &&
+		(slices.Contains(a.ToolIDs, tool.KVGet) || slices.Contains(a.ToolIDs, tool.KVPut))
+}
+
+// narrow returns the command that restricts the grant of an offer to named agents.
+func narrow(o *registry.Offer) string {
+	return fmt.Sprintf("'agentos peering exports %s --tenant %s=%s --agents %s'",
+		o.Organization, o.PartnerTenantID, o.TenantID, o.AgentID)
+}

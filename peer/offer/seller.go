@@ -1,0 +1,261 @@
+package offer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// Request asks for a new offer, or changes the one for the same agent and partner.
+type Request struct {
+	TenantID string `json:"tenant_id"`
+	// AgentID is the agent to offer. With ToolID or ModelRef it is created, and AgentID is optional.
+	AgentID  string `json:"agent_id"`
+	ToolID   string `json:"tool_id"`
+	ModelRef string `json:"model_ref"`
+	// Organization is the partner's name, or the id of its peering.
+	Organization    string `json:"organization"`
+	PartnerTenantID string `json:"partner_tenant_id"`
+	// Terms are nil to keep the offer's. From announces them for a later time.
+	Terms   *negotiation.Terms `json:"terms"`
+	From    time.Time          `json:"from"`
+	Journal string             `json:"journal"`
+	// Budget and MaxRunCostUSD are set in the grant, unless they are nil.
+	Budget        *quota.GrantBudget `json:"budget"`
+	MaxRunCostUSD *float64           `json:"max_run_cost_usd"`
+	ShareMemory   bool               `json:"share_memory"`
+	KeepGrant     bool               `json:"keep_grant"`
+}
+
+// normalize fills in defaults and validates r. Errors name the field.
+func (r *Request) normalize() error {
+	r.PartnerTenantID = cmp.Or(r.PartnerTenantID, r.TenantID)
+	if source := cmp.Or(r.ToolID, r.ModelRef); r.AgentID == "" && source != "" {
+		r.AgentID = DerivedAgentID(source)
+	}
+	switch {
+	case r.ToolID != "" && r.ModelRef != "":
+		return fault.Invalid("offer.model_ref", "An offer is for a tool or for a model, not for both.")
+	case r.ModelRef != "" && !agent.ValidModelRef(r.ModelRef):
+		return fault.Invalid("offer.model_ref", "A model is named by tier:fast, tier:balanced, tier:premium, its id, or backend/model.")
+	case !slices.Contains([]string{"", registry.JournalWithheld, registry.JournalFull}, r.Journal):
+		return fault.Invalid("offer.journal", "journal must be withheld or full.")
+	case r.Terms == nil && !r.From.IsZero():
+		return fault.Invalid("offer.from", "from needs the terms that it announces.")
+	}
+	for _, f := range [...][2]string{
+		{"tenant_id", r.TenantID}, {"agent_id", r.AgentID}, {"organization", r.Organization}, {"partner_tenant_id", r.PartnerTenantID},
+	} {
+		if !id.Valid(f[1]) {
+			return fault.Invalid("offer."+f[0], "%s must be 1 to %d characters of [A-Za-z0-9._-].", f[0], id.MaxLen)
+		}
+	}
+	if r.Terms == nil {
+		return nil
+	}
+	t := *r.Terms
+	if t.Cap == 0 && (t.Input > 0 || t.Output > 0) {
+		t.Cap = min(t.Fee+negotiation.Dollar, negotiation.MaxAmount)
+	}
+	t.Cap, r.Terms = cmp.Or(t.Cap, t.Fee), &t
+	if err := t.Validate(); err != nil {
+		return fault.Invalid("offer.terms", "The terms are invalid: %v.", err)
+	}
+	return nil
+}
+
+// DerivedAgentID returns the default id of the agent that stands for a tool or a model.
+func DerivedAgentID(toolOrModel string) string { return identifier(id.Agent, toolOrModel) }
+
+// identifier returns an id with the prefix that is made of text.
+func identifier(prefix id.Prefix, text string) string {
+	name := string(prefix) + strings.Map(func(r rune) rune {
+		if r == '.' || !id.Valid("x"+string(r)) {
+			return '_'
+		}
+		return r
+	}, text)
+	return name[:min(len(name), id.MaxLen)]
+}
+
+// Listed is an offer as the seller's API shows it.
+type Listed struct {
+	registry.Offer
+	// Granted is false while the peering's grants don't let the partner run the agent.
+	Granted bool `json:"granted"`
+}
+
+// listed returns o with the terms and the journal that are in effect under p.
+func listed(o registry.Offer, p *registry.Peering, now time.Time) Listed {
+	l := Listed{Offer: o, Granted: o.GrantedBy(p)}
+	l.Conditions = o.At(now)
+	if g, _ := p.Export(o.PartnerTenantID); l.Granted && g.Withholds() {
+		l.Journal = registry.JournalWithheld
+	}
+	return l
+}
+
+// Seller manages the offers of this cluster. It is safe for concurrent use.
+type Seller struct {
+	store    storage.Store
+	commands *Commands
+	catalog  *agent.Catalog
+}
+
+// NewSeller returns a Seller. catalog has the agents and tools that can be offered.
+func NewSeller(store storage.Store, commands *Commands, catalog *agent.Catalog) *Seller {
+	return &Seller{store: store, commands: commands, catalog: catalog}
+}
+
+// Add stores an offer, and creates or extends the partner's grant in the same command.
+func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added, uint64, error) {
+	if err := req.normalize(); err != nil {
+		return nil, 0, err
+	}
+	if err := feature.Offers.Check(ctx, s.store, storage.Read{}); err != nil {
+		return nil, 0, err
+	}
+	args := addArgs{By: by.ForPlatform(), Request: req}
+	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
+		if _, err := tenancy.GetTenant(r, req.TenantID); err != nil {
+			return err
+		}
+		p, err := registry.FindPeering(r, req.Organization)
+		args.PeeringID = p.ID
+		return err
+	})
+	if err == nil {
+		args.Agent, err = s.agentFor(ctx, &req)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	done, index, err := s.commands.add.Do(ctx, s.store, id.New(id.Command), args)
+	if err != nil {
+		return nil, index, err
+	}
+	if done.Offer.Restrictive() { // the offer is stored, whether or not this can be found out
+		_ = s.store.View(ctx, storage.Read{MinIndex: index}, func(r storage.Snapshot) error {
+			others, err := registry.GrantsWithoutOffer(r, req.TenantID, req.AgentID)
+			for _, partner := range others[:min(len(others), 10)] {
+				text := fmt.Sprintf("%s can still run %s under its grant, without this offer's terms.", partner, req.AgentID)
+				done.Warnings = append(slices.Clip(done.Warnings), text)
+			}
+			return err
+		})
+	}
+	return &done, index, nil
+}
+
+// agentFor returns the agent that stands for the tool or the model in req, or nil if it names neither.
+func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, error) {
+	a := &agent.Agent{ID: req.AgentID, TenantID: req.TenantID}
+	switch {
+	case req.ModelRef != "":
+		a.Name, a.ModelRef, a.Description = req.ModelRef, req.ModelRef, "A language model: text in, text out."
+		return a, nil
+	case req.ToolID == "":
+		return nil, nil
+	}
+	t, _, err := s.catalog.GetTool(ctx, storage.Read{}, req.TenantID, req.ToolID)
+	if fault.Is(err, fault.NotFound) {
+		return nil, fault.New(fault.NotFound, "The tenant %s has no tool %.130q.", req.TenantID, req.ToolID).With("field", "offer.tool_id")
+	} else if err != nil {
+		return nil, err
+	}
+	if t.Kind == "mcp" && t.Server == "" {
+		return nil, fault.Invalid("offer.tool_id", "%s is a server; offer one of its tools.", t.ID)
+	}
+	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.InputSchema, t.ID
+	return a, nil
+}
+
+// List returns the offers of a tenant, or those of all tenants if tenantID is "".
+func (s *Seller) List(ctx context.Context, read storage.Read, tenantID string) (list []Listed, index uint64, err error) {
+	err = s.store.View(ctx, read, func(r storage.Snapshot) error {
+		var offers []registry.Offer
+		if index = r.Index(); tenantID == "" {
+			offers, err = registry.ListOffers(r, "")
+		} else {
+			offers, err = registry.TenantOffers(r, tenantID, "")
+		}
+		peerings := make(map[string]*registry.Peering)
+		for _, o := range offers {
+			if peerings[o.PeeringID] == nil {
+				p, _ := registry.GetPeering(r, o.PeeringID) // one that can't be read grants nothing
+				peerings[o.PeeringID] = &p
+			}
+			list = append(list, listed(o, peerings[o.PeeringID], time.Now()))
+		}
+		return err
+	})
+	return list, index, err
+}
+
+// Get returns one of the offers that List returns, or fault.NotFound.
+func (s *Seller) Get(ctx context.Context, read storage.Read, tenantID, offerID string) (*Listed, uint64, error) {
+	list, index, err := s.List(ctx, read, tenantID)
+	if err != nil {
+		return nil, index, err
+	}
+	if i := slices.IndexFunc(list, func(o Listed) bool { return o.ID == offerID }); i >= 0 {
+		return &list[i], index, nil
+	}
+	if read.Consistency == storage.Default { // another node may have just stored it
+		return s.Get(ctx, storage.Read{Consistency: storage.Linearizable}, tenantID, offerID)
+	}
+	return nil, index, errNoOffer()
+}
+
+// Remove deletes an offer, and takes its agent out of the partner's grant.
+func (s *Seller) Remove(ctx context.Context, by tenancy.Actor, tenantID, offerID string) (uint64, error) {
+	o, index, err := s.Get(ctx, storage.Read{}, tenantID, offerID)
+	if err == nil {
+		_, index, err = s.commands.remove.Do(ctx, s.store, id.New(id.Command), removeArgs{By: by.ForPlatform(), Offer: o.Offer})
+	}
+	return index, err
+}
+
+// Published is an offer as the partner is told.
+type Published struct {
+	registry.OfferSummary
+	Details agent.Details `json:"details"`
+}
+
+// Published returns the offers that the partner of p can use now, ordered by its tenants and the agents.
+// With current set, it reads the peering's grants from the store instead of p.
+func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Peering, current bool) (list []Published, err error) {
+	err = s.store.View(ctx, read, func(r storage.Snapshot) error {
+		offers, err := registry.ListOffers(r, p.ID)
+		if err == nil && current {
+			p, err = registry.GetPeering(r, p.ID)
+		}
+		for i := 0; i < len(offers) && err == nil; i++ {
+			o := listed(offers[i], &p, time.Now())
+			tenant, noTenant := tenancy.GetTenant(r, o.TenantID)
+			a, noAgent := s.commands.agents.Agent(r, o.TenantID, o.AgentID)
+			if !o.Granted || noTenant != nil || tenant.Status != tenancy.Active || noAgent != nil || a.Status == agent.Inactive {
+				continue
+			}
+			details := a.Details()
+			list = append(list, Published{Details: details, OfferSummary: registry.OfferSummary{
+				TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions, Digest: details.Digest(),
+			}})
+		}
+		return err
+	})
+	return list, err
+}

@@ -1,0 +1,217 @@
+package offer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+const (
+	// refreshTimeout is how long Use waits for the seller's report of the offer and its grant.
+	refreshTimeout = 10 * time.Second
+	// maxToolSchema is the size of the largest output schema that a tool's config has room for.
+	maxToolSchema = 8 << 10
+)
+
+// Use says how a tenant uses an offer. The zero value accepts it as it is now.
+type Use struct {
+	// AsTool is the id of a tool to create, with which the tenant's agents call the offered one.
+	AsTool string `json:"as_tool"`
+	// Also adds the partner to the places of an agent id that the tenant has already.
+	Also bool `json:"also"`
+	// Announced also accepts the terms that the seller has announced.
+	Announced bool `json:"announced"`
+	// PolicyID is the ruleset that redacts what is sent. NoRedact turns redaction off.
+	PolicyID string `json:"policy_id"`
+	NoRedact bool   `json:"no_redact"`
+	// NoFiles and History are options of a tool: see tool.AgentConfig.
+	NoFiles bool `json:"no_files"`
+	History bool `json:"history"`
+	// The following refuse an offer that has changed since it was shown to a person.
+	ExpectAnnounced *negotiation.Terms `json:"expect_announced"`
+	ExpectTerms     *negotiation.Terms `json:"expect_terms"`
+	ExpectDigest    string             `json:"expect_digest"`
+}
+
+// Used is the result of Catalog.Use.
+type Used struct {
+	Entry Entry            `json:"entry"`
+	Route *placement.Route `json:"route"`
+	Tool  *agent.Tool      `json:"tool,omitempty"`
+}
+
+// Use accepts an offer for by's tenant: it writes a route with the offer's terms and details, and the
+// tool if one is asked for. When it returns, this node can place runs there.
+func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agentID string, u Use) (*Used, uint64, error) {
+	switch {
+	case u.NoRedact && u.PolicyID != "":
+		return nil, 0, fault.Invalid("use.no_redact", "no_redact and policy_id contradict each other.")
+	case u.AsTool == "" && (u.NoFiles || u.History):
+		return nil, 0, fault.Invalid("use.as_tool", "no_files and history are options of as_tool.")
+	}
+	if err := feature.Offers.Check(ctx, c.o.Store, storage.Read{}); err != nil {
+		return nil, 0, err
+	}
+	entry, err := c.current(ctx, by.Auth.TenantID, organization, agentID)
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := u.unchanged(entry); err != nil {
+		return nil, 0, err
+	}
+	route, edition, err := c.routeFor(ctx, by.Auth.TenantID, entry, &u)
+	if err != nil {
+		return nil, 0, err
+	}
+	used := &Used{Entry: *entry}
+	if used.Tool, err = c.putTool(ctx, by, entry, &route.Targets[targetOf(route, entry.Organization)], &u); err != nil {
+		return nil, 0, err
+	}
+	by.Editions = edition
+	stored, _, index, err := c.o.Routes.Put(ctx, by, *route)
+	used.Route = stored
+	used.Entry.compare(stored)
+	return used, index, err
+}
+
+// unchanged returns fault.Conflict if e is worse than u expects.
+func (u *Use) unchanged(e *Entry) error {
+	worse := func(terms, expected *negotiation.Terms) bool {
+		return expected != nil && (terms.Exceeds(expected) || terms.Subcontracts && !expected.Subcontracts)
+	}
+	switch {
+	case worse(&e.Terms, u.ExpectTerms):
+		return fault.New(fault.Conflict, "The terms have changed; the price is now %s.", e.Terms.Price()).With("reason", PriceChanged)
+	case e.Announced != nil && worse(&e.Announced.Terms, u.ExpectAnnounced):
+		return fault.New(fault.Conflict, "The announced terms have changed; their price is now %s.", e.Announced.Terms.Price()).
+			With("reason", PriceChanged)
+	case u.ExpectDigest != "" && u.ExpectDigest != e.Digest:
+		return fault.New(fault.Conflict, "The offer's description or schemas have changed.").With("reason", DetailsChanged)
+	}
+	return nil
+}
+
+// current fetches an offer, and waits until this node's placement knows the grant that comes with it.
+func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID string) (*Entry, error) {
+	p, err := c.seller(ctx, organization)
+	if err != nil {
+		return nil, err
+	}
+	o, err := c.fetchOne(ctx, p, tenantID, agentID)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.Details.Normalize("details", c.o.CheckSchema); err != nil {
+		return nil, fault.New(fault.Conflict, "The offer has a schema that can't be used. %s", fault.Of(err).Message)
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	err = c.o.Peers.Refresh(ctx, p.ID, func(node *registry.Peer) bool {
+		known, _ := c.o.Peerings.ByID(p.ID)
+		return slices.ContainsFunc(node.Capabilities.Offers, func(s registry.OfferSummary) bool {
+			return s.TenantID == tenantID && s.AgentID == agentID
+		}) && slices.ContainsFunc(known.Imports, func(g registry.Grant) bool {
+			return g.LocalTenantID == tenantID && g.Allows(agentID) && g.MissingScope() == ""
+		})
+	})
+	if err != nil {
+		return nil, fault.New(fault.Unavailable, "%s has not reported a grant for the offer within %v; try again.", p.Organization, refreshTimeout).
+			With("service", "peer").With("peer", p.Organization)
+	}
+	return new(newEntry(p.Organization, &o.OfferSummary, &o.Details, time.Now())), nil
+}
+
+// routeFor returns the route that uses the offer, and the edition of the stored one that it replaces.
+func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Use) (_ *placement.Route, edition string, err error) {
+	routes, err := c.o.Routes.ForAgents(ctx, tenantID)
+	if err != nil {
+		return nil, "", err
+	}
+	_, _, err = c.o.Agents.GetAgent(ctx, storage.Read{}, tenantID, e.AgentID)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return nil, "", err
+	}
+	route := placement.Route{ID: identifier(id.Route, e.Organization+"_"+e.AgentID), Match: placement.Match{AgentID: e.AgentID}}
+	edition = tenancy.NoEdition
+	if old := routes[e.AgentID]; old != nil {
+		route, edition = *old, tenancy.Edition(old.UpdatedAt)
+		route.Targets = slices.Clone(old.Targets)
+	} else if err == nil {
+		route.Targets = []placement.Target{{Local: true}}
+	}
+	usedBefore := slices.ContainsFunc(route.Targets, func(t placement.Target) bool { return t.Terms != nil })
+	i := targetOf(&route, e.Organization)
+	if i < 0 {
+		if i = len(route.Targets); i > 0 && !u.Also {
+			return nil, "", fault.New(fault.Conflict, "The tenant has an agent or a route for %s already; with --also, %s gets a share of its runs.",
+				e.AgentID, e.Organization).With("field", "use.also")
+		}
+		route.Targets = append(route.Targets, placement.Target{Organization: e.Organization})
+	}
+	terms := e.Terms
+	if u.Announced && e.Announced != nil {
+		terms = terms.Covering(&e.Announced.Terms)
+	}
+	route.Targets[i].Terms, route.Targets[i].Pinned = &terms, e.Details
+	switch {
+	case u.NoRedact || u.PolicyID != "":
+		route.Redact = u.PolicyID
+	case !usedBefore: // otherwise the tenant has chosen already
+		route.Redact = cmp.Or(route.Redact, policy.DefaultID)
+	}
+	return &route, edition, nil
+}
+
+// putTool creates the tool that u asks for, or updates the one that an earlier use has created, and notes
+// it in target. It returns nil if there is neither.
+func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, target *placement.Target, u *Use) (*agent.Tool, error) {
+	toolID := cmp.Or(u.AsTool, target.ToolID)
+	if target.ToolID = ""; toolID == "" {
+		return nil, nil
+	}
+	t, _, err := c.o.Agents.GetTool(ctx, storage.Read{}, by.Auth.TenantID, toolID)
+	missing := fault.Is(err, fault.NotFound)
+	if err != nil && !missing {
+		return nil, err
+	}
+	var config tool.AgentConfig
+	switch {
+	case !missing && tool.AgentOf(t) == e.AgentID:
+		config = tool.AgentConfigOf(t)
+	case u.AsTool == "": // it was deleted or replaced since
+		return nil, nil
+	case !missing:
+		return nil, fault.New(fault.Conflict, "The tenant has another tool %s; choose another id.", toolID).With("field", "use.as_tool")
+	default:
+		t = &agent.Tool{ID: toolID, Kind: tool.KindAgent}
+	}
+	if u.AsTool != "" {
+		config.Files, config.History = !u.NoFiles && e.Details.Kind != agent.KindTool, u.History
+	}
+	config.AgentID, config.Organization, config.OutputSchema = e.AgentID, e.Organization, nil
+	if escaped, _ := json.Marshal(e.Details.OutputSchema); len(escaped) <= maxToolSchema {
+		config.OutputSchema = e.Details.OutputSchema
+	}
+	if t.Config, err = rawjson.Marshal(config); err != nil {
+		return nil, err
+	}
+	t.Description, t.InputSchema, target.ToolID = e.Details.Description, e.Details.InputSchema, toolID
+	by.Editions = ""
+	t, _, _, err = c.o.Agents.PutTool(ctx, by, *t)
+	return t, err
+}

@@ -1,0 +1,146 @@
+package registry
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// MaxOffers limits the offers of one peering, so that their summaries fit into a report.
+const MaxOffers = 200
+
+// An offer is stored at tenant/{tenant}/offers/{agent}/{peering}/{partner's tenant}. The index under
+// offerIndex finds it by its peering.
+const offerIndex = "offers/"
+
+// Offer shares an agent with one tenant of another organisation. It is stored apart from the grant,
+// so that replacing the exports can't erase a price.
+type Offer struct {
+	ID              string `json:"offer_id"`
+	TenantID        string `json:"tenant_id"`
+	AgentID         string `json:"agent_id"`
+	PeeringID       string `json:"peering_id"`
+	Organization    string `json:"organization"`
+	PartnerTenantID string `json:"partner_tenant_id"`
+	Conditions
+	// ShareMemory and KeepGrant record what the operator has confirmed.
+	ShareMemory bool      `json:"share_memory,omitempty"`
+	KeepGrant   bool      `json:"keep_grant,omitempty"`
+	CreatedAt   time.Time `json:"created_at"`
+	UpdatedAt   time.Time `json:"updated_at"`
+}
+
+// Conditions are the part of an offer that both sides know.
+type Conditions struct {
+	Terms     negotiation.Terms `json:"terms"`
+	Announced *AnnouncedTerms   `json:"announced,omitempty"`
+	Journal   string            `json:"journal"` // JournalWithheld or JournalFull
+}
+
+// AnnouncedTerms replace the terms of an offer at a later time.
+type AnnouncedTerms struct {
+	Terms negotiation.Terms `json:"terms"`
+	From  time.Time         `json:"from"`
+}
+
+// At returns the conditions that are in force at a time.
+func (c Conditions) At(now time.Time) Conditions {
+	if c.Announced != nil && !now.Before(c.Announced.From) {
+		c.Terms, c.Announced = c.Announced.Terms, nil
+	}
+	return c
+}
+
+// Restrictive reports whether the partner would get more without the offer than with it.
+func (c *Conditions) Restrictive() bool {
+	return c.Terms.Priced() || c.Announced != nil && c.Announced.Terms.Priced() || c.Journal == JournalWithheld
+}
+
+// OfferSummary is an offer as capabilities report it to the partner.
+type OfferSummary struct {
+	// TenantID is the partner's tenant.
+	TenantID string `json:"tenant_id"`
+	AgentID  string `json:"agent_id"`
+	Conditions
+	// Digest identifies the agent's description and schemas.
+	Digest string `json:"digest"`
+}
+
+// OfferID returns the id of the offer with o's tenants, agent and peering.
+func (o *Offer) OfferID() string {
+	sum := sha256.Sum256([]byte(o.key()))
+	return "ofr_" + hex.EncodeToString(sum[:12])
+}
+
+func (o *Offer) key() string {
+	return tenancy.TenantKey(o.TenantID, "offers", o.AgentID, o.PeeringID, o.PartnerTenantID)
+}
+
+// Position returns o's place in lists.
+func (o *Offer) Position() string {
+	return o.PeeringID + "/" + o.PartnerTenantID + "/" + o.AgentID + "/" + o.TenantID
+}
+
+// GrantedBy reports whether p lets the partner run the offered agent.
+func (o *Offer) GrantedBy(p *Peering) bool {
+	g, ok := p.Export(o.PartnerTenantID)
+	return ok && g.LocalTenantID == o.TenantID && g.Allows(o.AgentID) && g.MissingScope() == ""
+}
+
+// GetOffer returns the offer of an agent under the grant g of a peering, or nil if there is none.
+func GetOffer(r storage.Reader, peeringID string, g *Grant, agentID string) (*Offer, error) {
+	o := Offer{TenantID: g.LocalTenantID, AgentID: agentID, PeeringID: peeringID, PartnerTenantID: g.TenantID}
+	return jsonkv.Find[Offer](r, o.key())
+}
+
+// ListOffers returns the offers of a peering, or of all if peeringID is "", ordered by Position.
+func ListOffers(r storage.Reader, peeringID string) ([]Offer, error) {
+	prefix := offerIndex
+	if peeringID != "" {
+		prefix += peeringID + "/"
+	}
+	var keys []string
+	err := r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+		if parts := strings.Split(key[len(offerIndex):], "/"); len(parts) == 4 {
+			o := Offer{PeeringID: parts[0], PartnerTenantID: parts[1], AgentID: parts[2], TenantID: parts[3]}
+			keys = append(keys, o.key())
+		}
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	var offers []Offer
+	for _, key := range keys {
+		raw, err := r.Get(key)
+		if err != nil {
+			return nil, err
+		}
+		// A record is missing while its tenant is being deleted. A damaged one must not hide the others.
+		if o := new(Offer); raw != nil && jsonkv.Decode(key, raw, o) == nil {
+			offers = append(offers, *o)
+		}
+	}
+	return offers, nil
+}
+
+// TenantOffers returns a tenant's offers of one agent, or of all if agentID is "".
+func TenantOffers(r storage.Reader, tenantID, agentID string) ([]Offer, error) {
+	prefix := tenancy.TenantKey(tenantID, "offers", "")
+	if agentID != "" {
+		prefix += agentID + "/"
+	}
+	return list[Offer](r, prefix, skip)
+}
+
+func declareOffers(reg *storage.Registry) {
+	tenancy.DeclareExported(reg, "offer", "tenant/{tenant}/offers/{agent}/{peering}/{partner}",
+		tenancy.ExportJSON(tenancy.Whole[Offer]))
+	tenancy.Derived.Declare(reg, offerIndex+"{peering}/{partner}/{agent}/{tenant}")
+}

@@ -1,0 +1,35 @@
+package conformance_test
+
+import "github.com/nexixai/agentos/api/client"
+
+func offerSamples() map[string]sample {
+	// The grants are restored afterwards, because other tests share the deployment.
+	newOffer := func(w *world) map[string]client.NewOffer {
+		peering := "/v1/federation/peerings/" + w.peering
+		exports := w.Root.Want(w.t, 200, "GET", peering, nil).At("peering.exports")
+		w.after = append(w.after, func() { w.Root.Want(w.t, 200, "PUT", peering+"/exports", object{"exports": exports}) })
+		return map[string]client.NewOffer{"offer": {
+			TenantID: w.ID, AgentID: fresh("agt"), ModelRef: "tier:fast", Organization: "globex", Journal: "full",
+		}}
+	}
+	offered := root(func(w *world) request {
+		added := w.Root.Want(w.t, 201, "POST", "/v1/federation/offers", newOffer(w))
+		return request{params: map[string]string{"offer_id": added.Str("offer.offer_id")}}
+	})
+	seeded := func(params map[string]string, body any) sample {
+		return func(w *world) request {
+			d := suite.Shared(w.t)
+			return request{as: d.Client(d.Key(w.t, "tnt_demo", "tenant_admin")), params: params, body: body}
+		}
+	}
+	translator := map[string]string{"organization": "globex", "agent_id": "agt_globex_translator_v1"}
+	return map[string]sample{
+		"POST /v1/federation/offers":                                root(func(w *world) request { return request{body: newOffer(w)} }),
+		"GET /v1/federation/offers":                                 root(nothing),
+		"GET /v1/federation/offers/{offer_id}":                      offered,
+		"DELETE /v1/federation/offers/{offer_id}":                   offered,
+		"GET /v1/federation/catalog":                                seeded(nil, nil),
+		"GET /v1/federation/catalog/{organization}/{agent_id}":      seeded(translator, nil),
+		"POST /v1/federation/catalog/{organization}/{agent_id}:use": seeded(translator, object{"use": object{"as_tool": "tool.translate"}}),
+	}
+}
