@@ -112,12 +112,17 @@ func newChain(t *testing.T, in, out *border, inScopes, outScopes []string) *chai
 	return c
 }
 
+func explainFor(t *testing.T, tn *harness.Tenant, agentID string) harness.Answer {
+	t.Helper()
+	return tn.Do(t, "POST", "/v1/federation/routes:explain", harness.JSON(`{"run_request":{"agent_id":%q}}`, agentID))
+}
+
 // awaitTarget waits until a tenant's runs of an agent have a place to go.
 func awaitTarget(t *testing.T, tn *harness.Tenant, agentID string) {
 	t.Helper()
 	var last harness.Answer
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-		last = tn.Do(t, "POST", "/v1/federation/routes:explain", harness.JSON(`{"run_request":{"agent_id":%q}}`, agentID))
+		last = explainFor(t, tn, agentID)
 		return last.At("decision.target") != nil
 	}) {
 		t.Fatalf("%s goes nowhere: %s", agentID, last.Body)

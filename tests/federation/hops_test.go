@@ -31,6 +31,7 @@ func TestHops(t *testing.T) {
 	run("consent", subcontractsWithConsent, in, out, nil, nil)
 	run("loop", subcontractsInLoop, in, out, nil, nil)
 	run("path", showsPath, in, out, []string{"agents:read"}, nil)
+	run("path after a refusal", executedInMiddle, in, out, nil, nil)
 	run("questions below", liftsQuestions, in, out, nil, nil)
 	run("approved at the origin", approvedAtOrigin, in, out, approve, approve)
 	run("the first grant can't approve", approvedFurtherOn, in, out, nil, approve)
@@ -152,6 +153,19 @@ func showsPath(t *testing.T, c *chain) {
 	completes(t, c.first, id, "4711")
 }
 
+// executedInMiddle has the last organisation refuse a run, so that the middle executes it after all.
+func executedInMiddle(t *testing.T, c *chain) {
+	c.last.Want(t, 200, "PUT", "/v1/agents/"+c.last.Agent, harness.JSON(`{"agent":{"status":"inactive"}}`))
+	c.middle.Want(t, 201, "PUT", "/v1/agents/"+c.last.Agent, harness.JSON(`{"agent":{"name":"spare","model_ref":"tier:fast"}}`))
+	c.middle.Want(t, 200, "PUT", "/v1/federation/routes/rte_"+c.last.Agent, harness.JSON(
+		`{"route":{"match":{"agent_id":%q},"targets":[{"organization":"initech"},{"local":true,"weight":0}]}}`, c.last.Agent))
+	id := c.first.Ask(t, c.last.Agent, "/say done")
+	completes(t, c.first, id, "done")
+	if a := c.first.Want(t, 200, "GET", "/v1/runs/"+id, nil); a.At("run.placement.path") != nil {
+		t.Errorf("the path names an organisation that has refused the run: %s", a.Body)
+	}
+}
+
 // liftsQuestions has a child of the middle's agent ask, and then twice the supplier of that child.
 func liftsQuestions(t *testing.T, c *chain) {
 	question := func(text string) string { return fmt.Sprintf(`/call tool.ask {"question":%q}`, text) }
@@ -202,7 +216,11 @@ func approvedFurtherOn(t *testing.T, c *chain) {
 		approveCall(t, c.last, awaitListed(t, c.last, "", "approval"))
 	}
 	for _, id := range ids {
-		completes(t, c.first, id, "4711")
+		for _, e := range completes(t, c.first, id, "4711") {
+			if strings.Contains(e.Raw, "parent_call_id") {
+				t.Errorf("the origin is shown %s", e.Raw)
+			}
+		}
 	}
 }
 
@@ -241,13 +259,15 @@ func (c *chain) askBoth(t *testing.T) (paths map[string]string) {
 func keptWhileWithdrawn(t *testing.T, c *chain) {
 	paths := c.askBoth(t)
 	c.in.grant(t, c.first, c.middle)
-	for _, path := range paths {
-		c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"output":"4711"}}`))
-	}
-	if !harness.Poll(bound, 100*time.Millisecond, func() bool { // a poll of the middle has passed since
-		return c.first.Do(t, "POST", "/v1/federation/routes:explain", harness.JSON(`{"run_request":{"agent_id":%q}}`, c.last.Agent)).At("decision.target") == nil
-	}) {
+	if !harness.Poll(bound, 100*time.Millisecond, func() bool { return explainFor(t, c.first, c.last.Agent).At("decision.target") == nil }) {
 		t.Fatal("the origin doesn't learn that its grant is gone")
+	}
+	for id, path := range paths {
+		c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"output":"4711"}}`))
+		refused := regexp.MustCompile("could not be sent to the peer yet.*" + id)
+		if !harness.Poll(bound, 100*time.Millisecond, func() bool { return refused.MatchString(c.in.from.Nodes[0].Output()) }) {
+			t.Fatal("the answer isn't refused")
+		}
 	}
 	if a := c.last.Want(t, 200, "GET", "/v1/runs?status=waiting", nil); a.At("runs.1") == nil {
 		t.Errorf("without a grant, only these runs still wait: %s", a.Body)
@@ -294,7 +314,7 @@ func answeredAcrossRestart(t *testing.T, c *chain) {
 
 func endsWithRevocation(t *testing.T, c *chain) {
 	paths := c.askBoth(t)
-	c.in.to.Admin(t, 0).Want(t, 200, "DELETE", "/v1/federation/peerings/"+c.in.peering, nil)
+	c.in.to.Admin(t, 0).Want(t, 204, "DELETE", "/v1/federation/peerings/"+c.in.peering, nil)
 	for id := range paths {
 		if a := await(t, c.middle.Client, id, final); a.Str("run.error.details.reason") != "peering_revoked" {
 			t.Errorf("at the middle it ended as %s", a.Body)
