@@ -20,6 +20,9 @@ func (st *state) sendOutcome(tx storage.Tx, c *storedCall, o Resolution, _ strin
 	if err := st.callsChanged(tx); err != nil {
 		return err
 	}
+	if err := st.acquireSlotToSend(tx); err != nil {
+		return err
+	}
 	former := st.Session
 	if former != "" { // a new lease is what makes the relay look
 		if _, err := st.release(tx); err != nil {

@@ -34,8 +34,8 @@ type Forward struct {
 	Waits bool
 	// Forbidden is set if the run's creator lost its rights while the run waited. Nothing more may be sent.
 	Forbidden *fault.Error
-	// GrantClosed is set while the grant that a waiting run came by is withdrawn or suspended. Its
-	// outcomes are kept until the grant is back.
+	// GrantClosed is set while the grant that a waiting run came by is withdrawn, suspended or full.
+	// Its outcomes are kept until the grant has room for it.
 	GrantClosed bool
 	// Outcomes are those that people here have given to calls at the executor and that its journal doesn't have yet.
 	Outcomes []Call
@@ -98,6 +98,7 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 				return err
 			}
 		}
+		f.GrantClosed = f.Origin != "" && st.Slotless
 		f.Canceled, f.Ended, f.CompletedAt = st.CancelMS != 0, st.Status.Final(), timeOf(st.CompletedMS)
 		for n := uint64(1); n <= f.Mark && f.Phase != Held; n++ {
 			raw, err := r.Get(event.Key(l.TenantID, l.RunID, n))

@@ -245,10 +245,12 @@ func evalLetGo(tx storage.Tx, a letGoArgs) (gone bool, err error) {
 		if st.phase() != awaitingCalls || st.Sequence != a.After || f.Announced > a.After || st.CancelMS != 0 {
 			return nil
 		}
-		if unsent, err := st.unsentOutcomes(tx); err != nil || len(unsent) > 0 {
+		if unsent, err := st.unsentOutcomes(tx); err != nil {
 			return err
+		} else if len(unsent) > 0 {
+			return st.acquireSlotToSend(tx)
 		}
-		if err := st.yieldSlot(tx, false); err != nil {
+		if err := st.yieldRemoteSlot(tx); err != nil {
 			return err
 		}
 		gone = true

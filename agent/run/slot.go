@@ -1,6 +1,8 @@
 package run
 
 import (
+	"slices"
+
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -162,4 +164,32 @@ func offerSlot(tx storage.Tx, runs []keys) error {
 		}
 	}
 	return nil
+}
+
+// A run that is passed on or subcontracted continues at its executor without asking here. So under a
+// grant with a limit, it gives up its slot only while it waits for nothing but answers, which come
+// through this cluster, and those are sent only once it has a slot again.
+
+// yieldRemoteSlot is yieldSlot for a run that waits at its executor.
+func (st *state) yieldRemoteSlot(tx storage.Tx) error {
+	g, err := st.grant(tx)
+	if err != nil {
+		return err
+	}
+	if g != nil && g.Limit >= 0 {
+		calls, err := st.openCalls(tx)
+		if err != nil || slices.ContainsFunc(calls, func(c *storedCall) bool { return c.Needs != NeedsAnswer || c.Until != nil }) {
+			return err
+		}
+	}
+	return st.yieldSlot(tx, false)
+}
+
+// acquireSlotToSend tries to get the slot that a run under a grant needs to send an outcome.
+func (st *state) acquireSlotToSend(tx storage.Tx) error {
+	g, err := st.grant(tx)
+	if err == nil && g != nil && st.Slotless {
+		_, err = st.acquireSlot(tx)
+	}
+	return err
 }

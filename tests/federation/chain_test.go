@@ -1,6 +1,7 @@
 package federation_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
@@ -11,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -33,6 +33,16 @@ func newCompany(t *testing.T, binary, name string) *company {
 	return c
 }
 
+// export is a grant, as the API takes it.
+type export struct {
+	TenantID      string          `json:"tenant_id"`
+	LocalTenantID string          `json:"local_tenant_id"`
+	Scopes        []string        `json:"scopes"`
+	Agents        []string        `json:"agents,omitempty"`
+	Journal       string          `json:"journal,omitempty"`
+	Quotas        json.RawMessage `json:"quotas,omitempty"`
+}
+
 // border is a peering over which runs go from one company to another. Tests that run at the same
 // time have their own grants in it.
 type border struct {
@@ -40,28 +50,28 @@ type border struct {
 	peering  string
 
 	mu     sync.Mutex
-	grants map[string]client.Grant // by the tenant of from
+	grants map[string]export // by the tenant of from
 }
 
 func newBorder(t *testing.T, from, to *company) *border {
 	t.Helper()
 	from.AwaitVoters(t, 1)
 	to.AwaitVoters(t, 1)
-	return &border{from: from, to: to, peering: invite(t, from.Admin(t, 0), to.Admin(t, 0)), grants: map[string]client.Grant{}}
+	return &border{from: from, to: to, peering: invite(t, from.Admin(t, 0), to.Admin(t, 0)), grants: map[string]export{}}
 }
 
 // reversed returns the other direction of the same peering.
 func (b *border) reversed() *border {
-	return &border{from: b.to, to: b.from, peering: b.peering, grants: map[string]client.Grant{}}
+	return &border{from: b.to, to: b.from, peering: b.peering, grants: map[string]export{}}
 }
 
 // grant lets here act as there with these scopes. Without any, it withdraws the grant.
 func (b *border) grant(t *testing.T, here, there *harness.Tenant, scopes ...string) {
 	t.Helper()
-	b.put(t, client.Grant{TenantID: here.ID, LocalTenantID: there.ID, Scopes: scopes})
+	b.put(t, export{TenantID: here.ID, LocalTenantID: there.ID, Scopes: scopes})
 }
 
-func (b *border) put(t *testing.T, g client.Grant) {
+func (b *border) put(t *testing.T, g export) {
 	t.Helper()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,8 +79,8 @@ func (b *border) put(t *testing.T, g client.Grant) {
 		delete(b.grants, g.TenantID)
 	}
 	body := struct {
-		Exports []client.Grant `json:"exports"`
-	}{slices.AppendSeq([]client.Grant{}, maps.Values(b.grants))}
+		Exports []export `json:"exports"`
+	}{slices.AppendSeq([]export{}, maps.Values(b.grants))}
 	b.to.Admin(t, 0).Want(t, 200, "PUT", "/v1/federation/peerings/"+b.peering+"/exports", body)
 }
 

@@ -39,6 +39,8 @@ func TestHops(t *testing.T) {
 	run("cancel and deadline", endsThroughChain, in, out, nil, nil)
 	run("withheld in the middle", withheldInTheMiddle, in, out, nil, nil)
 	run("withdrawn grant", keptWhileWithdrawn, in, out, nil, nil)
+	run("full grant", keptWhileFull, in, out, nil, nil)
+	run("terms", consentsByTerms, in, out, nil, nil)
 	run("released executor", omitsWaitingTools, in, toReleased, nil, nil)
 	run("released middle", omitsWaitingTools, toReleased, fromReleased, nil, nil)
 	run("released origin", omitsWaitingTools, toReleased.reversed(), out, nil, nil)
@@ -276,6 +278,43 @@ func keptWhileWithdrawn(t *testing.T, c *chain) {
 	for id := range paths {
 		completes(t, c.first, id, "4711")
 	}
+}
+
+// keptWhileFull has a grant for one run at a time. A question takes no slot, but its answer needs one.
+func keptWhileFull(t *testing.T, c *chain) {
+	c.in.put(t, export{TenantID: c.first.ID, LocalTenantID: c.middle.ID, Scopes: allScopes, Quotas: harness.JSON(`{"max_concurrent_runs":1}`)})
+	asks := c.first.Ask(t, c.last.Agent, asking, consent)
+	path := resolvePath(asks, awaitListed(t, c.first, asks, "answer").Str("calls.0.tool_call_id"))
+	busy := c.first.Ask(t, c.middle.Agent, "/wait 100s")
+	await(t, c.first.Client, busy, status("running"))
+	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"output":"4711"}}`))
+	await(t, c.middle.Client, asks, func(a harness.Answer) bool { return a.Str("run.waiting.for") == "peer" })
+	c.first.Want(t, 200, "POST", "/v1/runs/"+busy+":cancel", nil)
+	freed := await(t, c.middle.Client, busy, final).Str("run.completed_at")
+	for _, e := range completes(t, c.first, asks, "4711") {
+		if e.Type == "agentos.tool.call.completed" && e.Time < freed {
+			t.Errorf("the run went on at %s, and the grant was full until %s", e.Time, freed)
+		}
+	}
+}
+
+// consentsByTerms lets the terms of an offer decide, without max_hops and against it.
+func consentsByTerms(t *testing.T, c *chain) {
+	c.in.put(t, export{TenantID: c.first.ID, LocalTenantID: c.middle.ID, Scopes: allScopes, Agents: []string{c.middle.Agent}})
+	c.first.Want(t, 204, "DELETE", "/v1/federation/routes/rte_"+c.middle.Agent, nil)
+	use := func(flag string) {
+		t.Log(runCLI(t, &harness.Tenant{Client: c.middle.Root}, strings.Fields(
+			"offers add "+c.middle.Agent+" --tenant "+c.middle.ID+" --to acme/"+c.first.ID+" --share-memory "+flag)...))
+		t.Log(runCLI(t, c.first, "offers", "use", "globex/"+c.middle.Agent))
+	}
+	use("")
+	completes(t, c.first, c.first.Ask(t, c.middle.Agent, supplier("SECRET"), consent), "no subcontracting")
+	use("--subcontracts")
+	id := c.first.Ask(t, c.middle.Agent, supplier(asking))
+	awaitListed(t, c.first, id, "answer")
+	runCLI(t, c.first, "calls", "answer", id, "4711")
+	completes(t, c.first, id, "4711")
+	awaitAllEnded(t, c.last, 1)
 }
 
 func omitsWaitingTools(t *testing.T, c *chain) {

@@ -5,14 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
 // In the middle of a chain, a withheld journal hides the supplier and its work, while the
 // supplier's questions pass. The middle's own route redacts what it passes on.
 func withheldInTheMiddle(t *testing.T, c *chain) {
-	c.in.put(t, client.Grant{TenantID: c.first.ID, LocalTenantID: c.middle.ID, Scopes: allScopes, Journal: "withheld"})
+	c.in.put(t, export{TenantID: c.first.ID, LocalTenantID: c.middle.ID, Scopes: allScopes, Journal: "withheld"})
 	c.middle.Want(t, 200, "PUT", "/v1/federation/routes/rte_"+c.last.Agent, harness.JSON(
 		`{"route":{"match":{"agent_id":%q},"targets":[{"organization":%q}],"redact":"pol_default"}}`, c.last.Agent, c.out.to.name))
 	c.last.Want(t, 200, "PUT", "/v1/agents/"+c.last.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.ask","tool.zqomitted"]}}`))
