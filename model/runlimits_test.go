@@ -1,0 +1,54 @@
+package model_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/modeltest"
+)
+
+// A run's limits bound an answer of unknown length, and the tenant's budget reserves only a usual one.
+//
+// Requirements: B6.
+func TestGateway_RunLimits(t *testing.T) {
+	t.Parallel()
+	const input = 8
+	exceeded := errors.New("exceeded")
+	var asked *int64
+	far := &fake{name: "far", chat: func(_ context.Context, req *model.ChatRequest, _ func(model.Delta) error) (*model.ChatResponse, error) {
+		asked = req.MaxOutputTokens
+		return &model.ChatResponse{Message: model.Message{Content: "x"}}, nil
+	}}
+	g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{far}})
+	for name, c := range map[string]struct{ left, free, share, want int64 }{
+		"alone":                      {50_000, 50_000, 50_000, 50_000},
+		"little is left":             {1000, 1000, 1000, 1000},
+		"its share":                  {160_000, 160_000, 10_000, 10_000},
+		"a usual answer":             {16_000, 16_000, 1000, 4096 + input},
+		"what is free":               {16_000, 2000, 1000, 2000},
+		"it waits for half of share": {16_000, 0, 1008, 500 + input},
+		"no room for an answer":      {200, 200, 200, 0},
+	} {
+		caller, req := modeltest.Caller(), modeltest.Say("a b")
+		req.ModelRef = "far/m"
+		caller.Limits = &model.RunLimits{Allowances: []model.Allowance{{
+			Left: c.left, Free: c.free, Share: c.share, Exceeded: exceeded, Measure: func(u model.Usage) int64 { return u.TotalTokens },
+		}}}
+		call, err := g.Prepare(t.Context(), caller, req)
+		if err != nil || c.want == 0 {
+			if !errors.Is(err, exceeded) || c.want != 0 {
+				t.Errorf("%s: %v", name, err)
+			}
+			continue
+		}
+		if r := call.Reservation(); r.MaxTokens != c.want || r.Tokens != min(c.want, 4096+input) || r.MaxCostNUSD < r.CostNUSD {
+			t.Errorf("%s: reserved %+v, want at most %d tokens", name, r, c.want)
+		}
+		// A larger bound might exceed what the model can write, so the gateway enforces it itself.
+		if _, err := call.Do(t.Context(), nil); err != nil || c.want <= 4096+input && deref(asked) != c.want-input {
+			t.Errorf("%s: the backend was bounded to %v: %v", name, deref(asked), err)
+		}
+	}
+}
