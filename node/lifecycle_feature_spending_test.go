@@ -43,11 +43,12 @@ func drawBudget(d *draw, g *client.Grant) {
 }
 
 // modelCalls has the usage of all model calls by the ids of their events, which copies of a journal share.
-type modelCalls map[string]modelCall
+type modelCalls struct{ byEvent map[string]modelCall }
 
 type modelCall struct {
-	runID            string
-	tokens, costNUSD int64
+	runID    string
+	tokens   int64
+	costNUSD [3]int64 // as each organisation sees it
 }
 
 // runCounter is the stored counter of a run's limits, in tokens and nano-dollars.
@@ -76,24 +77,27 @@ func recordSpending(w *world, c change) {
 			}
 		}
 		w.must(json.Unmarshal(c.value, &stored))
-		if e := &stored.Event; e.Type == event.ModelCompleted { // the copy that the origin gets is the last
-			usage := e.Payload.Usage
-			put((*map[string]modelCall)(stateOf[modelCalls](w)), e.ID, modelCall{part[3], usage.TotalTokens, quota.NUSD(usage.CostUSD)})
+		if e := &stored.Event; e.Type == event.ModelCompleted {
+			calls := stateOf[modelCalls](w)
+			call := calls.byEvent[e.ID]
+			call.runID, call.tokens = part[3], e.Payload.Usage.TotalTokens
+			call.costNUSD[c.org.index] = quota.NUSD(e.Payload.Usage.CostUSD)
+			put(&calls.byEvent, e.ID, call)
 		}
 	}
 }
 
-// checkSpending adds up the journals of all organisations, including those that an origin has given up.
+// checkSpending adds up the tokens in the journals of all organisations, including those that an origin has
+// given up, and the cost that the origin sees: one that is withheld counts as 0.
 func checkSpending(w *world) {
-	sums := map[*lineage]modelCall{}
-	for _, call := range *stateOf[modelCalls](w) {
-		root := w.lineageOf(call.runID).root()
-		sums[root] = modelCall{root.id, sums[root].tokens + call.tokens, sums[root].costNUSD + call.costNUSD}
+	type total struct{ tokens, costNUSD int64 }
+	sums := map[*lineage]total{}
+	for _, call := range stateOf[modelCalls](w).byEvent {
+		if root := w.lineageOf(call.runID).root(); root.request != nil {
+			sums[root] = total{sums[root].tokens + call.tokens, sums[root].costNUSD + call.costNUSD[root.request.origin]}
+		}
 	}
 	for root, sum := range sums {
-		if root.request == nil {
-			continue
-		}
 		o := root.request.create.Options
 		if o.MaxTokens != nil && sum.tokens > *o.MaxTokens || o.MaxCostUSD != nil && sum.costNUSD > quota.NUSD(*o.MaxCostUSD) {
 			w.violate(neverBeyond, "the tree of %s has spent %+v under %s", root.id, sum, toJSON(o))

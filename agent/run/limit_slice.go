@@ -245,9 +245,11 @@ func (st *state) settleSlice(tx storage.Tx, a *account, lost bool) error {
 	}
 	if r := s.Reservation; r != nil {
 		used[cost] = st.ChargeNUSD
+		input := min(max(st.InputTokens, 0), s.Limit[tokens])
 		err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID, Usage: &quota.Usage{
 			PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.runID, Model: r.Model, Operation: peerOperation, Requests: 1,
-			InputTokens: max(st.InputTokens, 0), OutputTokens: max(st.OutputTokens, 0), CostNUSD: st.ChargeNUSD, Estimated: lost,
+			InputTokens: input, OutputTokens: min(max(st.OutputTokens, 0), s.Limit[tokens]-input),
+			CostNUSD: st.ChargeNUSD, Estimated: lost,
 		}})
 		if err != nil {
 			return err

@@ -81,26 +81,40 @@ func (c *couple) budget(t *testing.T) client.GrantBudgetStatus {
 	return p.Budgets[0]
 }
 
-// trio is three organisations: acme has routes to globex and to initech.
+// trio is three organisations: acme's agent can call itself and the agents of the other two.
 type trio struct {
 	globex, initech *couple // from acme
 }
 
-// renew returns the same organisations with new tenants. acme's agent can call itself and the others.
-func (o trio) renew(t *testing.T) trio {
+func newTrio(t *testing.T) trio {
 	t.Helper()
-	second := *o.initech
-	o.globex, o.initech = o.globex.another(t, nil), &second
-	second.here, second.there = o.globex.here, harness.NewTenant(t, second.globex.Admin(t, 0), nil)
+	first := pairUp(t, 1)
+	initech := harness.NewOrganization(t, suite.Binary(t), &starter, "initech")
+	initech.AddNode(t, "stk_initech_1")
+	initech.AwaitVoters(t, 1)
+	acme := first.here
+	second := &couple{
+		acme: first.acme, globex: initech, route: "rte_initech", peering: invite(t, first.acme.Admin(t, 0), initech.Admin(t, 0)),
+		here: acme, there: harness.NewTenant(t, initech.Admin(t, 0), nil),
+	}
 	second.grant(t, nil)
 	second.lead(t, map[string]any{"targets": []client.RouteTarget{{Organization: "initech"}}})
 	second.awaitRoute(t)
-	acme := second.here
 	agentTool(t, acme, "tool.acme", acme.Agent)
-	agentTool(t, acme, "tool.globex", o.globex.there.Agent)
+	agentTool(t, acme, "tool.globex", first.there.Agent)
 	agentTool(t, acme, "tool.initech", second.there.Agent)
 	acme.Want(t, 200, "PUT", "/v1/agents/"+acme.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.acme","tool.globex","tool.initech"]}}`))
-	return o
+	return trio{first, second}
+}
+
+// tokens returns the sum of the tokens in the usage of all three organisations.
+func (o trio) tokens(t *testing.T) (sum int64) {
+	t.Helper()
+	for _, tn := range []*harness.Tenant{o.globex.here, o.globex.there, o.initech.there} {
+		tokens, _ := spending(t, tn, "")
+		sum += tokens
+	}
+	return sum
 }
 
 // A run's limits bind its whole tree in all organisations, and a grant's budget binds a partner.
@@ -108,35 +122,25 @@ func (o trio) renew(t *testing.T) trio {
 // Requirements: B6, P5.
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	c := pairUp(t, 1)
-	initech := harness.NewOrganization(t, suite.Binary(t), &starter, "initech")
-	initech.AddNode(t, "stk_initech_1")
-	initech.AwaitVoters(t, 1)
-	o := trio{c, &couple{acme: c.acme, globex: initech, route: "rte_initech", peering: invite(t, c.acme.Admin(t, 0), initech.Admin(t, 0))}}
-	o = o.renew(t)
+	o := newTrio(t)
 	t.Run("parallel children", func(t *testing.T) { parallelChildren(t, o) })
+	t.Run("subcontracting", func(t *testing.T) { subcontractedChildren(t, o) })
 	t.Run("one run", func(t *testing.T) { limitOfOneRun(t, o.globex) })
 	t.Run("defaults and schedules", func(t *testing.T) { inheritedLimits(t, o.globex) })
 	t.Run("grant budget", func(t *testing.T) { grantBudget(t, o.globex) })
 	t.Run("lost peer", func(t *testing.T) { lostSlice(t, o.globex) })
+	t.Run("prices", func(t *testing.T) { pricedChildren(t, o) })
 }
 
 // parallelChildren asks 16 children for far more than the limit, and compares the limit with what the
 // three organisations have recorded.
 func parallelChildren(t *testing.T, o trio) {
 	acme := o.globex.here
-	all := func() (sum int64) {
-		for _, tn := range []*harness.Tenant{acme, o.globex.there, o.initech.there} {
-			tokens, _ := spending(t, tn, "")
-			sum += tokens
-		}
-		return sum
-	}
 	const limit = 16_000
 	for _, option := range []string{`"max_tokens":16000`, `"max_cost_usd":0.016`} {
-		before := all()
+		before := o.tokens(t)
 		root := finished(t, acme, acme.Agent, fanOut("/tokens 3000", "tool.acme", "tool.globex", "tool.initech"), `"max_parallel_calls":16,`+option)
-		spent, places := all()-before, map[string]bool{}
+		spent, places := o.tokens(t)-before, map[string]bool{}
 		for _, child := range root.Children {
 			places[child.Organization] = places[child.Organization] || child.Usage.TotalTokens > 0
 		}
@@ -203,9 +207,7 @@ func inheritedLimits(t *testing.T, c *couple) {
 
 // grantBudget lets a partner ask for more than the host's tenant has. The host's own runs must go on.
 func grantBudget(t *testing.T, c *couple) {
-	if time.Now().UTC().Month() != time.Now().UTC().Add(bound).Month() { // the window must not change meanwhile
-		harness.Poll(2*bound, time.Second, func() bool { return time.Now().UTC().Day() == 1 })
-	}
+	awaitStableMonth()
 	used, _ := spending(t, c.there, "")
 	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/admin/tenants/"+c.there.ID+"/quotas",
 		harness.JSON(`{"quota_config":{"models":{"token_budget":{"window":"month","max_tokens":%d}}}}`, used+4000))
@@ -236,6 +238,7 @@ func grantBudget(t *testing.T, c *couple) {
 		t.Errorf("the host's own run is %s with %+v", own.Status, own.Error)
 	}
 	c.grant(t, nil)
+	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/admin/tenants/"+c.there.ID+"/quotas", map[string]any{"quota_config": harness.UnlimitedQuotas()})
 }
 
 // lostSlice loses the peer that has all of a root's limit. The root must not spend it again.

@@ -17,10 +17,16 @@ func TestReleased(t *testing.T) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
-			t.Run("it executes", func(t *testing.T) { t.Parallel(); endsLate(t, pairOf(t, today, released, 1)) })
+			t.Run("it executes", func(t *testing.T) {
+				t.Parallel()
+				c := pairOf(t, today, released, 1)
+				releasedExecutor(t, c)
+				endsLate(t, c)
+			})
 			t.Run("it forwards", func(t *testing.T) {
 				t.Parallel()
 				c := pairOf(t, released, today, 1)
+				releasedOrigin(t, c)
 				endsLate(t, c)
 				releasedBuyer(t, c)
 			})
