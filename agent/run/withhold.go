@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // The placeholders for withheld names. Released origins require a name, and a valid tool id.
@@ -210,7 +211,11 @@ func withoutCost(u *payload.Usage) *payload.Usage {
 
 // error reduces an error to its code and the details that tell the origin what to do next.
 func (w *withholding) error(e *payload.Error) *payload.Error {
-	if e == nil || event.CallersLimit(e.Details) { // the figures are the origin's
+	if e == nil {
+		return nil
+	}
+	callersLimit := event.CallersLimit(e.Details)
+	if callersLimit && (!w.st.Remote.out() || e.Details["quota"] == quota.MaxTokens) { // a supplier's amounts are ours
 		return e
 	}
 	out := &payload.Error{Code: e.Code, Retryable: e.Retryable, Details: payload.Details{"peer": w.organization}}
@@ -220,6 +225,9 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	out.Message = payload.Text(w.organization + " reports the error " + string(out.Code) + " and withholds the details.")
 	if e.Uncertain() {
 		out.Details["outcome"] = "unknown"
+	}
+	if callersLimit {
+		out.Details["reason"] = e.Details["reason"]
 	}
 	for _, name := range []string{"resets_at", "timeout_ms"} {
 		if value, ok := e.Details[name]; ok {

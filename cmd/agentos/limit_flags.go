@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -44,4 +45,16 @@ func (f *limitFlags) apply(options *client.RunOptions) *client.RunOptions {
 	}
 	options.MaxCostUSD, options.MaxTokens = f.maxCostUSD, f.maxTokens
 	return options
+}
+
+// limitTerms describes a run's limits on tokens and cost, or returns "" if it has none.
+func limitTerms(o *client.RunOptions) string {
+	var parts []string
+	if o.MaxTokens != nil {
+		parts = append(parts, strconv.FormatInt(*o.MaxTokens, 10)+" tokens")
+	}
+	if o.MaxCostUSD != nil {
+		parts = append(parts, formatDollars(*o.MaxCostUSD)+" USD")
+	}
+	return strings.Join(parts, ", ")
 }

@@ -95,6 +95,9 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 		if all := r.TotalUsage; all != nil {
 			t.row("with its agents", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
 		}
+		if limits := limitTerms(&r.Options); limits != "" {
+			t.row("limits", limits)
+		}
 		childRows(t, r.Children, "")
 		if r.CancelRequestedAt != nil && !r.Final() {
 			t.row("cancel", "requested at "+cell(r.CancelRequestedAt))

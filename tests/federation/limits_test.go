@@ -245,7 +245,7 @@ func grantBudget(t *testing.T, c *couple) {
 func lostSlice(t *testing.T, c *couple) {
 	c.lead(t, map[string]any{"lost_after_ms": 1000})
 	id := c.here.Ask(t, c.here.Agent, `/call tool.globex {"text":"/wait 1m\n/say late"}`+"\n/say done", `"run_options":{"max_tokens":5000}`)
-	await(t, c.here.Client, id, func(a harness.Answer) bool { return a.Str("run.children.0.status") == "running" })
+	await(t, c.here.Client, id, func(a harness.Answer) bool { return final(a) || a.Str("run.children.0.status") == "running" })
 	c.proxy.Cut()
 	defer c.proxy.Heal()
 	wantRunLimit(t, decoded[client.Run](t, await(t, c.here.Client, id, final), "run"), "5000 tokens, of which 5000 tokens are spent")
