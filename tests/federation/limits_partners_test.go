@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -15,7 +14,7 @@ func subcontractedChildren(t *testing.T, o trio) {
 	onward := &couple{acme: o.globex.globex, globex: o.initech.globex, here: globex, there: o.initech.there, route: "rte_initech"}
 	onward.peering = invite(t, onward.acme.Admin(t, 0), onward.globex.Admin(t, 0))
 	onward.grant(t, nil)
-	onward.lead(t, map[string]any{"targets": []client.RouteTarget{{Organization: "initech"}}})
+	onward.lead(t, map[string]any{"targets": harness.JSON(`[{"organization":"initech"}]`)})
 	onward.awaitRoute(t)
 	agentTool(t, globex, "tool.initech", onward.there.Agent)
 	o.globex.equip(t, "tool.initech")
@@ -30,18 +29,25 @@ func subcontractedChildren(t *testing.T, o trio) {
 	}
 }
 
+// sell lets the partner offer an agent to acme.
+func (c *couple) sell(t *testing.T, agentID, terms string) {
+	t.Helper()
+	offer := harness.JSON(`{"offer":{"tenant_id":%q,"agent_id":%q,"organization":"acme","partner_tenant_id":%q,"terms":%s}}`,
+		c.there.ID, agentID, c.here.ID, terms)
+	if a := c.globex.Admin(t, 0).Do(t, "POST", "/v1/federation/offers", offer); a.Status/100 != 2 {
+		t.Fatalf("offer: %s", a.Body)
+	}
+}
+
 // buy lets the partner offer a new agent at a price, and acme use it as a tool.
-func (c *couple) buy(t *testing.T, organization string, terms client.Terms) (toolID string) {
+func (c *couple) buy(t *testing.T, organization, terms string) (toolID string) {
 	t.Helper()
 	agentID, toolID := "agt_of_"+organization, "tool.buy_"+organization
 	c.there.Want(t, 201, "PUT", "/v1/agents/"+agentID, harness.JSON(`{"agent":{}}`))
 	c.grant(t, map[string]any{
-		"agents": []string{agentID}, "quotas": client.GrantQuotas{Budget: &client.GrantBudget{MaxCostUSD: 100, Window: "month"}},
+		"agents": []string{agentID}, "quotas": harness.JSON(`{"budget":{"max_cost_usd":100,"window":"month"}}`),
 	})
-	offer := client.NewOffer{TenantID: c.there.ID, AgentID: agentID, Organization: "acme", PartnerTenantID: c.here.ID, Terms: &terms}
-	if a := c.globex.Admin(t, 0).Do(t, "POST", "/v1/federation/offers", map[string]client.NewOffer{"offer": offer}); a.Status/100 != 2 {
-		t.Fatalf("offer: %s", a.Body)
-	}
+	c.sell(t, agentID, terms)
 	var used harness.Answer
 	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
 		used = c.here.Do(t, "POST", "/v1/federation/catalog/"+organization+"/"+agentID+":use", harness.JSON(`{"use":{"as_tool":%q}}`, toolID))
@@ -57,7 +63,7 @@ func (c *couple) buy(t *testing.T, organization string, terms client.Terms) (too
 func pricedChildren(t *testing.T, o trio) {
 	awaitStableMonth()
 	acme := o.globex.here
-	terms := client.Terms{PerRunUSD: 0.01, PerMillionOutputUSD: 100, CapUSD: 0.15} // a cent for 100 tokens
+	const terms = `{"per_run_usd":0.01,"per_million_output_usd":100,"cap_usd":0.15}` // a cent for 100 tokens
 	tools := []string{o.globex.buy(t, "globex", terms), o.initech.buy(t, "initech", terms)}
 	acme.Want(t, 200, "PUT", "/v1/agents/"+acme.Agent, harness.JSON(`{"agent":{"tool_ids":[%q,%q]}}`, tools[0], tools[1]))
 
@@ -79,6 +85,12 @@ func pricedChildren(t *testing.T, o trio) {
 		if b := c.budget(t); charged == 0 || booked != charged || nanoDollars(b.Spent-earlier[c]) != charged || b.Reserved != 0 {
 			t.Errorf("%s: the runs cost %d, the buyer's usage has %d, and the seller's budget %+v", organization, charged, booked, b)
 		}
+	}
+
+	// A price that was lowered after the buyer accepted it applies at once.
+	o.initech.sell(t, "agt_of_initech", `{"per_run_usd":0.004,"cap_usd":0.004}`)
+	if r := finished(t, acme, "agt_of_initech", "/tokens 500", ""); r.Status != "completed" || r.Usage.CostUSD != 0.004 {
+		t.Errorf("a run at a lower price is %s with %+v", r.Status, r.Usage)
 	}
 
 	// The buyer learns its own figures through the withheld journal, and pays the fee.
@@ -107,9 +119,7 @@ func releasedExecutor(t *testing.T, c *couple) {
 // releasedOrigin checks that a grant's budget binds a peer that doesn't know budgets.
 func releasedOrigin(t *testing.T, c *couple) {
 	awaitStableMonth()
-	c.grant(t, map[string]any{"quotas": client.GrantQuotas{
-		Budget: &client.GrantBudget{MaxCostUSD: 0.001, Window: "month"}, MaxRunCostUSD: new(0.001),
-	}})
+	c.grant(t, map[string]any{"quotas": harness.JSON(`{"budget":{"max_cost_usd":0.001,"window":"month"},"max_run_cost_usd":0.001}`)})
 	first, second := finished(t, c.here, c.there.Agent, "/tokens 2000", ""), finished(t, c.here, c.there.Agent, "x", "")
 	if first.Usage.TotalTokens != 1000 || second.Error == nil || !strings.Contains(second.Error.Message, "0.001 USD per month") {
 		t.Errorf("the first run has %+v, the second %+v", first.Usage, second.Error)

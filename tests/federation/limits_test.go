@@ -6,9 +6,7 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -16,6 +14,34 @@ import (
 const perToken = 1000
 
 func nanoDollars(usd float64) int64 { return int64(math.Round(usd * 1e9)) }
+
+// billedRun has the members of a run that concern its spending.
+type billedRun struct {
+	Status, Organization string
+	Output               struct{ Truncated bool }
+	Error                *struct {
+		Code, Message string
+		Details       struct {
+			Reason   string
+			ResetsAt string `json:"resets_at"`
+		}
+	}
+	Usage      billedUsage
+	TotalUsage billedUsage `json:"total_usage"`
+	Children   []billedRun
+}
+
+// billedUsage is a run's usage, or a row of a tenant's.
+type billedUsage struct {
+	Group       map[string]string
+	TotalTokens int64   `json:"total_tokens"`
+	CostUSD     float64 `json:"cost_usd"`
+}
+
+type budgetStatus struct {
+	Spent, Reserved float64
+	ResetsAt        string `json:"resets_at"`
+}
 
 // decoded returns a member of an answer.
 func decoded[T any](t *testing.T, a harness.Answer, member string) (v T) {
@@ -32,16 +58,16 @@ func decoded[T any](t *testing.T, a harness.Answer, member string) (v T) {
 }
 
 // finished creates a run with these run options, and returns it once it has ended.
-func finished(t *testing.T, by *harness.Tenant, agentID, text, options string) client.Run {
+func finished(t *testing.T, by *harness.Tenant, agentID, text, options string) billedRun {
 	t.Helper()
 	id := by.Ask(t, agentID, text, `"run_options":{`+options+`}`)
-	return decoded[client.Run](t, await(t, by.Client, id, final), "run")
+	return decoded[billedRun](t, await(t, by.Client, id, final), "run")
 }
 
 // spending returns the tokens and the nano-dollars in a tenant's usage, for all models or for one.
 func spending(t *testing.T, tn *harness.Tenant, model string) (tokens, cost int64) {
 	t.Helper()
-	for _, row := range decoded[client.Usage](t, tn.Want(t, 200, "GET", "/v1/usage?group_by=model", nil), "usage").Rows {
+	for _, row := range decoded[struct{ Rows []billedUsage }](t, tn.Want(t, 200, "GET", "/v1/usage?group_by=model", nil), "usage").Rows {
 		if model == "" || row.Group["model"] == model {
 			tokens, cost = tokens+row.TotalTokens, cost+nanoDollars(row.CostUSD)
 		}
@@ -64,17 +90,17 @@ func agentTool(t *testing.T, tn *harness.Tenant, toolID, agentID string) {
 	tn.Want(t, 201, "PUT", "/v1/tools/"+toolID, harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, agentID))
 }
 
-func wantRunLimit(t *testing.T, r client.Run, figure string) {
+func wantRunLimit(t *testing.T, r billedRun, figure string) {
 	t.Helper()
-	if e := r.Error; e == nil || e.Code != "quota_exceeded" || e.Details["reason"] != "run_limit" || !strings.Contains(e.Message, figure) {
+	if e := r.Error; e == nil || e.Code != "quota_exceeded" || e.Details.Reason != "run_limit" || !strings.Contains(e.Message, figure) {
 		t.Errorf("the run is %s with %+v, want run_limit and %q", r.Status, r.Error, figure)
 	}
 }
 
 // budget returns the state of the grant's budget.
-func (c *couple) budget(t *testing.T) client.GrantBudgetStatus {
+func (c *couple) budget(t *testing.T) budgetStatus {
 	t.Helper()
-	p := decoded[client.Peering](t, c.globex.Admin(t, 0).Want(t, 200, "GET", "/v1/federation/peerings/"+c.peering, nil), "peering")
+	p := decoded[struct{ Budgets []budgetStatus }](t, c.globex.Admin(t, 0).Want(t, 200, "GET", "/v1/federation/peerings/"+c.peering, nil), "peering")
 	if len(p.Budgets) != 1 {
 		t.Fatalf("the budgets are %+v", p.Budgets)
 	}
@@ -98,7 +124,7 @@ func newTrio(t *testing.T) trio {
 		here: acme, there: harness.NewTenant(t, initech.Admin(t, 0), nil),
 	}
 	second.grant(t, nil)
-	second.lead(t, map[string]any{"targets": []client.RouteTarget{{Organization: "initech"}}})
+	second.lead(t, map[string]any{"targets": harness.JSON(`[{"organization":"initech"}]`)})
 	second.awaitRoute(t)
 	agentTool(t, acme, "tool.acme", acme.Agent)
 	agentTool(t, acme, "tool.globex", first.there.Agent)
@@ -185,7 +211,7 @@ func inheritedLimits(t *testing.T, c *couple) {
 	c.here.Want(t, 201, "PUT", "/v1/schedules/sch_limited", harness.JSON(`{"schedule":{"cron":"0 0 1 1 *","run_request":
 		{"agent_id":%q,"input":{"type":"text","text":"/tokens 50"},"run_options":{"max_tokens":7}}}}`, c.there.Agent))
 	id := c.here.Do(t, "POST", "/v1/schedules/sch_limited:trigger", nil).Str("run.run_id")
-	wantRunLimit(t, decoded[client.Run](t, await(t, c.here.Client, id, final), "run"), "7 tokens")
+	wantRunLimit(t, decoded[billedRun](t, await(t, c.here.Client, id, final), "run"), "7 tokens")
 
 	// The defaults of a child's agent bind it within its parent's limit.
 	c.here.Want(t, 201, "PUT", "/v1/agents/agt_thrifty", harness.JSON(`{"agent":{"run_defaults":{"max_tokens":300}}}`))
@@ -211,22 +237,20 @@ func grantBudget(t *testing.T, c *couple) {
 	used, _ := spending(t, c.there, "")
 	c.globex.Admin(t, 0).Want(t, 200, "PUT", "/v1/admin/tenants/"+c.there.ID+"/quotas",
 		harness.JSON(`{"quota_config":{"models":{"token_budget":{"window":"month","max_tokens":%d}}}}`, used+4000))
-	c.grant(t, map[string]any{"quotas": client.GrantQuotas{
-		Budget: &client.GrantBudget{MaxCostUSD: 0.003, Window: "month"}, MaxRunCostUSD: new(0.001),
-	}})
+	c.grant(t, map[string]any{"quotas": harness.JSON(`{"budget":{"max_cost_usd":0.003,"window":"month"},"max_run_cost_usd":0.001}`)})
 	var ids []string
 	for range 6 {
 		ids = append(ids, c.here.Ask(t, c.there.Agent, "/tokens 2000"))
 	}
 	completed := 0
 	for _, id := range ids {
-		r := decoded[client.Run](t, await(t, c.here.Client, id, final), "run")
+		r := decoded[billedRun](t, await(t, c.here.Client, id, final), "run")
 		if r.Status == "completed" {
 			completed++
 			continue
 		}
-		resets := c.budget(t).ResetsAt.Format(time.RFC3339)
-		if e := r.Error; e.Code != "quota_exceeded" || !strings.Contains(e.Message, "0.003 USD per month") || e.Details["resets_at"] != resets {
+		resets := c.budget(t).ResetsAt
+		if e := r.Error; e.Code != "quota_exceeded" || !strings.Contains(e.Message, "0.003 USD per month") || e.Details.ResetsAt != resets {
 			t.Errorf("a refused run has %+v", e)
 		}
 		c.there.Want(t, 404, "GET", "/v1/runs/"+id, nil)
@@ -248,5 +272,5 @@ func lostSlice(t *testing.T, c *couple) {
 	await(t, c.here.Client, id, func(a harness.Answer) bool { return final(a) || a.Str("run.children.0.status") == "running" })
 	c.proxy.Cut()
 	defer c.proxy.Heal()
-	wantRunLimit(t, decoded[client.Run](t, await(t, c.here.Client, id, final), "run"), "5000 tokens, of which 5000 tokens are spent")
+	wantRunLimit(t, decoded[billedRun](t, await(t, c.here.Client, id, final), "run"), "5000 tokens, of which 5000 tokens are spent")
 }
