@@ -96,7 +96,7 @@ func (f *Forwarding) placement() Placement {
 	t := f.Target()
 	return Placement{
 		StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, Phase: f.Phase, LastRefusal: f.LastRefusal, LateResult: f.Late,
-		Path: f.path(),
+		Path: f.path(), Priced: t.Terms.Priced(),
 	}
 }
 

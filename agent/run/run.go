@@ -172,6 +172,8 @@ type Placement struct {
 	// was asked last did not take the run.
 	Phase       Phase    `json:"phase,omitempty"`
 	LastRefusal *Refusal `json:"last_refusal,omitempty"`
+	// Priced says that the run has an offer's price, which is then its cost.
+	Priced bool `json:"priced,omitempty"`
 	// LateResult is the peer's result for a run that was given up because the peer was lost. It does not count.
 	LateResult *LateResult `json:"late_result,omitempty"`
 	// Superseded is set on a run from another organisation if its origin has not accepted the end that it has here.

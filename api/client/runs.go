@@ -206,6 +206,8 @@ type Placement struct {
 	// that stays in its cluster. LastRefusal is why the last peer that was asked did not take it.
 	Phase       string   `json:"phase"`
 	LastRefusal *Refusal `json:"last_refusal"`
+	// Priced says that the run has an offer's price, which is then its cost.
+	Priced bool `json:"priced"`
 	// Path is set for a run that a partner passes on. It is a pointer so that Placement stays comparable.
 	Path *Path `json:"path"`
 }

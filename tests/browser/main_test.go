@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -36,6 +37,7 @@ type tab struct {
 	mu       sync.Mutex
 	requests []string // URLs
 	errors   []string
+	expected []string // parts of errors that a test provokes
 }
 
 // open starts a browser with an empty page. The browser is closed at the end of the test.
@@ -129,7 +131,9 @@ func (b *tab) await(expression string) {
 func (b *tab) reported() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return append([]string(nil), b.errors...)
+	return slices.DeleteFunc(slices.Clone(b.errors), func(e string) bool {
+		return slices.ContainsFunc(b.expected, func(part string) bool { return strings.Contains(e, part) })
+	})
 }
 
 // check fails the test if the page reported errors or sent requests to any other host.

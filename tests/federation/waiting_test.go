@@ -84,7 +84,7 @@ func TestWaiting(t *testing.T) {
 	c := pairUp(t, 1)
 	c.there.Want(t, 201, "PUT", "/v1/tools/tool.colleague", map[string]any{"tool": map[string]any{"kind": "agent", "config": map[string]any{"agent_id": c.there.Agent}}})
 	c.equip(t, "tool.ask", "tool.wait", "tool.colleague")
-	for _, test := range []func(*testing.T, *couple){movesDeadline, helpedThere, answeredFromHome, canceledWhileWaiting, approvedThere} {
+	for _, test := range []func(*testing.T, *couple){movesDeadline, helpedThere, namesRequester, answeredFromHome, canceledWhileWaiting, approvedThere} {
 		test(t, c) // not a subtest: nodes that it starts again go on
 	}
 }

@@ -31,7 +31,7 @@ func definition(raw json.RawMessage, without []string) string {
 	}
 	members = slices.DeleteFunc(members, func(m rawjson.Member) bool { return slices.Contains(without, m.Name) })
 	var indented bytes.Buffer
-	if err := json.Indent(&indented, rawjson.Object(members), "", "  "); err != nil {
+	if err := indent(&indented, rawjson.Object(members)); err != nil {
 		return pretty(raw)
 	}
 	var b strings.Builder

@@ -14,9 +14,12 @@ type explainView struct {
 	// These are the fields of the form.
 	Agent, Label, User, Session, Region, Class, Organization string
 	Asked                                                    bool
-	// Target is the node to which the run would go, and Route the route that leads there; "" if there is none.
+	// Target is the node (ORG/NODE) to which the run would go, and Route the route that leads there; "" if there is none.
 	Target, Route string
-	Groups        []*candidates
+	// Redact is the ruleset that redacts what is sent, and Leaves says that the run goes to another organisation.
+	Redact string
+	Leaves bool
+	Groups []*candidates
 }
 
 // More reports whether any field beyond the agent is set.
@@ -68,7 +71,7 @@ func (q *request) explain(v *explainView) error {
 	if err != nil {
 		return err
 	}
-	v.Asked = true
+	v.Asked, v.Redact = true, e.Decision.Redact
 	if e.Decision.Target != nil {
 		v.Target = *e.Decision.Target
 	}
@@ -76,7 +79,9 @@ func (q *request) explain(v *explainView) error {
 		v.Route = *e.Decision.RouteID
 	}
 	for _, c := range e.Candidates {
-		v.add(c)
+		if v.add(c); c.Chosen && c.StackID == v.Target {
+			v.Target, v.Leaves = c.Organization+"/"+c.StackID, c.Organization != q.c.o.Organization
+		}
 	}
 	return nil
 }

@@ -20,6 +20,9 @@ import (
 // functions are those of the templates, beside the parts in parts.html.
 var functions = template.FuncMap{
 	"count": count, "size": size, "money": money, "took": took, "utc": utc, "stamp": stamp, "short": short, "clip": clip, "pretty": pretty, "line": line, "path": joinPath, "label": label,
+	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,
+	"unlisted": unlistedAgents,
+	"age":      func(t time.Time) string { return took(time.Since(t)) },
 }
 
 // modified is the time of static files, which are told apart by their ETag.
@@ -142,10 +145,41 @@ func pretty(raw json.RawMessage) string {
 		return b.String()
 	}
 	b.Reset()
-	if json.Indent(&b, raw, "", "  ") != nil {
+	if indent(&b, raw) != nil {
 		return string(raw)
 	}
 	return b.String()
+}
+
+// indent is json.Indent, except that it compacts deeply nested JSON, whose indentation would grow
+// with the square of its size.
+func indent(b *bytes.Buffer, raw []byte) error {
+	const maxDepth = 32
+	depth, quoted := 0, false
+	for i := 0; i < len(raw); i++ {
+		switch c := raw[i]; {
+		case quoted && c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{' || c == '[':
+			if depth++; depth > maxDepth {
+				return json.Compact(b, raw)
+			}
+		case c == '}' || c == ']':
+			depth--
+		}
+	}
+	return json.Indent(b, raw, "", "  ")
+}
+
+// schema formats a partner's JSON Schema: indented, unless that makes it very long.
+func schema(raw json.RawMessage) string {
+	if text := pretty(raw); len(text) <= 128<<10 {
+		return text
+	}
+	return string(strictjson.Readable(raw))
 }
 
 // joinPath returns the address of a page, with its parts escaped.

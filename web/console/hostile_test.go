@@ -30,9 +30,17 @@ func hostile() *answers {
 		"capabilities":{"supports":{"EVIL":true},"limits":{"EVIL":1},"agents":[{"agent_id":"EVIL","version":"EVIL"}],"tools":[{"tool_id":"EVIL"}],"models":{"tiers":["EVIL"]},
 			"grants":[{"tenant_id":"EVIL","local_tenant_id":"EVIL","scopes":["EVIL"],"max_data_classification":"EVIL"}]},
 		"agreement":{"contract":"EVIL","features":["EVIL"],"limits":{"EVIL":1},"missing":[{"name":"EVIL","reason":"EVIL"}]}}`
+	const terms = `"terms":{"per_run_usd":1},"announced":{"terms":{}},"journal":"EVIL"`
+	const details = `{"kind":"EVIL","name":"EVIL","description":"EVIL","input_schema":{"EVIL":"EVIL"},"output_schema":"EVIL"}`
+	const entry = `{"organization":"EVIL","agent_id":"EVIL","digest":"EVIL","state":"EVIL","route_id":"EVIL","details":` + details + `,` + terms + `}`
+	const offer = `{"offer_id":"EVIL","tenant_id":"EVIL","agent_id":"EVIL","peering_id":"EVIL","organization":"EVIL","partner_tenant_id":"EVIL",` + terms + `}`
+	const route = `{"route_id":"EVIL","redact":"EVIL","match":{"agent_id":"EVIL","labels":{"EVIL":"EVIL"}},"targets":[{"organization":"EVIL","pinned":` + details + `}]}`
+	const grants = `[{"tenant_id":"EVIL","local_tenant_id":"EVIL","scopes":["EVIL"],"agents":["EVIL"],"max_data_classification":"EVIL","quotas":{"budget":{"window":"EVIL"}}}]`
+	const peering = `{"peering_id":"EVIL","organization":"EVIL","trust_domain":"EVIL","cluster_id":"EVIL","state":"active","addresses":["EVIL"],
+		"fingerprints":{"theirs":"EVIL"},"exports":` + grants + `,"imports":` + grants + `}`
 	page := func(plural, one string) string { return `{"` + plural + `":[` + one + `],"next_cursor":"EVIL"}` }
 	last := func(plural, one string) string { return `{"` + plural + `":[` + one + `],"next_cursor":null}` }
-	return of(map[string]string{
+	api := of(map[string]string{
 		"GET /v1/runs": page("runs", run), "GET /v1/runs/EVIL": `{"run":` + run + `}`, "GET /v1/runs/EVIL/events": event, "GET /v1/calls": page("calls", call),
 		"GET /v1/runs/EVIL/context": `{"context":{"messages":[{"role":"EVIL","content":"EVIL","files":[{"file_id":"EVIL"}],"tool_calls":[{"tool_id":"EVIL","arguments":{"EVIL":"EVIL"}}]}]}}`,
 		"GET /v1/agents":            page("agents", agent), "GET /v1/agents/EVIL": `{"agent":` + agent + `}`, "GET /v1/tools": page("tools", tool), "GET /v1/tools/EVIL": `{"tool":` + tool + `}`,
@@ -46,13 +54,19 @@ func hostile() *answers {
 		"GET /v1/admin/cluster":           `{"cluster":{"cluster_id":"EVIL","leader":"EVIL","members":[{"stack_id":"EVIL","role":"EVIL","status":"EVIL","version":"EVIL"}],"warnings":["EVIL"]}}`,
 		"GET /v1/admin/issuers":           page("issuers", issuer), "GET /v1/admin/issuers/EVIL": `{"issuer":` + issuer + `}`,
 		"GET /v1/admin/backup-targets": page("backup_targets", target), "GET /v1/admin/backup-targets/EVIL": `{"backup_target":` + target + `}`,
-		"GET /readyz": `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
-		"GET /v1/usage": `{"usage":{"rows":[{"group":{"window":"EVIL","model":"EVIL","agent":"EVIL","principal":"EVIL"},"requests":1},
+		"GET /v1/federation/catalog": page("entries", entry), "GET /v1/federation/catalog/EVIL/EVIL": `{"entry":` + entry + `}`,
+		"GET /v1/federation/routes": page("routes", route), "GET /v1/federation/routes/EVIL": `{"route":` + route + `}`,
+		"GET /v1/federation/peerings": page("peerings", peering), "GET /v1/federation/peerings/EVIL": `{"peering":` + peering + `}`,
+		"GET /v1/federation/offers": page("offers", offer),
+		"GET /readyz":               `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
+		"GET /v1/usage": `{"usage":{"rows":[{"group":{"window":"EVIL","model":"EVIL","agent":"EVIL","principal":"EVIL","organization":"EVIL","executor":"EVIL"},"requests":1},
 			{"group":{"window":"` + time.Now().UTC().Format(time.DateOnly) + `","model":"EVIL"},"requests":1}],"budgets":[{"level":"EVIL","unit":"EVIL","window":"EVIL"}]}}`,
 		"GET /v1/federation/peers":           `{"peers":[` + peer + `],"unreachable":[{"stack_id":"EVIL","organization":"EVIL","address":"EVIL","reason":"EVIL"}],"next_cursor":null}`,
 		"GET /v1/federation/peers/EVIL":      `{"peer":` + peer + `}`,
 		"POST /v1/federation/routes:explain": `{"decision":{"target":"EVIL","route_id":"EVIL"},"candidates":[{"stack_id":"EVIL","organization":"EVIL","reasons":[{"check":"EVIL","ok":false,"detail":"EVIL"}]}]}`,
 	})
+	api.fixed["GET /v1/federation/peers/"+evil+"/"+evil] = api.fixed["GET /v1/federation/peers/"+evil]
+	return api
 }
 
 // No page takes what users, models, tools and other organisations write for markup, and none lets it hide characters.
@@ -61,7 +75,7 @@ func TestPages_HostileText(t *testing.T) {
 	part := regexp.MustCompile(`\{[a-z_]+\}`)
 	for _, pattern := range console.Addresses() {
 		switch pattern {
-		case "/{$}", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}": // they lead to others, or are no page
+		case "/{$}", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}", "/usage.csv": // they lead to others, or are no page
 			continue
 		}
 		address := part.ReplaceAllStringFunc(pattern, func(name string) string {
@@ -90,13 +104,14 @@ func TestForms_HostileText(t *testing.T) {
 	api.fixed["POST /v1/chat/completions"] = `{"choices":[{"message":{"content":"</pre><script>alert(1)</script>"}}]}`
 	b, base := signedIn(t, api)
 	form := url.Values{"token": {token(t, b.page(base+"/runs/new"))}}
-	for _, name := range []string{"text", "id", "agent", "conversation", "answer", "call", "quotas", "days", "delivery", "key", "reason", "like", "user"} {
+	for _, name := range []string{"text", "id", "agent", "conversation", "answer", "call", "quotas", "days", "delivery", "key", "reason", "like", "user", "as_tool", "redact"} {
 		form.Set(name, evil)
 	}
 	id := url.PathEscape(evil)
 	for address, do := range map[string]string{
 		"/agents/new": "save", "/agents/" + id: "save", "/tools/new": "save", "/policies/" + id: "save", "/schedules/" + id: "trigger", "/webhooks/" + id: "redeliver", "/models/" + id + "/try": "",
 		"/runs/new": "", "/runs/" + id + "/calls/" + id: "answer", "/tenants/" + id: "quotas", "/tenants": "", "/files/" + id: "",
+		"/catalog/" + id + "/" + id: "", "/offers/" + id: "", "/routes/" + id: "save", "/peerings/" + id: "suspend",
 	} {
 		form.Set("do", do)
 		_, page := b.do("POST", base+address, form)

@@ -63,9 +63,9 @@ type tried struct {
 // objectsView is the view of objects.html.
 type objectsView struct {
 	*objects
-	Lines       []objectLine
-	New         bool   // the reader can make one
-	First, Next string // the addresses of other pages of the list
+	Lines []objectLine
+	New   bool // the reader can make one
+	Pages paging
 }
 
 // objectView is the view of object.html.
@@ -89,6 +89,7 @@ type objectView struct {
 	Webhook  *webhookCard
 	Backup   *backupCard
 	Callers  *callers
+	Route    *routeCard
 }
 
 // list shows all objects, page by page.
@@ -104,20 +105,14 @@ func (o *objects) list(q *request) error {
 	}
 	var body map[string]json.RawMessage
 	var all []json.RawMessage
-	var next *string
+	var next string
 	if err := cmp.Or(json.Unmarshal(a.Body, &body), json.Unmarshal(body[o.plural], &all), json.Unmarshal(body["next_cursor"], &next)); err != nil {
 		return fmt.Errorf("the list of %s can't be read: %w", o.plural, err)
 	}
-	v := objectsView{objects: o, New: o.Blank != "" && q.rights().May(o.writes)}
+	v := objectsView{objects: o, New: o.Blank != "" && q.rights().May(o.writes), Pages: q.paging(o.Page, next)}
 	for _, raw := range all {
 		l, _ := o.line(raw)
 		v.Lines = append(v.Lines, l)
-	}
-	if cursor != "" {
-		v.First = Root + o.Page
-	}
-	if next != nil && *next != "" {
-		v.Next = Root + o.Page + "?" + url.Values{"cursor": {*next}}.Encode()
 	}
 	return q.show("objects.html", o.Title, v)
 }
@@ -359,7 +354,7 @@ func (o *objects) Runs() bool { return o.Hint != "" && o.try == nil }
 
 // Example is an id for a new one.
 func (o *objects) Example() string {
-	return map[string]string{"agents": "agt_support", "tools": "tool.orders", "policies": "pol_strict", "schedules": "sch_morning", "webhooks": "whk_shop", "issuers": "keycloak", "backups": "nightly"}[o.Page]
+	return map[string]string{"agents": "agt_support", "tools": "tool.orders", "policies": "pol_strict", "schedules": "sch_morning", "webhooks": "whk_shop", "issuers": "keycloak", "backups": "nightly", "routes": "rte_summaries"}[o.Page]
 }
 
 // Rows is the height of the field with the definition, in lines.

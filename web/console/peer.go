@@ -2,6 +2,7 @@ package console
 
 import (
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -30,13 +31,18 @@ type feature struct {
 type pair struct{ Name, Value string }
 
 func (q *request) showPeer() error {
-	p, err := q.api.GetPeer(q.r.Context(), q.r.PathValue("stack_id"))
+	name := strings.Join(some(q.r.PathValue("organization"), q.r.PathValue("stack_id")), "/")
+	p, err := q.api.GetPeer(q.r.Context(), name)
+	if names := namesakes(err); len(names) > 0 {
+		q.status = http.StatusConflict
+		return q.show("namesakes.html", name, namesakesView{name, names})
+	}
 	if err != nil {
 		return err
 	}
 	v := peerView{peerLine: lineOf(p)}
 	if p.PeeringID != "" && p.State == "suspended" {
-		v.Advice = "agentos peering resume " + p.PeeringID
+		v.Advice = "agentos peering resume " + shellQuote(p.PeeringID)
 	}
 	agreed := p.Agreement
 	if agreed == nil {
@@ -50,8 +56,36 @@ func (q *request) showPeer() error {
 	for _, name := range slices.Sorted(maps.Keys(agreed.Limits)) {
 		v.Limits = append(v.Limits, pair{words(name), count(agreed.Limits[name])})
 	}
-	return q.show("peer.html", p.StackID, v)
+	return q.show("peer.html", p.FullName(), v)
 }
+
+// namesakesView is the view of namesakes.html: a name, and the peers (ORG/NODE) that it applies to.
+type namesakesView struct {
+	Name  string
+	Peers []string
+}
+
+// namesakes returns the peers to choose from if err says that a name is ambiguous.
+func namesakes(err error) (names []string) {
+	if !fault.Is(err, fault.Conflict) {
+		return nil
+	}
+	candidates, _ := fault.Of(err).Details["candidates"].([]any)
+	for _, c := range candidates {
+		if name, ok := c.(string); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// peerPath returns the address of the peer with a name: ORG/NODE, ORG or NODE.
+func peerPath(name string) string {
+	return joinPath(append([]string{"peers"}, strings.SplitN(name, "/", 2)...)...)
+}
+
+// Path returns the address of the peer's page.
+func (l peerLine) Path() string { return peerPath(l.FullName()) }
 
 // words writes a name of the API for people: max_request_bytes becomes "max request bytes".
 func words(name string) string { return strings.ReplaceAll(name, "_", " ") }
@@ -87,13 +121,16 @@ func (q *request) comparePeers() error {
 	}
 	var facts [2]map[string]string
 	var names []string
-	for i, stackID := range []string{v.First, v.Second} {
-		p, err := q.api.GetPeer(q.r.Context(), stackID)
+	for i, name := range []string{v.First, v.Second} {
+		p, err := q.api.GetPeer(q.r.Context(), name)
 		if fault.Is(err, fault.InvalidRequest) {
 			err = fault.New(fault.NotFound, "There is no peer of that name.")
 		}
 		if err != nil {
 			return err
+		}
+		if len(p.Namesakes) > 0 {
+			return fault.New(fault.Conflict, "Several peers are called %s: %s, %s.", name, p.FullName(), strings.Join(p.Namesakes, ", "))
 		}
 		v.Both[i], facts[i] = lineOf(p), make(map[string]string)
 		for _, f := range factsOf(&v.Both[i]) {
@@ -102,6 +139,7 @@ func (q *request) comparePeers() error {
 			}
 		}
 	}
+	v.First, v.Second = v.Both[0].FullName(), v.Both[1].FullName()
 	for _, name := range names {
 		row := comparison{name, facts[0][name], facts[1][name]}
 		if !row.Same() {
@@ -145,7 +183,7 @@ func factsOf(p *peerLine) []pair {
 	if c == nil {
 		return list
 	}
-	var agents, tools []string
+	agents, tools := unlistedAgents(c), []string(nil)
 	for _, a := range c.Agents {
 		agents = append(agents, strings.TrimSpace(a.ID+" "+a.Version))
 	}
@@ -167,5 +205,5 @@ func set(names []string) string { return strings.Join(slices.Sorted(slices.Value
 
 // ComparePath is the address at which this peer is compared with another one.
 func (l peerLine) ComparePath() string {
-	return Root + "peers/compare?" + url.Values{"first": {l.StackID}}.Encode()
+	return Root + "peers/compare?" + url.Values{"first": {l.FullName()}}.Encode()
 }

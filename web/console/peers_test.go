@@ -1,7 +1,9 @@
 package console_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -73,6 +75,24 @@ func TestPeers_Peer(t *testing.T) {
 			t.Errorf("%s: %d, want 404", path, status)
 		}
 	}
+}
+
+// A name that applies to the nodes of two organisations leads to a choice, not to one of them.
+func TestPeers_Namesakes(t *testing.T) {
+	known := of(map[string]string{"GET /v1/federation/peers/globex/stk_a": `{"peer":` + peer("stk_a", "globex", "") + `}`})
+	b, base := signedIn(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/federation/peers/stk_a" {
+			known.ServeHTTP(w, r)
+			return
+		}
+		answer(w, 409, json.RawMessage(`{"error":{"code":"conflict","message":"Ambiguous.","details":{"candidates":["globex/stk_a","initech/stk_a"]}}}`))
+	}))
+	status, page := b.do("GET", base+"/peers/stk_a", nil)
+	if status != 409 {
+		t.Errorf("status %d, want 409", status)
+	}
+	contains(t, page, `href="/console/peers/globex/stk_a"`, `href="/console/peers/initech/stk_a"`)
+	contains(t, b.page(base+"/peers/globex/stk_a"), "first=globex%2Fstk_a")
 }
 
 const explained = `{"decision":{"target":"stk_g","route_id":"rte_1"},"candidates":[

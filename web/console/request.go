@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
@@ -100,6 +101,20 @@ func (q *request) token() string {
 
 // query returns a parameter of the address.
 func (q *request) query(name string) string { return q.r.URL.Query().Get(name) }
+
+// paging has the addresses of the first and the next page of a list; "" where there is none.
+type paging struct{ First, Next string }
+
+// paging returns the links of the list at path, which continues at the cursor next.
+func (q *request) paging(path, next string) (p paging) {
+	if q.query("cursor") != "" {
+		p.First = Root + path
+	}
+	if next != "" {
+		p.Next = Root + path + "?" + url.Values{"cursor": {next}}.Encode()
+	}
+	return p
+}
 
 // redirect leads the browser to another page after a change, so that loading that one again changes nothing.
 func (q *request) redirect(path string) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
@@ -51,6 +52,31 @@ func (h runHead) Spent() *client.Spent {
 		return h.TotalUsage
 	}
 	return &h.Usage
+}
+
+// Stops returns the organisations that the run passes through, if there are several.
+func (h runHead) Stops() client.Path {
+	if h.Placement.Path == nil {
+		return nil
+	}
+	return *h.Placement.Path
+}
+
+// Limits describes what bounds the run together with the runs below it; "" if nothing does.
+func (h runHead) Limits() string {
+	var limits []string
+	if usd := h.Options.MaxCostUSD; usd != nil {
+		limits = append(limits, dollars(*usd))
+	}
+	if tokens := h.Options.MaxTokens; tokens != nil {
+		limits = append(limits, count(*tokens)+" tokens")
+	}
+	if hops := h.Options.MaxHops; hops != nil && *hops == 1 {
+		limits = append(limits, "1 hop")
+	} else if hops != nil {
+		limits = append(limits, count(*hops)+" hops")
+	}
+	return strings.Join(limits, ", ")
 }
 
 func (q *request) showRun() error {

@@ -44,9 +44,14 @@ type item struct {
 	Child string
 	// At is the organisation where it happened, if it isn't this node's.
 	At string
+	// Withheld says that that organisation has blanked the call's name, content and cost.
+	Withheld bool
 
 	due bool // it has to be sent to the page
 }
+
+// withheldTool is the id that a partner reports for a tool whose name it withholds.
+const withheldTool = "tool.withheld"
 
 // ID returns the item's id in the page.
 func (i *item) ID() string { return fmt.Sprintf("event-%d", i.First) }
@@ -59,7 +64,10 @@ type journalPayload struct {
 	Attempt        int    `json:"attempt"`
 	AgentRevision  int64  `json:"agent_revision"`
 	HistoryDropped int64  `json:"history_dropped"`
-	ToolsOmitted   []struct {
+	// Terms are those of a partner's offer. Withheld marks an event whose content its executor keeps to itself.
+	Terms        *client.Terms `json:"terms"`
+	Withheld     bool          `json:"withheld"`
+	ToolsOmitted []struct {
 		ToolID string `json:"tool_id"`
 		Reason string `json:"reason"`
 	} `json:"tools_omitted"`
@@ -116,6 +124,9 @@ func (t *timeline) add(f *client.Frame) []*item {
 	changed := t.fold(e, &p)
 	for _, i := range changed {
 		i.Last = e.Sequence
+		if p.Withheld && (i.Kind == "model" || i.Title == withheldTool) {
+			i.Withheld = true
+		}
 		if p.Error != nil {
 			i.Error = p.Error.Message
 		}
@@ -262,6 +273,9 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 		i.Title = "Started at " + p.StackID
 		if p.Attempt > 1 {
 			i.Title = "Continued at " + p.StackID
+		}
+		if p.Terms != nil {
+			i.Notes = append(i.Notes, price(*p.Terms))
 		}
 		if p.HistoryDropped > 0 {
 			i.Notes = append(i.Notes, fmt.Sprintf("the model doesn’t see the %d oldest runs of the conversation", p.HistoryDropped))

@@ -12,13 +12,16 @@ import (
 
 // usageView is the view of usage.html.
 type usageView struct {
+	Period  period
 	Spans   []choice
 	Budgets []budgetBar
 	Charts  []chart
 	Days    []usageRow
 	Total   usageRow
 	Groups  []usageGroup
-	// Elsewhere is set if there are other organisations, which pay for what they work on.
+	// Organizations has no rows unless runs have crossed to or from another organisation.
+	Organizations usageGroup
+	// Elsewhere is set if there are other organisations, which pay for the runs that they don't charge for.
 	Elsewhere bool
 }
 
@@ -66,35 +69,26 @@ const groupRows = 10
 
 // showUsage shows what the tenant has used, and how much of its budgets that is.
 func (q *request) showUsage() error {
-	days, v := 30, usageView{}
-	for _, s := range []struct {
-		name string
-		days int
-	}{{"7", 7}, {"30", 30}, {"90", 90}} {
-		if q.query("days") == s.name {
-			days = s.days
-		}
+	now := time.Now().UTC()
+	p, err := q.period(now)
+	if err != nil {
+		return err
 	}
-	for name, n := range map[string]int{"last 7 days": 7, "last 30 days": 30, "last 90 days": 90} {
-		v.Spans = append(v.Spans, choice{Name: name, Path: Root + "usage?days=" + count(n), Chosen: n == days})
-	}
-	slices.SortFunc(v.Spans, func(a, b choice) int {
-		return cmp.Or(cmp.Compare(len(a.Path), len(b.Path)), cmp.Compare(a.Path, b.Path))
-	})
-	to := time.Now().UTC()
-	from := to.Truncate(24*time.Hour).AddDate(0, 0, 1-days)
+	v := usageView{Period: p, Spans: p.choices(now)}
 	for _, g := range []struct{ by, name string }{{"window", ""}, {"model", "Models"}, {"agent", "Agents"}, {"principal", "Users and services"}} {
-		u, err := q.api.Usage(q.r.Context(), client.UsageQuery{From: from, To: to, GroupBy: []string{g.by}})
+		u, err := q.api.Usage(q.r.Context(), client.UsageQuery{From: p.from, To: p.to, GroupBy: []string{g.by}})
 		if err != nil {
 			return err
 		}
 		rows := usageRows(u, g.by)
 		if g.by == "window" {
-			v.add(u, rows, from, days)
+			v.add(u, rows, p.from, p.days)
 			continue
 		}
-		rows = ranked(rows)
-		v.Groups = append(v.Groups, usageGroup{g.name, rows[:min(len(rows), groupRows)], max(len(rows)-groupRows, 0)})
+		v.Groups = append(v.Groups, groupOf(g.name, rows))
+	}
+	if v.Organizations, err = q.usageByOrganization(p); err != nil {
+		return err
 	}
 	if known, away, _, err := q.peers(q.r.Context()); err == nil { // the page is worth showing without it
 		v.Elsewhere = len(away) > 0 || slices.ContainsFunc(known, func(p client.KnownPeer) bool { return p.Organization != q.c.o.Organization })
@@ -117,6 +111,12 @@ func usageRows(u *client.Usage, by string) []usageRow {
 		rows = append(rows, checks)
 	}
 	return rows
+}
+
+// groupOf returns the group with the most expensive of these rows.
+func groupOf(name string, rows []usageRow) usageGroup {
+	rows = ranked(rows)
+	return usageGroup{name, rows[:min(len(rows), groupRows)], max(len(rows)-groupRows, 0)}
 }
 
 // ranked sorts rows by cost, and compares them with the first.

@@ -1,7 +1,9 @@
 package console_test
 
 import (
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -33,5 +35,26 @@ func TestUsage(t *testing.T) {
 	api.fixed["GET /v1/usage"] = "!403 forbidden"
 	if status, _ := b.do("GET", base+"/usage", nil); status != 403 {
 		t.Errorf("without the right: %d, want 403", status)
+	}
+}
+
+// A calendar month runs from its first day to its last, or to now.
+func TestUsage_Month(t *testing.T) {
+	api := of(map[string]string{"GET /v1/usage": `{"usage":{"rows":[{"group":{"window":"2024-02-29"},"requests":3}]}}`})
+	var asked atomic.Value
+	b, base := signedIn(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/usage" {
+			asked.Store(r.URL.Query().Get("from") + " " + r.URL.Query().Get("to"))
+		}
+		api.ServeHTTP(w, r)
+	}))
+	page := b.page(base + "/usage?month=2024-02")
+	if want := "2024-02-01T00:00:00Z 2024-02-29T23:59:59Z"; asked.Load() != want || strings.Count(page, `class="hit"`) != 2*29 {
+		t.Errorf("asked for %s, want %s:\n%s", asked.Load(), want, page)
+	}
+	for _, month := range []string{"2024-13", "February", "9999-01"} {
+		if status, _ := b.do("GET", base+"/usage?month="+month, nil); status != 400 {
+			t.Errorf("month %s: status %d, want 400", month, status)
+		}
 	}
 }

@@ -5332,6 +5332,7 @@ components:
       properties:
         stack_id: {type: string, description: The node that works on it; empty while a peer has yet to choose one.}
         organization: {type: string}
+        priced: {type: boolean, description: "The run has the price of an offer, which is then its cost."}
         path:
           type: array
           description: The organisations of a run that a partner has passed on. The last one executes it.

@@ -1,0 +1,143 @@
+package console
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// catalogView is the view of catalog.html.
+type catalogView struct {
+	Entries []catalogEntry
+	Pages   paging
+}
+
+// catalogEntry is a partner's offer.
+type catalogEntry struct{ *client.CatalogEntry }
+
+// Status returns the entry's state for a badge.
+func (e catalogEntry) Status() string { return words(e.State) }
+
+// Path returns the address of the entry's page.
+func (e catalogEntry) Path() string { return joinPath("catalog", e.Organization, e.AgentID) }
+
+// listCatalog shows what partners offer to the reader's tenant.
+func (q *request) listCatalog() error {
+	page, err := q.api.Catalog().Page(q.r.Context(), q.query("cursor"), 0)
+	if err != nil {
+		return err
+	}
+	v := catalogView{Pages: q.paging("catalog", page.Next)}
+	for i := range page.Items {
+		v.Entries = append(v.Entries, catalogEntry{&page.Items[i]})
+	}
+	return q.show("catalog.html", "Catalogue", v)
+}
+
+// entryView is the view of catalog-entry.html.
+type entryView struct {
+	catalogEntry
+	// Use has the values of the form; nil if the reader can't use the offer.
+	Use      *client.OfferUse
+	Rulesets []client.Ruleset
+	// Shown is a shownOffer in JSON, which the form sends back.
+	Shown string
+}
+
+// shownOffer is what a page has shown of an offer. Nothing else is accepted with its form.
+type shownOffer struct {
+	Terms     client.Terms           `json:"terms"`
+	Announced *client.AnnouncedTerms `json:"announced"`
+	Digest    string                 `json:"digest"`
+}
+
+// defaultRuleset is built in, and redacts every type of personal data.
+const defaultRuleset = "pol_default"
+
+// showCatalogEntry shows an offer with its schemas, and the form that accepts it.
+func (q *request) showCatalogEntry() error {
+	e, err := q.api.GetCatalogEntry(q.r.Context(), q.r.PathValue("organization"), q.r.PathValue("agent_id"))
+	if err != nil {
+		return err
+	}
+	v := entryView{catalogEntry: catalogEntry{e}}
+	if e.Details != nil && q.rights().May("tenants:admin") {
+		if err := q.prepareUse(&v); err != nil {
+			return err
+		}
+	}
+	return q.show("catalog-entry.html", e.Organization+"/"+e.AgentID, v)
+}
+
+// prepareUse fills in the form. Accepting an offer again must not change its redaction unnoticed,
+// so the form begins with that of the offer's route.
+func (q *request) prepareUse(v *entryView) error {
+	ctx := q.r.Context()
+	shown, err := json.Marshal(shownOffer{v.Terms, v.Announced, v.Digest})
+	if err != nil {
+		return err
+	}
+	rulesets, err := q.api.Rulesets().Page(ctx, "", client.MaxLimit)
+	if err != nil {
+		return err
+	}
+	v.Shown, v.Use = string(shown), &client.OfferUse{PolicyID: defaultRuleset}
+	v.Rulesets = []client.Ruleset{{ID: defaultRuleset}}
+	for _, r := range rulesets.Items {
+		if r.ID != defaultRuleset {
+			v.Rulesets = append(v.Rulesets, r)
+		}
+	}
+	switch {
+	case q.problem != nil:
+		*v.Use = q.offerUse()
+	case v.RouteID != "":
+		route, err := q.api.GetRoute(ctx, v.RouteID)
+		if err != nil {
+			return err
+		}
+		v.Use.PolicyID, v.Use.NoRedact = route.Redact, route.Redact == ""
+	}
+	return nil
+}
+
+// offerUse returns the choices in the form of an offer.
+func (q *request) offerUse() client.OfferUse {
+	u := client.OfferUse{
+		AsTool: strings.TrimSpace(q.form("as_tool")), Also: q.form("also") != "", Announced: q.form("announced") != "",
+	}
+	if u.NoRedact = q.form("redact") == "(none)"; !u.NoRedact { // no ruleset can have this id
+		u.PolicyID = q.form("redact")
+	}
+	return u
+}
+
+// useOffer accepts an offer as its page has shown it.
+func (q *request) useOffer() error {
+	organization, agentID := q.r.PathValue("organization"), q.r.PathValue("agent_id")
+	address := joinPath("catalog", organization, agentID)
+	used, err := q.accept(organization, agentID)
+	if err != nil {
+		return q.again(err, address, (*request).showCatalogEntry)
+	}
+	text := "Accepted. Runs of " + agentID + " now go to " + organization + "."
+	if used.Tool != nil {
+		text += " Your agents can call it as " + used.Tool.ID + "."
+	}
+	return q.after(done{Text: text}, address, (*request).showCatalogEntry)
+}
+
+func (q *request) accept(organization, agentID string) (*client.UsedOffer, error) {
+	var shown shownOffer
+	if json.Unmarshal([]byte(q.form("shown")), &shown) != nil || shown.Digest == "" {
+		return nil, fault.Invalid("shown", "The form doesn't say which terms it has shown. Read them below, and try again.")
+	}
+	u := q.offerUse()
+	u.ExpectTerms, u.ExpectDigest = &shown.Terms, shown.Digest
+	if u.Announced = u.Announced && shown.Announced != nil; u.Announced {
+		u.ExpectAnnounced = &shown.Announced.Terms
+	}
+	return q.api.UseOffer(q.r.Context(), organization, agentID, u)
+}

@@ -1,0 +1,132 @@
+package console_test
+
+import (
+	"html"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// contains fails the test unless a page has all the texts.
+func contains(t *testing.T, page string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(html.UnescapeString(page), text) {
+			t.Errorf("the page lacks %q:\n%s", text, page[strings.Index(page, "<main"):])
+		}
+	}
+}
+
+// entry returns a catalog entry as JSON, with further members.
+func entry(more string) string {
+	return `{"organization":"globex","agent_id":"agt_x","state":"available","digest":"d1","terms":{"per_run_usd":0.125,"cap_usd":0.125}` + more + `}`
+}
+
+const (
+	entryPath = "/v1/federation/catalog/globex/agt_x"
+	details   = `,"details":{"kind":"agent","name":"X"}`
+	rulesets  = `{"rulesets":[{"policy_id":"pol_strict"}],"next_cursor":null}`
+)
+
+// The form accepts what its page has shown, and keeps the redaction of an offer in use.
+func TestCatalog_Use(t *testing.T) {
+	changed := entry(details + `,"state":"price_changed","route_id":"rte_x","accepted":{"per_run_usd":0.1,"cap_usd":0.1},
+		"announced":{"terms":{"per_run_usd":2,"cap_usd":2,"subcontracts":true},"from":"2030-01-01T00:00:00Z"}`)
+	api := of(map[string]string{
+		"GET " + entryPath: `{"entry":` + changed + `}`, "POST " + entryPath + ":use": `{"used":{}}`, "GET /v1/policy/rulesets": rulesets,
+		"GET /v1/federation/routes/rte_x": `{"route":{"redact":"pol_strict"}}`,
+	})
+	b, base := signedIn(t, api)
+	address := base + "/catalog/globex/agt_x"
+	page := b.page(address)
+	contains(t, page, "$0.125 per run", "$0.10 per run", "$2.00 per run; may subcontract", `value="pol_strict" selected`)
+	shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
+	form := url.Values{"token": {token(t, page)}, "shown": {shown}, "redact": {"(none)"}, "announced": {"on"}}
+	if status, _ := b.do("POST", address, form); status != 200 || len(api.asked) != 1 {
+		t.Fatalf("status %d after %q", status, api.asked)
+	}
+	for _, want := range []string{
+		`"no_redact":true`, `"expect_digest":"d1"`, `"expect_terms":{"per_run_usd":0.125,`, `"expect_announced":{"per_run_usd":2,`,
+	} {
+		if !strings.Contains(api.asked[0], want) {
+			t.Errorf("the request lacks %s: %s", want, api.asked[0])
+		}
+	}
+	form.Del("shown")
+	if status, _ := b.do("POST", address, form); status != 400 || len(api.asked) != 1 {
+		t.Errorf("a form without terms: status %d after %q", status, api.asked)
+	}
+}
+
+func TestCatalog_SilentSeller(t *testing.T) {
+	stale := entry(`,"stale":true,"seen_at":"` + time.Now().Add(-50*time.Hour).Format(time.RFC3339) + `"`)
+	b, base := signedIn(t, of(map[string]string{
+		"GET " + entryPath: `{"entry":` + stale + `}`, "GET /v1/federation/catalog": `{"entries":[` + stale + `],"next_cursor":null}`,
+	}))
+	for _, path := range []string{"/catalog", "/catalog/globex/agt_x"} {
+		page := b.page(base + path)
+		contains(t, page, "globex doesn’t answer", "2 d 2 h ago", "$0.125 per run")
+		if strings.Contains(page, "Accept these terms") {
+			t.Errorf("%s offers to accept it", path)
+		}
+	}
+}
+
+// Indenting a deeply nested schema would make a page of many megabytes.
+func TestCatalog_NestedSchema(t *testing.T) {
+	nested := `{"name":"X","input_schema":` + strings.Repeat("[", 3000) + strings.Repeat("]", 3000) + `}`
+	b, base := signedIn(t, of(map[string]string{
+		"GET " + entryPath: `{"entry":` + entry(`,"details":`+nested) + `}`, "GET /v1/policy/rulesets": rulesets,
+		"GET /v1/federation/routes/rte_x": `{"route":{"targets":[{"pinned":` + nested + `}]}}`,
+	}))
+	for _, path := range []string{"/catalog/globex/agt_x", "/routes/rte_x"} {
+		if page := b.page(base + path); len(page) > 20_000 || !strings.Contains(page, "[[[[") {
+			t.Errorf("%s has %d bytes", path, len(page))
+		}
+	}
+}
+
+func TestPartners_Empty(t *testing.T) {
+	for path, c := range map[string]struct{ plural, want string }{
+		"catalog":  {"entries", "agentos offers add AGENT --to acme/tnt_red"},
+		"offers":   {"offers", "Nothing is offered yet."},
+		"routes":   {"routes", "There are none yet."},
+		"peerings": {"peerings", "agentos peering invite"},
+	} {
+		b, base := signedIn(t, of(map[string]string{"GET /v1/federation/" + path: `{"` + c.plural + `":[],"next_cursor":null}`}))
+		contains(t, b.page(base+"/"+path), c.want)
+	}
+}
+
+// A peering's page says what its grants expose and how the peer is reached. Its commands are safe to paste.
+func TestPeering(t *testing.T) {
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/federation/peers": peers(),
+		"GET /v1/federation/peerings/globex": `{"peering":{"peering_id":"it's $(id)","organization":"globex","state":"active",
+			"addresses":["tunnel.invalid:1","https://agents.globex.example/connect"],
+			"exports":[{"tenant_id":"tnt_g","local_tenant_id":"tnt_a"}],
+			"imports":[{"tenant_id":"tnt_h","local_tenant_id":"tnt_b","agents":[],"journal":"withheld","quotas":{"max_concurrent_runs":0}}]}}`,
+	}))
+	exports, imports, _ := strings.Cut(b.page(base+"/peerings/globex"), `id="imports"`)
+	contains(t, exports, "globex/tnt_g</strong> <span class=\"quiet\">acts as</span> <strong>acme/tnt_a", "all of that tenant", "all the work")
+	contains(t, "<main"+imports, "acme/tnt_b</strong> <span class=\"quiet\">acts as</span> <strong>globex/tnt_h", "<dd>none</dd>",
+		"results only", "<dd>0</dd>", "through a tunnel", "by WebSocket at https://agents.globex.example", `revoke 'it'\''s $(id)'`)
+}
+
+// A run's page names what a run below it waits for at a partner, and the organisations on its path.
+func TestRun_AtPartners(t *testing.T) {
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/calls": `{"calls":[],"next_cursor":null}`, "GET /v1/runs/run_a/events": "event: x\n\n",
+		"GET /v1/runs/run_a": `{"run":{"run_id":"run_a","status":"running","run_options":{"max_cost_usd":0.125,"max_tokens":2000,"max_hops":0},
+			"placement":{"organization":"globex","path":[{"organization":"globex","stack_id":"n1"},{"organization":"initech","stack_id":"n2"}]},
+			"children":[{"run_id":"run_b","agent_id":"agt_b","status":"running",
+				"waiting":{"for":"call","calls":[{"tool_id":"tool.pay","needs":"approval","peer":"globex"}]}}]}}`,
+	}))
+	page := b.page(base + "/runs/run_a")
+	contains(t, page, "tool.pay of agt_b needs an approval at globex.", "globex/n1 → initech/n2", "$0.125, 2,000 tokens, 0 hops")
+	if n := strings.Count(page, `data-status="waiting"`); n != 2 {
+		t.Errorf("%d of the two runs are shown as waiting:\n%s", n, page)
+	}
+}

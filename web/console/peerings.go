@@ -1,0 +1,118 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// peeringsView is the view of peerings.html.
+type peeringsView struct {
+	Peerings []client.Peering
+	Pages    paging
+}
+
+func (q *request) listPeerings() error {
+	page, err := q.api.Peerings().Page(q.r.Context(), q.query("cursor"), 0)
+	if err != nil {
+		return err
+	}
+	return q.show("peerings.html", "Peerings", peeringsView{page.Items, q.paging("peerings", page.Next)})
+}
+
+// peeringView is the view of peering.html.
+type peeringView struct {
+	*client.Peering
+	// Theirs is what the other organisation may do here, and Ours what we may do there.
+	Theirs, Ours []grantCard
+	Nodes        []peerLine
+	Away         []client.AwayPeer
+}
+
+// grantCard is a grant in either direction.
+type grantCard struct {
+	client.Grant
+	// Caller is the tenant that sends runs, and Host the one that it acts as; both are ORG/TENANT.
+	Caller, Host string
+	// Exported says that this cluster gives the grant.
+	Exported bool
+	// Used is how much of its budget is used; nil if it has none, or is the other side's.
+	Used *budgetBar
+}
+
+func (q *request) showPeering() error {
+	ctx := q.r.Context()
+	p, err := q.api.GetPeering(ctx, q.r.PathValue("peering_id"))
+	if err != nil {
+		return err
+	}
+	v := peeringView{Peering: p}
+	for _, g := range p.Exports {
+		card := grantCard{
+			Grant: g, Caller: p.Organization + "/" + g.TenantID, Host: q.c.o.Organization + "/" + g.LocalTenantID, Exported: true,
+		}
+		if i := slices.IndexFunc(p.Budgets, func(b client.GrantBudgetStatus) bool { return b.TenantID == g.TenantID }); i >= 0 {
+			b := p.Budgets[i].Budget
+			card.Used = &budgetBar{b, percent(b.Spent+b.Reserved, b.Limit)}
+		}
+		v.Theirs = append(v.Theirs, card)
+	}
+	for _, g := range p.Imports {
+		v.Ours = append(v.Ours, grantCard{
+			Grant: g, Caller: q.c.o.Organization + "/" + g.LocalTenantID, Host: p.Organization + "/" + g.TenantID,
+		})
+	}
+	known, away, _, err := q.peers(ctx)
+	if err != nil && !fault.Is(err, fault.Forbidden) {
+		return err
+	}
+	for i := range known {
+		if known[i].PeeringID == p.ID {
+			v.Nodes = append(v.Nodes, lineOf(&known[i]))
+		}
+	}
+	v.Away = slices.DeleteFunc(away, func(a client.AwayPeer) bool { return a.PeeringID != p.ID })
+	return q.show("peering.html", cmp.Or(p.Organization, "Invitation"), v)
+}
+
+// changePeering suspends or resumes a peering.
+func (q *request) changePeering() (err error) {
+	ctx, peeringID := q.r.Context(), q.r.PathValue("peering_id")
+	switch q.form("do") {
+	case "suspend":
+		_, err = q.api.SuspendPeering(ctx, peeringID)
+	case "resume":
+		_, err = q.api.ResumePeering(ctx, peeringID)
+	default:
+		err = fault.Invalid("do", "The form says neither suspend nor resume.")
+	}
+	if err != nil {
+		return q.again(err, joinPath("peerings", peeringID), (*request).showPeering)
+	}
+	return q.redirect(joinPath("peerings", peeringID))
+}
+
+// reachedBy says how a connection gets to an address of a peer.
+func reachedBy(address string) string {
+	switch {
+	case strings.HasPrefix(address, "tunnel.invalid:"): // what a node advertises that only dials out
+		return "through a tunnel that it opens"
+	case strings.Contains(address, "://"):
+		return "by WebSocket at " + address
+	}
+	return "at " + address
+}
+
+// AllAgents reports whether the grant covers every agent of its tenant.
+func (g grantCard) AllAgents() bool { return g.Agents == nil }
+
+// Budget returns the grant's budget, or nil.
+func (g grantCard) Budget() *client.GrantBudget {
+	if g.Quotas == nil {
+		return nil
+	}
+	return g.Quotas.Budget
+}

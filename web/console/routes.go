@@ -1,0 +1,87 @@
+package console
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// routes are the tenant's rules for where runs are placed.
+var routes = &objects{
+	Title: "Routes", One: "route", Page: "routes", path: "/v1/federation/routes", noun: "route", plural: "routes",
+	id: "route_id", writes: "tenants:admin",
+	empty:    func() any { return new(client.Route) },
+	Explains: "A route sends runs to another organisation. Using an offer in the catalogue writes one.",
+	fixed:    []string{"route_id", "tenant_id", "created_at", "updated_at"},
+	Blank: `{
+  "match": {"agent_id": "agt_summarizer"},
+  "targets": [{"organization": "globex"}],
+  "redact": "pol_default"
+}`,
+	line: routeLine,
+	beside: func(_ *request, v *objectView, raw json.RawMessage) error {
+		v.Route = &routeCard{decoded[client.Route](raw)}
+		return nil
+	},
+}
+
+// routeCard describes a route in words.
+type routeCard struct{ client.Route }
+
+func routeLine(raw json.RawMessage) (objectLine, bool) {
+	r := routeCard{decoded[client.Route](raw)}
+	l := objectLine{ID: r.ID}
+	var places []string
+	for _, t := range r.Targets {
+		places = append(places, r.Place(t))
+		if t.Terms != nil && t.Terms.CapUSD > 0 {
+			l.Tags = append(l.Tags, "up to "+dollars(t.Terms.CapUSD)+" per run")
+		}
+	}
+	l.Gist = r.Matches() + " → " + strings.Join(places, ", ")
+	switch {
+	case !r.Leaves():
+	case r.Redact != "":
+		l.Tags = append(l.Tags, "redacts")
+	default:
+		l.Tags = append(l.Tags, "doesn’t redact")
+	}
+	return l, true
+}
+
+// Matches says which runs the route applies to.
+func (r routeCard) Matches() string {
+	var parts []string
+	add := func(name, value string) {
+		if value != "" {
+			parts = append(parts, name+" "+value)
+		}
+	}
+	add("agent", r.Match.AgentID)
+	for _, key := range slices.Sorted(maps.Keys(r.Match.Labels)) {
+		add("label", key+":"+r.Match.Labels[key])
+	}
+	add("tier", r.Match.ModelTier)
+	add("region", r.Match.Region)
+	add("class", r.Match.DataClassification)
+	if len(parts) == 0 {
+		return "every run"
+	}
+	return strings.Join(parts, ", ")
+}
+
+// Place names a target.
+func (routeCard) Place(t client.RouteTarget) string {
+	if t.Local {
+		return "this cluster"
+	}
+	return strings.Join(some(t.Organization, t.StackID), "/")
+}
+
+// Leaves reports whether the route may lead out of this cluster.
+func (r routeCard) Leaves() bool {
+	return slices.ContainsFunc(r.Targets, func(t client.RouteTarget) bool { return !t.Local })
+}
