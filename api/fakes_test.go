@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/check"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/directory"
 	"github.com/nexixai/agentos/peer/placement"
@@ -138,6 +139,17 @@ func (acquaintances) Unreachable() []directory.Unreachable { return nil }
 func (acquaintances) Ping(context.Context, string) (*directory.PingResult, error) {
 	return &directory.PingResult{}, nil
 }
+
+// noChecks finds nothing, and limits nothing.
+type noChecks struct{}
+
+func (noChecks) Check(context.Context, check.Request) (*check.Result, error) {
+	return &check.Result{}, nil
+}
+
+func (noChecks) WayBack(context.Context, *registry.Peering) ([]check.Path, error) { return nil, nil }
+
+func (noChecks) AllowRun(string) error { return nil }
 
 // noFetch rejects all outgoing requests.
 type noFetch struct{}

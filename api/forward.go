@@ -135,6 +135,11 @@ func (c *call) acceptRun() error {
 	if o := req.Origin; o != nil && !c.chosen && wellFormed(o.CorrelationID) {
 		c.correlationID = o.CorrelationID
 	}
+	if agentID == run.CheckAgent {
+		if err := c.s.o.Checks.AllowRun(c.peer.peering.ID); err != nil {
+			return err
+		}
+	}
 	c.handed = true
 	done, replayed, index, err := c.s.o.Executor.Accept(c.ctx(), c.sender(), req, agentID, create, c.meta())
 	if err != nil {

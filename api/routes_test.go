@@ -47,6 +47,7 @@ var samples = map[string]sample{
 	"GET /v1/federation/peers/{stack_id}":       {status: 200},
 	"POST /v1/federation/peers/{stack_id}:ping": {status: 200},
 
+	"POST /v1/federation/peerings/{peering_id}:check":          {status: 200},
 	"GET /v1/federation/peers/{organization}/{stack_id}":       {status: 200},
 	"POST /v1/federation/peers/{organization}/{stack_id}:ping": {status: 200},
 

@@ -76,6 +76,7 @@ type Options struct {
 	Routes    *placement.Routes
 	Placement *placement.Placer
 	Peers     Peers
+	Checks    Checks
 	// Seller manages this cluster's offers, and Offered lists those of other organisations.
 	Seller  *offer.Seller
 	Offered *offer.Catalog
@@ -204,7 +205,7 @@ func (o *Options) validate() error {
 	for name, service := range map[string]any{
 		"Store": o.Store, "Tenants": o.Tenants, "Runs": o.Runs, "Events": o.Events, "Catalog": o.Catalog, "Memory": o.Memory, "Models": o.Models,
 		"Backends": o.Backends, "Rulesets": o.Rulesets, "Prices": o.Prices, "Cluster": o.Cluster, "Peers": o.Peers, "Peerings": o.Peerings, "Routes": o.Routes, "Placement": o.Placement, "OpenAI": o.OpenAI, "A2A": o.A2A,
-		"AuditRetention": o.AuditRetention,
+		"AuditRetention": o.AuditRetention, "Checks": o.Checks,
 	} {
 		if v := reflect.ValueOf(service); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 			return fmt.Errorf("api: Options.%s is missing", name)

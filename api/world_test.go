@@ -169,7 +169,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	o := api.Options{
 		Executor: forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: forwardCommands, Runs: w.runs, ClusterID: record.ID}),
 		Store:    w.store, Tenants: w.tenants, Issuers: w.issuers, Runs: w.runs, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
-		Cluster: nobody{}, Peers: acquaintances{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
+		Cluster: nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
 		Seller:  offer.NewSeller(w.store, offerCommands, w.catalog),
 		Offered: offer.NewCatalog(offer.CatalogOptions{Store: w.store, Peerings: w.others, Routes: w.routes, Agents: w.catalog}),
 		About: api.About{

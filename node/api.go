@@ -50,6 +50,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Executor:       forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: w.commands.forward, Runs: w.runs, ClusterID: n.dir.id.ClusterID}),
 		About:          n.about(),
 		Peers:          n.federation.peers,
+		Checks:         n.newChecker(),
 		Federation: &api.Federation{
 			Active:        n.activePeering,
 			Members:       n.federationAddresses,

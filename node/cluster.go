@@ -152,7 +152,7 @@ func (n *Node) openCluster(context.Context) error {
 		return c.gossip.Close()
 	})
 	c.serving.Go(func() { c.transport.ServeCommands(n.handleCommands) })
-	c.serving.Go(func() { c.transport.ServeRequests(cluster.Requests, c.membership.Handle) })
+	c.serving.Go(func() { c.transport.ServeRequests(cluster.Requests, n.handleRequest) })
 	c.serving.Go(func() { c.transport.ServeRequests(cluster.Inquiry, c.membership.HandleInquiry) })
 	n.down.push("leadership", n.transferLeadership)
 	return nil

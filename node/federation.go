@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/carrier"
+	"github.com/nexixai/agentos/peer/check"
 	"github.com/nexixai/agentos/peer/directory"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/gossip"
@@ -38,6 +39,8 @@ type federation struct {
 	tunnels  *tunnel.Server
 	links    *link.Links
 	peers    *directory.Directory
+	// checker is nil while the node starts; members may ask for it before.
+	checker atomic.Pointer[check.Checker]
 	// ledAt is the last time this node knew a leader, in Unix nanoseconds.
 	ledAt atomic.Int64
 }

@@ -40,6 +40,9 @@ func (w *worker) load() (Action, error) {
 		planErr = err
 	}
 	w.state.Resume(w.work.Reserved)
+	if w.work.IsCheck() {
+		w.state.answerCheck(&w.work.Assignment)
+	}
 	if planErr != nil {
 		w.log().Warn("the run can't be executed", zap.Error(planErr))
 		return w.state.Step(w.input(Outcome{Kind: WorkerFailed, Err: planErr})), nil
@@ -61,6 +64,9 @@ func (w *worker) plan() (*Plan, error) {
 		CanPark: work.CanPark, NoQuestions: work.NoQuestions,
 		Limited:   work.Limited || work.Priced,
 		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval},
+	}
+	if work.IsCheck() {
+		return p, nil
 	}
 	err := w.persist(func() error {
 		tenant, err := w.r.o.Tenants.Tenant(w.r.ctx, work.TenantID)

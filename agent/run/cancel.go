@@ -73,7 +73,7 @@ func (st *state) cancel(tx storage.Tx, a *cancelArgs) error {
 		return nil
 	}
 	st.CancelBy = a.By
-	if err := st.executor().cancel(tx, st, a.EventID); err != nil {
+	if err := st.executor().cancel(tx, st, a.EventID); err != nil || st.isCheck() {
 		return err
 	}
 	_, err := audit.Append(tx, audit.Record{

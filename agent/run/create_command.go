@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -171,6 +173,9 @@ func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions) error {
 		return err
 	}
 	st.save(tx)
+	if a.isCheck() {
+		return deleteOldChecks(tx, a.TenantID)
+	}
 	return recordCreate(tx, a)
 }
 
@@ -215,6 +220,9 @@ func findByKey(tx storage.Reader, a *createArgs) (runID string, err error) {
 func (c *Commands) admissible(r storage.Reader, a *createArgs) (RunOptions, error) {
 	if a.Forwarding != nil { // the agent belongs to the other organisation, and so do its defaults
 		return a.Given.over(a.Options, agent.RunDefaults{}), nil
+	}
+	if a.isCheck() {
+		return a.Given.over(a.Options, agent.RunDefaults{}), cmp.Or(feature.PeerChecks.Require(r), regional(r, a.PolicyContext.Region, a.Region))
 	}
 	ag, err := c.agents.Agent(r, a.TenantID, a.AgentID)
 	if err != nil {

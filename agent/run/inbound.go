@@ -142,6 +142,9 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if len(a.Journal) == 0 || len(a.Journal) > maxPrefix {
 		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", maxPrefix)
 	}
+	if err := a.restrictCheck(); err != nil {
+		return nil, err
+	}
 	a.Request.Conversation = nil // it belongs to the origin
 	a.Meta.Origin = a.Origin.name()
 	if err := s.localizeFiles(ctx, a); err != nil {

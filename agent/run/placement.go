@@ -132,7 +132,7 @@ const MaxHops = agent.MaxHops
 // place asks the Placer where a run goes, and sets a.Forwarding if that is another organisation.
 func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, req *Request, meta *Meta, fresh bool) error {
 	a.Forwarding, a.OfferID = nil, ""
-	if s.placer == nil {
+	if s.placer == nil || a.isCheck() {
 		return nil
 	}
 	auth := *by

@@ -46,30 +46,35 @@ func (e *expiredRun) size() int {
 	return n
 }
 
-// evalExpire deletes ended runs, and returns how many there still were. Neighbours go by one range: the engine keeps a marker for everything
-// deleted, and many of them would slow every list.
+// evalExpire deletes ended runs, and returns how many there still were.
 func evalExpire(tx storage.Tx, a expireArgs) (int, error) {
-	var gone []expiredRun
-	for i := range a.Runs {
-		there, err := a.Runs[i].release(tx, a.TenantID)
-		if err != nil {
-			return 0, err
-		}
-		if there {
-			gone = append(gone, a.Runs[i])
-		}
-	}
-	if len(gone) == 0 {
-		return 0, nil
-	}
-	if err := unlist(tx, a.TenantID, gone); err != nil {
-		return 0, err
-	}
-	if err := deleteRecords(tx, a.TenantID, gone); err != nil {
+	gone, err := deleteRuns(tx, a.TenantID, a.Runs)
+	if err != nil || len(gone) == 0 {
 		return 0, err
 	}
 	by := tenancy.By{TenantID: a.TenantID, Principal: tenancy.NodePrincipal}
 	return len(gone), by.Audit(tx, "run.expire", "run/"+gone[0].id(), map[string]any{"runs": len(gone), "last_run_id": gone[len(gone)-1].id()})
+}
+
+// deleteRuns deletes ended runs, and returns those that there still were. Neighbours go by one range: the engine keeps a marker for everything
+// deleted, and many of them would slow every list.
+func deleteRuns(tx storage.Tx, tenantID string, runs []expiredRun) (gone []expiredRun, err error) {
+	for i := range runs {
+		there, err := runs[i].release(tx, tenantID)
+		if err != nil {
+			return nil, err
+		}
+		if there {
+			gone = append(gone, runs[i])
+		}
+	}
+	if len(gone) == 0 {
+		return nil, nil
+	}
+	if err := unlist(tx, tenantID, gone); err != nil {
+		return nil, err
+	}
+	return gone, deleteRecords(tx, tenantID, gone)
 }
 
 // release deletes what refers to the run from elsewhere. It reports false for a run that has to stay after all, or is gone.

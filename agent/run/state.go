@@ -314,7 +314,7 @@ func (st *state) append(tx storage.Tx, d *event.Draft) error {
 
 // notify tells the tenant's webhooks, and receivers outside, of the journal's latest event, if it's one that they may hear of.
 func (st *state) notify(tx storage.Tx, eventID string, t event.Type, at time.Time) error {
-	if !t.Final() && t != event.RunWaiting {
+	if !t.Final() && t != event.RunWaiting || st.isCheck() {
 		return nil
 	}
 	if err := feed.Note(tx, st.tenantID, st.runID, st.Sequence, t.Final()); err != nil {

@@ -109,6 +109,8 @@ type Capabilities struct {
 	// Grants are what the caller's organisation may do there, in the form in which the other side defines them. They are only set
 	// in a peer's capabilities.
 	Grants []Grant `json:"grants"`
+	// Offers are the peer's offers to the caller's tenant, or to all tenants for a platform administrator.
+	Offers []OfferSummary `json:"offers,omitempty"`
 	// Contract is the range of wire contract versions that the node supports.
 	Contract struct {
 		Min string `json:"min"`

@@ -97,6 +97,16 @@ type OfferDetails struct {
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
 }
 
+// OfferSummary is an offer as a peer reports it with its capabilities.
+type OfferSummary struct {
+	TenantID  string          `json:"tenant_id"` // ours
+	AgentID   string          `json:"agent_id"`
+	Terms     Terms           `json:"terms"`
+	Announced *AnnouncedTerms `json:"announced,omitempty"`
+	Journal   string          `json:"journal"`
+	Digest    string          `json:"digest"`
+}
+
 // CatalogEntry is an offer that another organisation has made to the tenant.
 type CatalogEntry struct {
 	Organization string          `json:"organization"`

@@ -15,7 +15,7 @@ type grantFlags struct {
 	maxRuns                 int64
 	maxClass, file          string
 	none, add               bool
-	remove                  []string
+	remove, addScopes       []string
 	journal                 string
 	cost                    budgetFlags
 }
@@ -29,18 +29,18 @@ func (a *app) peeringExportsCommand() *cobra.Command {
 This replaces all earlier grants and says which, unless you give --add or --remove.
 A tenant of theirs acts as one of ours: THEIRS=OURS, or one name
 when both have the same name. Grants that differ from each other come from a file, {"exports": [grant, …]}.`,
-		Example: "  agentos peering exports prg_01J... --tenant tnt_demo\n" +
-			"  agentos peering exports prg_01J... --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
+		Example: "  agentos peering exports globex --tenant tnt_demo\n" +
+			"  agentos peering exports globex --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
 			"  agentos peering exports globex --add --tenant tnt_support\n" +
-			"  agentos peering exports prg_01J... --none",
-		Args: exactly(1, "one peering id"),
+			"  agentos peering exports globex --none",
+		Args: exactly(1, "one organisation or peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			grants, err := a.grants(cmd, &f)
 			if err != nil {
 				return err
 			}
 			return a.with(rolePlatformAdmin, func(c *conn) error {
-				change := grantChange{grants: grants, keep: f.add || len(f.remove) > 0, remove: f.remove}
+				change := grantChange{grants: grants, keep: f.add || len(f.remove) > 0, remove: f.remove, scopes: f.addScopes}
 				p, err := a.changeGrants(cmd.Context(), c, args[0], change)
 				if err != nil {
 					return err
@@ -61,6 +61,7 @@ when both have the same name. Grants that differ from each other come from a fil
 	flags.StringVar(&f.file, "file", "", "take the grants from this JSON or YAML file; - for standard input")
 	flags.BoolVar(&f.add, "add", false, "keep the grants of their other tenants")
 	flags.StringArrayVar(&f.remove, "remove", nil, "remove only the grant of this tenant of theirs; may be repeated")
+	flags.StringSliceVar(&f.addScopes, "add-scope", nil, "add this scope to the grant of each --tenant, and change nothing else")
 	flags.BoolVar(&f.none, "none", false, "grant nothing any more")
 	return cmd
 }
@@ -80,10 +81,13 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 		return nil, usage("--add goes with --tenant or --file")
 	}
 	flags := cmd.Flags()
-	if len(f.tenants) == 0 {
+	if len(f.addScopes) > 0 && len(f.tenants) == 0 {
+		return nil, usage("--add-scope goes with --tenant")
+	}
+	if len(f.tenants) == 0 || len(f.addScopes) > 0 {
 		for _, name := range []string{"scopes", "agents", "max-runs", "budget", "max-run-cost", "max-class", "journal"} {
 			if flags.Changed(name) {
-				return nil, usage("--%s goes with --tenant", name)
+				return nil, usage("--%s goes with --tenant, and not with --add-scope", name)
 			}
 		}
 	}

@@ -16,6 +16,8 @@ type grantChange struct {
 	// keep says that grants of other tenants stay, except those of the tenants in remove.
 	keep   bool
 	remove []string
+	// scopes, if set, are added to the existing grants of the tenants in grants, which otherwise stay.
+	scopes []string
 }
 
 func grantOf(grants []client.Grant, theirTenant string) int {
@@ -24,6 +26,9 @@ func grantOf(grants []client.Grant, theirTenant string) int {
 
 // apply returns the grants after the change.
 func (ch grantChange) apply(before []client.Grant) ([]client.Grant, error) {
+	if len(ch.scopes) > 0 {
+		return ch.addScopes(before)
+	}
 	if !ch.keep {
 		return ch.grants, nil
 	}
@@ -36,6 +41,19 @@ func (ch grantChange) apply(before []client.Grant) ([]client.Grant, error) {
 		return slices.Contains(ch.remove, g.TenantID) || grantOf(ch.grants, g.TenantID) >= 0
 	})
 	return append(kept, ch.grants...), nil
+}
+
+func (ch grantChange) addScopes(before []client.Grant) ([]client.Grant, error) {
+	after := slices.Clone(before)
+	for _, g := range ch.grants {
+		i := grantOf(after, g.TenantID)
+		if i < 0 {
+			return nil, fault.New(fault.NotFound, "There is no grant for their tenant %q.", g.TenantID)
+		}
+		added := slices.DeleteFunc(slices.Clone(ch.scopes), func(s string) bool { return slices.Contains(after[i].Scopes, s) })
+		after[i].Scopes = slices.Concat(after[i].Scopes, added)
+	}
+	return after, nil
 }
 
 // changeGrants applies a change, and reports the earlier grants that it has removed or replaced.

@@ -16,12 +16,12 @@ func (a *app) peersCommand() *cobra.Command {
 		&cobra.Command{
 			Use: "peers", Short: "Inspect other organisations' nodes and what was negotiated with them",
 			Long: `Inspect the known nodes: those of paired organisations, and those of the cluster itself. The commands show what the called
-node knows; only ping contacts the peer.
+node knows; ping and check contact the peer, and show asks it for the titles of its offers.
 
 A peer is named ORG/NODE, ORG for that organisation's most available node, or NODE if no other organisation has a node of that name.`,
 			Example: "  agentos peers list\n  agentos peers show globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",
 		},
-		a.peersListCommand(), a.peersShowCommand(), a.peersCompareCommand(), a.peersPingCommand(),
+		a.peersListCommand(), a.peersShowCommand(), a.peersCompareCommand(), a.peersPingCommand(), a.peersCheckCommand(),
 	)
 }
 
@@ -57,7 +57,7 @@ of. Runs can go to a node that is usable. Addresses that don't respond are named
 func (a *app) peersShowCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show PEER",
-		Short: "Show a peer's capabilities, the agreement with it, and what is missing",
+		Short: "Show a peer's capabilities and offers, the agreement with it, and what is missing",
 		Long: `Show the capabilities that a peer reports, what was negotiated with it, how old that is, and why each missing capability is
 missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
 		Example: "  agentos peers show globex\n  agentos peers show globex/stk_globex_node_01 --output json",
@@ -75,6 +75,9 @@ missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
 				t.row(f.name, f.value)
 			}
 			if err := t.flush(); err != nil {
+				return err
+			}
+			if err := a.showOffers(cmd.Context(), c, p); err != nil {
 				return err
 			}
 			return a.showMissing(p)

@@ -13,8 +13,15 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 )
 
-// terminatedRemedy is the remedy for a server that speaks TLS or HTTP in place of a node.
-const terminatedRemedy = "the other organisation must pass TCP through to its federation listeners, or start its " +
+// The remedies for a node that refuses our certificate, and for one that shows a certificate of
+// another CA. A caller that knows the peering can replace them with commands.
+const (
+	RefusedRemedy = "ask the other organisation for the state of the peering; its log has the reason"
+	OtherCARemedy = "check that the address is the other organisation's, and compare the fingerprints of the CAs"
+)
+
+// TerminatedRemedy is the remedy for a server that speaks TLS or HTTP in place of a node.
+const TerminatedRemedy = "the other organisation must pass TCP through to its federation listeners, or start its " +
 	"nodes with --federation-web-listen behind the ingress; then give the ingress's URL to " +
 	"'agentos peering accept --url' or 'agentos peering addresses'"
 
@@ -70,16 +77,16 @@ func diagnose(err error, verified bool, foreign *x509.Certificate) (reason, reme
 			name = strings.Join(foreign.DNSNames, ", ")
 		}
 		return fmt.Sprintf("an ingress or proxy terminates TLS: the certificate there is for %.100q, not for a node", name),
-			terminatedRemedy
+			TerminatedRemedy
 	case plain:
-		return "the server there does not speak TLS", terminatedRemedy
+		return "the server there does not speak TLS", TerminatedRemedy
 	case alert && verified:
 		return "it does not accept this node's certificate (" + op.Err.Error() + "): the peering may be suspended or revoked there",
-			"ask the other organisation for the state of the peering; its log has the reason"
+			RefusedRemedy
 	case alert:
-		return "an ingress or proxy terminates TLS, and refuses the handshake (" + op.Err.Error() + ")", terminatedRemedy
+		return "an ingress or proxy terminates TLS, and refuses the handshake (" + op.Err.Error() + ")", TerminatedRemedy
 	case rejected:
-		return Reason(err), "check that the address is the other organisation's, and compare the fingerprints of the CAs"
+		return Reason(err), OtherCARemedy
 	}
 	return "TLS handshake: " + Reason(err),
 		"check that a node runs behind the address, and that a load balancer which routes by SNI knows this host name"

@@ -32,6 +32,16 @@ type Request struct {
 	Members *struct{} `json:"members,omitempty"`
 	// Listed asks what the member list says about the caller. It and Renew are the only requests of the protocol Inquiry.
 	Listed *struct{} `json:"listed,omitempty"`
+	// ProbePeer asks the other member to test its path to another organisation. Package peer/check defines it, and Response.Probed.
+	ProbePeer json.RawMessage `json:"probe_peer,omitempty"`
+}
+
+// timeout limits the request. A probe has to outlast the other member's attempt to connect.
+func (q *Request) timeout() time.Duration {
+	if q.ProbePeer != nil {
+		return 3 * requestTimeout
+	}
+	return requestTimeout
 }
 
 // StatusRequest is empty, unless the caller is looking for the other members.
@@ -54,6 +64,7 @@ type Response struct {
 	Listed   *Listing `json:"listed,omitempty"`
 	// Members is the member list as it was read from more than half of the voters.
 	Members []registry.Member `json:"members,omitempty"`
+	Probed  json.RawMessage   `json:"probed,omitempty"`
 	Error   *responseError    `json:"error,omitempty"`
 }
 
@@ -97,7 +108,7 @@ func (t *Transport) Call(ctx context.Context, address, want string, q Request) (
 }
 
 func (t *Transport) callOn(ctx context.Context, p Protocol, address, want string, q Request) (*Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, q.timeout())
 	defer cancel()
 	conn, err := t.Dial(ctx, address, want, p)
 	if err != nil {
@@ -136,8 +147,6 @@ func (t *Transport) ServeRequests(p Protocol, handle Handler) {
 }
 
 func serveRequest(ctx context.Context, conn *tls.Conn, handle Handler) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	raw, err := readFrame(conn)
 	if err != nil {
 		return err
@@ -146,6 +155,9 @@ func serveRequest(ctx context.Context, conn *tls.Conn, handle Handler) error {
 	if err := json.Unmarshal(raw, &q); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, q.timeout())
+	defer cancel()
+	_ = conn.SetDeadline(time.Now().Add(q.timeout() + requestTimeout))
 	leaf := conn.ConnectionState().PeerCertificates[0] // verified by the handshake
 	who, err := trust.IDOf(leaf)
 	if err != nil {

@@ -13,6 +13,9 @@ import (
 // stream.
 var needed = [...]string{"events_stream", "origin_run_ids", "runs_forward"}
 
+// NeededFeatures returns the features without which no run can be forwarded.
+func NeededFeatures() []string { return slices.Clone(needed[:]) }
+
 // finalAck is the feature that lets an executor learn how a run ended at its origin.
 const finalAck = "final_ack"
 

@@ -2,6 +2,8 @@ package placement
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync/atomic"
 
 	"go.uber.org/zap"
@@ -51,6 +53,15 @@ func (r *Routes) Close() { r.memory.Close() }
 func (r *Routes) HasTarget(organization, stackID string) bool {
 	all := r.named.Load()
 	return organization != "" && all.organizations[organization] || stackID != "" && all.nodes[stackID]
+}
+
+// All lists the routes of all tenants, ordered by tenant, from memory. They must not be modified.
+func (r *Routes) All() (all []*Route) {
+	known, _ := r.memory.Get()
+	for _, tenantID := range slices.Sorted(maps.Keys(known)) {
+		all = append(all, known[tenantID]...)
+	}
+	return all
 }
 
 // Subscribe calls changed after every change of what HasTarget returns, from one goroutine, until the routes are closed. changed must return

@@ -205,6 +205,8 @@ func TestAnswers_FederationListener(t *testing.T) {
 	at.want(t, 415, notify, request{body: "{}", headers: []string{"Content-Type", "text/plain"}}, "")
 	stranger.want(t, 401, notify, request{body: object{"runs": []any{news}}}, "")
 	at.sendsFile(t, from, func(scope string) string { return at.token(t, from, to, scope) })
+	at.want(t, 200, "POST /v1/federation/peerings:probe", request{}, "")
+	stranger.want(t, 401, "POST /v1/federation/peerings:probe", request{}, "")
 	at.answers(t, from, func(scope string) string { return at.token(t, from, to, scope) })
 	events := samples()["POST /v1/federation/events:ingest"](w)
 	events.body.(object)["ingest"] = object{"source_stack_id": from.Str("peer.stack_id"), "dedupe": object{"mode": "event_id"}}

@@ -309,6 +309,9 @@ func federationSamples() map[string]sample {
 		return peering(w)
 	}
 	return map[string]sample{
+		"POST /v1/federation/peerings/{peering_id}:check": root(func(w *world) request {
+			return request{params: map[string]string{"peering_id": w.peering}, body: object{"local_tenant_id": "tnt_demo"}}
+		}),
 		"GET /v1/federation/peers/{organization}/{stack_id}":       qualified,
 		"POST /v1/federation/peers/{organization}/{stack_id}:ping": qualified,
 

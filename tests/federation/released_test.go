@@ -20,6 +20,7 @@ func TestReleased(t *testing.T) {
 			t.Run("it executes", func(t *testing.T) {
 				t.Parallel()
 				c := pairOf(t, today, released, 1)
+				checksReleased(t, c)
 				releasedExecutor(t, c)
 				endsLate(t, c)
 			})

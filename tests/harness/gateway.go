@@ -36,12 +36,31 @@ func (s *Site) URL() string { return "https://" + s.Domain }
 // the configuration in docs/networks.md, and needs the site's nodes to have been started.
 func (s *Site) Nginx(tb testing.TB) *Daemon {
 	tb.Helper()
+	return s.nginx(tb, s.documented(tb, "nginx", "proxy_pass"))
+}
+
+// NoUpgradePath is where FaultyNginx passes requests on without their Upgrade header.
+const NoUpgradePath = "/no-upgrade"
+
+// FaultyNginx is like Nginx, with two usual mistakes beside the correct configuration: NoUpgradePath,
+// and a certificate of an unknown CA at the gateway's IP address.
+func (s *Site) FaultyNginx(tb testing.TB) *Daemon {
+	tb.Helper()
+	noUpgrade := "location = " + NoUpgradePath + " { proxy_pass http://agentos/v1/federation/connect; }\nlocation "
+	unknown := NewAuthority(tb, "unknown.example").Issue(tb, Identity{Hosts: []string{s.Gateway.Addr}})
+	untrusted := fmt.Sprintf("server { listen 443 ssl default_server; ssl_certificate %s; ssl_certificate_key %[1]s; }\n",
+		writePEM(tb, s.dir, "unknown.pem", unknown))
+	return s.nginx(tb, strings.Replace(s.documented(tb, "nginx", "proxy_pass"), "location ", noUpgrade, 1)+untrusted)
+}
+
+func (s *Site) nginx(tb testing.TB, servers string) *Daemon {
+	tb.Helper()
 	config := "daemon off;\nmaster_process off;\nuser root;\npid nginx.pid;\nevents { worker_connections 4096; }\n" +
 		"http {\naccess_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "scgi", "uwsgi"} {
 		config += kind + "_temp_path " + kind + ";\n"
 	}
-	config += s.documented(tb, "nginx", "proxy_pass") + "}\n"
+	config += servers + "}\n"
 	return s.daemon(tb, "443", "nginx", config, "-p", s.dir, "-e", "stderr", "-c")
 }
 

@@ -37,6 +37,7 @@ type Site struct {
 	// Dir is the working directory of CLI.
 	Dir      string
 	internet *Internet
+	machines *int   // how many the network has
 	pemFile  string // the certificate for Domain and 127.0.0.1, and its key
 }
 
@@ -57,7 +58,7 @@ func (w *Internet) AddSite(tb testing.TB, binary string, starter *Starter, organ
 	tb.Helper()
 	s := &Site{
 		Cluster: NewOrganization(tb, binary, starter, organization), Domain: "agents." + organization + ".example",
-		Gateway: w.network.AddHost(tb), Dir: tb.TempDir(), internet: w,
+		Gateway: w.network.AddHost(tb), Dir: tb.TempDir(), internet: w, machines: new(int),
 	}
 	s.Gateway.ip("link", "add", "lan", "type", "bridge")
 	s.Gateway.ip("addr", "add", gatewayAddr+"/24", "dev", "lan")
@@ -66,18 +67,24 @@ func (w *Internet) AddSite(tb testing.TB, binary string, starter *Starter, organ
 	writeFile(tb, w.dir, "hosts", w.names)
 
 	cert := w.ca.Issue(tb, Identity{Hosts: []string{s.Domain, "127.0.0.1"}, Until: time.Now().Add(12 * time.Hour)})
-	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
-	s.pemFile = writeFile(tb, s.dir, "agents.pem", string(both))
+	s.pemFile = writePEM(tb, s.dir, "agents.pem", cert)
 	s.apiTLS = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
 	s.apiTLS.RootCAs.AddCert(w.ca.cert)
 	writeFile(tb, s.dir, "seal.key", randomKey())
 	writeFile(tb, s.dir, "gossip.key", randomKey())
 	return s
+}
+
+// Neighbor returns the site of another organisation in the same network, so that the nodes of both
+// reach each other directly.
+func (s *Site) Neighbor(tb testing.TB, organization string) *Site {
+	tb.Helper()
+	n := *s
+	n.Cluster, n.Dir = NewOrganization(tb, s.binary, s.starter, organization), tb.TempDir()
+	n.apiTLS = s.apiTLS
+	writeFile(tb, n.dir, "seal.key", randomKey())
+	writeFile(tb, n.dir, "gossip.key", randomKey())
+	return &n
 }
 
 // Start starts the site's nodes with these names, and waits until all are voters. They have a web
@@ -105,7 +112,8 @@ func (s *Site) Start(tb testing.TB, names []string, args ...string) {
 
 // addMachine adds a machine to the site's own network.
 func (s *Site) addMachine() *Host {
-	i := len(s.Nodes) + 1
+	*s.machines++
+	i := *s.machines
 	h := &Host{Netns: fmt.Sprintf("%sn%d", s.Gateway.Netns, i), Addr: fmt.Sprintf("10.0.0.%d", 10+i), n: s.Gateway.n}
 	h.n.ip("netns", "add", h.Netns)
 	s.Gateway.ip("link", "add", h.Netns, "type", "veth", "peer", "name", "eth0", "netns", h.Netns)
@@ -175,4 +183,16 @@ func writeFile(tb testing.TB, dir, name, text string) string {
 		tb.Fatal(err)
 	}
 	return path
+}
+
+// writePEM writes a certificate and its key to one file, and returns its path.
+func writePEM(tb testing.TB, dir, name string, cert *tls.Certificate) string {
+	tb.Helper()
+	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	return writeFile(tb, dir, name, string(both))
 }

@@ -403,7 +403,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/PeerAnswer"}
               examples:
-                one: {externalValue: examples/peers-get.response.json}
+                one: {externalValue: examples/peers-get-of-organization.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -442,7 +442,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/PingAnswer"}
               examples:
-                one: {externalValue: examples/peers-ping.response.json}
+                one: {externalValue: examples/peers-ping-of-organization.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -1134,6 +1134,84 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peerings/{peering_id}:check:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    post:
+      operationId: peeringsCheck
+      summary: Test a peering step by step
+      description: >-
+        Tests the path from every member and the way back, the agreement, and how the peer handles a run. It takes at most 30 s.
+        The status is 200 also if steps fail.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CheckRequest"}
+            examples:
+              one: {externalValue: examples/peerings-check.request.json}
+      responses:
+        "200":
+          description: The result of each step.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CheckAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-check.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peerings:probe:
+    post:
+      operationId: peeringsProbe
+      summary: Test the way back to the calling peer
+      description: >-
+        Every member of this cluster connects to the addresses that it has for the caller. A node serves ten calls a minute for each peering.
+      tags: [peerings]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: Whether each member reaches the caller at each address.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ProbeAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-probe.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -2576,6 +2654,60 @@ components:
               tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
               run_id: {$ref: "../common.yaml#/components/schemas/Name"}
               sequence: {type: integer, format: int64, minimum: 0, description: Of the last event at the executor.}
+    CheckRequest:
+      type: object
+      properties:
+        stack_id: {type: string, description: Test only the address of this node of the peer.}
+        agent_id: {type: string, description: "Also run this agent of the peer, unless it has a price."}
+        local_tenant_id: {type: string, description: Our tenant whose grant the runs use; any suitable grant when left out.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    CheckAnswer:
+      type: object
+      required: [check, correlation_id]
+      properties:
+        check:
+          type: object
+          required: [peering_id, organization, passed, failed, skipped, took_ms, steps]
+          properties:
+            peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            organization: {type: string}
+            passed: {type: integer, minimum: 0}
+            failed: {type: integer, minimum: 0}
+            skipped: {type: integer, minimum: 0}
+            took_ms: {type: number, minimum: 0}
+            steps: {type: array, items: {$ref: "#/components/schemas/CheckStep"}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    CheckStep:
+      type: object
+      required: [group, name, status, took_ms]
+      properties:
+        group: {type: string, enum: [path, agreement, behavior]}
+        name: {type: string}
+        status: {type: string, enum: [ok, failed, skipped]}
+        member: {type: string, description: "The node that made the test; `ORG/NODE` on the way back."}
+        protocol: {type: string, enum: [tcp, websocket, tunnel]}
+        address: {type: string}
+        took_ms: {type: number, minimum: 0}
+        reason: {type: string, description: "Why it failed or was skipped, or what it found. It may quote the peer."}
+        remedy: {type: string, description: How to fix a failure.}
+    ProbeAnswer:
+      type: object
+      required: [paths, correlation_id]
+      properties:
+        paths:
+          type: array
+          items:
+            type: object
+            required: [stack_id, address, reached]
+            properties:
+              stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
+              address: {type: string}
+              reached: {type: boolean}
+        correlation_id: {type: string}
     NotifyAnswer:
       type: object
       required: [found, correlation_id]

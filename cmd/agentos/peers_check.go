@@ -1,0 +1,123 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+func (a *app) peersCheckCommand() *cobra.Command {
+	var o client.CheckOptions
+	cmd := &cobra.Command{
+		Use:   "check PEER",
+		Short: "Test a peering step by step, and show how to fix what fails",
+		Long: `Test a peering: the path from every member of this cluster and the way back, the agreement on versions, routes, grants and
+prices, and how the peer handles a run. The runs are of a built-in agent that costs nothing. PEER is ORG, a peering's id, or a
+node to test only its address. It takes at most 30 s, and needs a platform administrator's key.
+
+The exit code is 1 if a step fails. Steps that the peer's release doesn't support are skipped, and don't count as passed.`,
+		Example: "  agentos peers check globex\n  agentos peers check globex/agentos-0 --agent agt_globex_summarizer_v1",
+		Args:    exactly(1, "one peer"),
+		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+			result, err := checkPeer(cmd.Context(), c, args[0], o)
+			if err != nil {
+				return err
+			}
+			if a.output == "json" {
+				err = a.json(c.body())
+			} else {
+				err = a.printCheck(result)
+			}
+			if err == nil && result.Failed > 0 {
+				err = &codedError{code: exitFailed, err: fmt.Errorf("%s failed", counted(result.Failed, "step"))}
+			}
+			return err
+		}),
+	}
+	cmd.Flags().StringVar(&o.AgentID, "agent", "", "also run this agent of the peer, unless it has a price")
+	cmd.Flags().StringVar(&o.LocalTenantID, "for-tenant", "", "use the peer's grant for this tenant of ours; any grant when left out")
+	return cmd
+}
+
+// checkPeer checks the peering of an organisation or, if there is none of that name, of a node.
+func checkPeer(ctx context.Context, c *conn, name string, o client.CheckOptions) (*client.PeeringCheck, error) {
+	if !strings.Contains(name, "/") {
+		if result, err := c.CheckPeering(ctx, name, o); !fault.Is(err, fault.NotFound) {
+			return result, err
+		}
+	}
+	p, err := c.GetPeer(ctx, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(p.Namesakes) > 0:
+		return nil, usage("%s is a member of this cluster; to check a peer of that name, use %s", plain(name), plain(fault.Enumerate(p.Namesakes)))
+	case p.PeeringID == "":
+		return nil, usage("%s is of this cluster; 'agentos cluster status' checks that", plain(name))
+	}
+	o.StackID = p.StackID
+	return c.CheckPeering(ctx, p.PeeringID, o)
+}
+
+// printCheck prints one line per step, below a heading for its group and path, and then a summary.
+func (a *app) printCheck(r *client.PeeringCheck) error {
+	const indent = "           "
+	var out strings.Builder
+	width := screenWidth(a.out)
+	wrapped := func(first, text string) {
+		parts := []string{text}
+		if width > 0 {
+			parts = fold(text, max(width-len(indent), 20))
+		}
+		out.WriteString(first + strings.Join(parts, "\n"+indent) + "\n")
+	}
+	heading := ""
+	for _, s := range r.Steps {
+		next := plain(s.Group)
+		if s.Member != "" {
+			next += " from " + plain(s.Member)
+		}
+		if next != heading {
+			heading = next
+			out.WriteString(heading + "\n")
+		}
+		status := strings.Replace(plain(s.Status), "failed", "FAILED", 1)
+		wrapped(fmt.Sprintf("  %-9s", status), stepText(&s))
+		if s.Remedy != "" {
+			wrapped(indent, "fix: "+plain(s.Remedy))
+		}
+	}
+	took := time.Duration(r.TookMS) * time.Millisecond
+	fmt.Fprintf(&out, "%s: %d passed, %d failed, %d skipped in %v\n", plain(cmp.Or(r.Organization, r.PeeringID)), r.Passed, r.Failed, r.Skipped, took)
+	_, err := fmt.Fprint(a.out, out.String())
+	return err
+}
+
+// stepText describes a step: its name, its connection and duration, and what it found.
+func stepText(s *client.CheckStep) string {
+	var facts []string
+	switch {
+	case s.Protocol == "tunnel":
+		facts = append(facts, s.Protocol)
+	case s.Address != "":
+		facts = append(facts, s.Protocol+" "+s.Address)
+	}
+	if s.TookMS > 0 {
+		facts = append(facts, fmt.Sprintf("%.1f ms", s.TookMS))
+	}
+	text := s.Name
+	if facts != nil {
+		text += " (" + strings.Join(facts, ", ") + ")"
+	}
+	if s.Reason != "" {
+		text += ": " + s.Reason
+	}
+	return plain(text)
+}

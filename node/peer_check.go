@@ -1,0 +1,71 @@
+package node
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/check"
+	"github.com/nexixai/agentos/peer/cluster"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/peer/trust"
+)
+
+// newChecker creates what diagnoses peerings, and lets other members use it.
+func (n *Node) newChecker() *check.Checker {
+	about := n.about()
+	checker := check.New(check.Options{
+		Self: about.Info(), Links: n.federation.links, Members: checkedMembers{n}, Peering: n.latestPeering,
+		Nodes: n.federation.peers.ByPeering, Routes: n.w.routes.All, Offer: n.offer,
+	})
+	n.federation.checker.Store(checker)
+	return checker
+}
+
+// latestPeering returns a peering after this node's replica has caught up, if it can do so soon.
+func (n *Node) latestPeering(ctx context.Context, peeringID string) (registry.Peering, bool) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, _, _ = n.cluster.peerings.Latest(ctx, "") // a check has to work without a leader, too
+	return n.cluster.peerings.ByID(peeringID)
+}
+
+// handleRequest answers another member's request.
+func (n *Node) handleRequest(ctx context.Context, caller trust.ID, leaf *x509.Certificate, q cluster.Request) (*cluster.Response, error) {
+	if q.ProbePeer == nil {
+		return n.cluster.membership.Handle(ctx, caller, leaf, q)
+	}
+	checker := n.federation.checker.Load()
+	if checker == nil {
+		return nil, fault.New(fault.Unavailable, "The node is still starting.")
+	}
+	var r check.ProbeRequest
+	if err := json.Unmarshal(q.ProbePeer, &r); err != nil {
+		return nil, err
+	}
+	steps, err := json.Marshal(checker.Probe(ctx, r))
+	return &cluster.Response{Probed: steps}, err
+}
+
+// checkedMembers adapts this cluster's members to check.Members.
+type checkedMembers struct{ n *Node }
+
+// Names implements check.Members.
+func (c checkedMembers) Names() []string { return c.n.nodeNames() }
+
+// Probe implements check.Members.
+func (c checkedMembers) Probe(ctx context.Context, member string, r check.ProbeRequest) (steps []check.Step, err error) {
+	raw, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	m, _ := c.n.cluster.members.Load().Member(member)
+	answer, err := c.n.cluster.transport.Call(ctx, m.ClusterAddr, member, cluster.Request{ProbePeer: raw})
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(answer.Probed, &steps)
+	return steps, err
+}

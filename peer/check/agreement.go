@@ -1,0 +1,195 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+const (
+	versionStep  = "version"
+	featuresStep = "features"
+	routesStep   = "routes"
+	grantsStep   = "grants"
+	termsStep    = "terms"
+	// maxFindings limits the failed steps of one name.
+	maxFindings = 50
+)
+
+// agreement compares the peer's capabilities with this cluster's versions, routes and grants. usable
+// reports whether runs can be forwarded at all.
+func (k *check) agreement() (steps []Step, usable bool) {
+	ours := k.o.Offer()
+	theirs := negotiation.Offer{APIVersions: k.info.APIVersions, Contract: k.caps.Contract, Supports: k.caps.Supports, Limits: k.caps.Limits}
+	var wanted []string
+	for _, name := range slices.Sorted(maps.Keys(ours.Supports)) {
+		if ours.Supports[name] {
+			wanted = append(wanted, name)
+		}
+	}
+	agreed := negotiation.Negotiate(ours, theirs, negotiation.Need{Optional: wanted})
+	version := passed(versionStep, "contract %s with release %.64s", agreed.Contract, k.info.Build.Version)
+	features := k.features(wanted, agreed.Features)
+	if !agreed.Usable {
+		var reasons []string
+		for _, m := range agreed.Missing {
+			if !slices.Contains(wanted, m.Name) {
+				reasons = append(reasons, m.Name+": "+m.Reason)
+			}
+		}
+		version = failed(versionStep, upgradeRemedy, "%s", strings.Join(reasons, "; "))
+		features = skipped("there is no common version", featuresStep)[0]
+	}
+	targets := k.targets()
+	steps = slices.Concat([]Step{version, features}, k.routes(targets, agreed.Features), k.grants(), k.terms(targets))
+	return steps, features.Status == OK
+}
+
+const upgradeRemedy = "upgrade the side with the older release, then run there: agentos cluster finalize"
+
+// features fails if the peer lacks a feature that every run needs. It only names the others.
+func (k *check) features(wanted, agreed []string) Step {
+	missing := func(names []string) []string {
+		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(agreed, name) })
+	}
+	if lacking := missing(append(placement.NeededFeatures(), "tenant_isolation")); len(lacking) > 0 {
+		return failed(featuresStep, upgradeRemedy, "it lacks %s, which every run needs", strings.Join(lacking, ", "))
+	}
+	if lacking := missing(wanted); len(lacking) > 0 {
+		return passed(featuresStep, "it takes runs, except those that need %s", strings.Join(lacking, ", "))
+	}
+	return passed(featuresStep, "it has all %d features of this cluster", len(wanted))
+}
+
+// routeTarget is a route's target that leads to the peer.
+type routeTarget struct {
+	route  *placement.Route
+	target *placement.Target
+}
+
+func (t routeTarget) String() string { return "the route " + t.route.ID + " of " + t.route.TenantID }
+
+// targets lists the routes of all tenants that lead to the peer, each with its first such target.
+func (k *check) targets() (list []routeTarget) {
+	members := k.o.Members.Names()
+	leads := func(t placement.Target) bool {
+		byNode := t.Organization == "" && slices.Contains(k.caps.Nodes, t.StackID) && !slices.Contains(members, t.StackID)
+		return t.Organization == k.peering.Organization || t.StackID != "" && byNode
+	}
+	for _, r := range k.o.Routes() {
+		if i := slices.IndexFunc(r.Targets, leads); i >= 0 {
+			list = append(list, routeTarget{r, &r.Targets[i]})
+		}
+	}
+	return list
+}
+
+// summarize returns the failures of one name, or otherwise the step that says that there are none.
+func summarize(failures []Step, otherwise Step) []Step {
+	if len(failures) == 0 {
+		return []Step{otherwise}
+	}
+	if more := len(failures) - maxFindings; more > 0 {
+		return append(failures[:maxFindings], failed(otherwise.Name, "fix those above, and check again", "%d more failures", more))
+	}
+	return failures
+}
+
+// routes tests that the peer would take the runs of each route that leads there.
+func (k *check) routes(targets []routeTarget, features []string) []Step {
+	switch {
+	case len(targets) == 0:
+		return skipped("no route leads there", routesStep)
+	case k.caps.Grants == nil:
+		return skipped("it does not tell its grants", routesStep)
+	}
+	var failures []Step
+	for _, t := range targets {
+		if reason, remedy := k.obstacle(t, features); reason != "" {
+			failures = append(failures, failed(routesStep, remedy, "%v: %s", t, reason))
+		}
+	}
+	return summarize(failures, passed(routesStep, "every route has a grant (%d)", len(targets)))
+}
+
+// obstacle returns why the peer takes no run of a route, or "".
+func (k *check) obstacle(t routeTarget, features []string) (reason, remedy string) {
+	tenantID, match := t.route.TenantID, &t.route.Match
+	i := slices.IndexFunc(k.caps.Grants, func(g registry.Grant) bool { return g.TenantID == tenantID })
+	if i < 0 {
+		return k.peering.Organization + " grants nothing to this tenant", k.shareRemedy(match.AgentID, "TENANT", tenantID)
+	}
+	g := &k.caps.Grants[i]
+	hosted := func(a registry.AgentOffered) bool { return a.ID == match.AgentID }
+	class, _ := tenancy.ClassRank(match.DataClassification)
+	most, _ := tenancy.ClassRank(g.MaxDataClassification)
+	switch {
+	case g.MissingScope() != "":
+		return "the grant lacks the scope " + string(g.MissingScope()), k.scopeRemedy(g, g.MissingScope())
+	case match.AgentID != "" && !g.Allows(match.AgentID):
+		return "the grant does not name the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
+	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted):
+		return "it does not host the agent " + match.AgentID, k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
+	case g.MaxDataClassification != "" && class > most:
+		return "the grant takes data up to the class " + g.MaxDataClassification,
+			k.atPeer("grant it again with 'agentos peering exports %s --add' and --max-class %s", k.o.Self.Organization, match.DataClassification)
+	case t.target.StackID != "" && k.caps.Nodes != nil && !slices.Contains(k.caps.Nodes, t.target.StackID):
+		return "it has no node " + t.target.StackID, fmt.Sprintf("agentos routes put %s … --to %s", t.route.ID, k.peering.Organization)
+	}
+	lacking := slices.DeleteFunc(slices.Clone(match.RequiredCapabilities), func(name string) bool { return slices.Contains(features, name) })
+	if len(lacking) > 0 {
+		return "it lacks the required " + fault.Enumerate(lacking), upgradeRemedy
+	}
+	return "", ""
+}
+
+// shareRemedy returns how the peer lets our tenant run an agent of its tenant. agentID may be "".
+func (k *check) shareRemedy(agentID, theirs, ours string) string {
+	agentID = cmp.Or(agentID, "AGENT")
+	if !k.caps.Supports[offersFeature] { // such a release replaces all grants, and takes only the peering's id
+		return k.atPeer("add a grant for %s=%s and %s to the others: agentos peering exports %s --file FILE", ours, theirs, agentID, k.peering.ID)
+	}
+	return k.atPeer("agentos offers add %s --tenant %s --to %s/%s", agentID, theirs, k.o.Self.Organization, ours)
+}
+
+// scopeRemedy returns how the peer adds a scope to one of its grants.
+func (k *check) scopeRemedy(g *registry.Grant, scope tenancy.Scope) string {
+	if !k.caps.Supports[Feature] {
+		return k.atPeer("add %s to the grant for %s: agentos peering exports %s --file FILE", scope, g.TenantID, k.peering.ID)
+	}
+	return k.atPeer("%s", addScope(k.o.Self.Organization, g, scope))
+}
+
+// grants finds grants, in both directions, under which agents run but every tool call is denied.
+func (k *check) grants() []Step {
+	toolless := func(g *registry.Grant) bool {
+		return g.MissingScope() == "" && !slices.Contains(g.Scopes, tenancy.ToolsInvoke)
+	}
+	const reason = "the grant of %s for %s lacks tools:invoke, so every tool call of its runs is denied"
+	us, them := k.o.Self.Organization, k.peering.Organization
+	var failures []Step
+	for i := range k.caps.Grants {
+		if g := &k.caps.Grants[i]; toolless(g) {
+			failures = append(failures, failed(grantsStep, k.scopeRemedy(g, tenancy.ToolsInvoke), reason, them, us+"/"+g.TenantID))
+		}
+	}
+	for i := range k.peering.Exports {
+		if g := &k.peering.Exports[i]; toolless(g) {
+			failures = append(failures, failed(grantsStep, addScope(them, g, tenancy.ToolsInvoke), reason, us, them+"/"+g.TenantID))
+		}
+	}
+	return summarize(failures, passed(grantsStep, "%d from %s, %d for it", len(k.caps.Grants), them, len(k.peering.Exports)))
+}
+
+// addScope returns the command that adds a scope to a grant for an organisation, and keeps its limits.
+func addScope(organization string, g *registry.Grant, scope tenancy.Scope) string {
+	return fmt.Sprintf("agentos peering exports %s --tenant %s --add-scope %s", organization, g.TenantID, scope)
+}

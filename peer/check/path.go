@@ -1,0 +1,209 @@
+package check
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/carrier"
+	"github.com/nexixai/agentos/peer/link"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/peer/trust"
+)
+
+const (
+	clusterStep = "cluster"
+	// maxAddresses limits how many addresses of a peer each member probes.
+	maxAddresses = 16
+	// maxClockOffset leaves a margin before the peer rejects forward tokens.
+	maxClockOffset = trust.ForwardTokenLeeway / 2
+)
+
+// ProbeRequest asks a member to test its path to a peer.
+type ProbeRequest struct {
+	PeeringID string   `json:"peering_id"`
+	Addresses []string `json:"addresses"`
+}
+
+// reached reports whether s proves that the peer's cluster answers at s.Address.
+func (s *Step) reached() bool { return s.Name == clusterStep && s.Status == OK }
+
+// probeRequest selects the addresses to test: that of the node stackID, or else those of the peering
+// and those at which its nodes answer. The other addresses that a peer names are often internal.
+func (c *Checker) probeRequest(p *registry.Peering, stackID string) (ProbeRequest, error) {
+	addresses := slices.Clone(p.Addresses)
+	for _, node := range c.o.Nodes(p.ID) {
+		if node.StackID == stackID {
+			return ProbeRequest{p.ID, []string{node.Address}}, nil
+		}
+		if node.Reachable && !slices.Contains(addresses, node.Address) {
+			addresses = append(addresses, node.Address)
+		}
+	}
+	if stackID != "" {
+		return ProbeRequest{}, fault.New(fault.NotFound, "No node %q of %s is known; check the whole organisation.", stackID, p.Organization)
+	}
+	return ProbeRequest{p.ID, addresses[:min(len(addresses), maxAddresses)]}, nil
+}
+
+// concurrently returns the steps for all items, in the order of the items.
+func concurrently(items []string, steps func(item string) []Step) []Step {
+	results := make([][]Step, len(items))
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { results[i] = steps(item) })
+	}
+	wg.Wait()
+	return slices.Concat(results...)
+}
+
+// probeAll tests the path from every member of this cluster.
+func (c *Checker) probeAll(ctx context.Context, r ProbeRequest) []Step {
+	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	defer cancel()
+	steps := concurrently(c.o.Members.Names(), func(member string) []Step {
+		if member == c.o.Self.StackID {
+			return c.Probe(ctx, r)
+		}
+		steps, err := c.o.Members.Probe(ctx, member, r)
+		if err == nil {
+			return steps
+		}
+		step := failed("member", "start it, or remove it: agentos cluster remove "+member, "it can't be asked: %s", carrier.Reason(err))
+		if fault.Is(err, fault.UnsupportedCapability) {
+			step = skipped("its release can't test its path", step.Name)[0]
+		}
+		step.Member = member
+		return []Step{step}
+	})
+	for i := range steps {
+		s := &steps[i]
+		other := slices.IndexFunc(steps, func(o Step) bool { return o.reached() && o.Address == s.Address })
+		if s.Status == Failed && s.Name == string(carrier.TCP) && other >= 0 {
+			s.Remedy = fmt.Sprintf("%s reaches this address: give %s the same routes, firewall rules and --federation-proxy",
+				steps[other].Member, s.Member)
+		}
+	}
+	return steps
+}
+
+// Probe tests the path from this node to each address, over new connections.
+func (c *Checker) Probe(ctx context.Context, r ProbeRequest) []Step {
+	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout-time.Second)
+	defer cancel()
+	peering, _ := c.o.Peering(ctx, r.PeeringID) // if it is unknown here, the link says so
+	k := &check{Checker: c, peering: peering}
+	return concurrently(r.Addresses, func(address string) []Step {
+		steps := k.probe(ctx, link.Target{PeeringID: r.PeeringID, Address: address})
+		for i := range steps {
+			s := &steps[i]
+			if s.Member, s.Protocol = c.o.Self.StackID, protocol(address); s.Address == "" {
+				s.Address = address
+			}
+		}
+		return steps
+	})
+}
+
+func protocol(address string) string {
+	switch {
+	case address == trust.TunnelAddress:
+		return "tunnel"
+	case trust.IsURL(address):
+		return "websocket"
+	}
+	return "tcp"
+}
+
+// probe tests one address, and stops at the first step that breaks the connection.
+func (k *check) probe(ctx context.Context, to link.Target) (steps []Step) {
+	taken, shown, err := k.o.Links.Probe(ctx, to)
+	for _, s := range taken {
+		step := Step{Name: string(s.Name), Status: OK, Address: s.Address, TookMS: milliseconds(s.Took)}
+		if s.Reason != "" {
+			step.Status, step.Reason, step.Remedy = Failed, s.Reason, k.pathRemedy(s)
+			return append(steps, step)
+		}
+		steps = append(steps, step)
+	}
+	if err != nil {
+		return append(steps, failed("member", "agentos cluster status", "%s", carrier.Reason(err)))
+	}
+	steps = append(steps, k.expiry(shown[0], time.Now()))
+
+	var body struct {
+		Peer registry.Info `json:"peer"`
+	}
+	sent := time.Now()
+	header, err := k.call(ctx, to, link.Request{Method: http.MethodGet, Path: "/v1/peer/info"}, &body)
+	received := time.Now()
+	switch {
+	case err != nil:
+		return append(steps, failed(clusterStep, k.askPeer(), "%s", carrier.Reason(err)))
+	case body.Peer.ClusterID != k.peering.ClusterID:
+		remedy := k.addressCommand() + "; if it was restored from a backup, both sides revoke the peering and pair again"
+		return append(steps, failed(clusterStep, remedy, "the cluster %.64q answers there, not %s", body.Peer.ClusterID, k.peering.ClusterID))
+	}
+	cluster := passed(clusterStep, "%.128s of %s answers", body.Peer.StackID, k.peering.ClusterID)
+	cluster.TookMS = milliseconds(received.Sub(sent))
+	return append(steps, cluster, clock(header.Get("Date"), sent, received))
+}
+
+func (k *check) addressCommand() string {
+	return "agentos peering addresses " + k.peering.Organization + " ADDRESS"
+}
+
+// pathRemedy completes a carrier's remedy with the commands for this peering.
+func (k *check) pathRemedy(s carrier.Step) string {
+	switch {
+	case s.Remedy == carrier.RefusedRemedy:
+		return k.atPeer("agentos peering resume %s; if it is revoked there, pair again", k.o.Self.Organization)
+	case s.Remedy == carrier.OtherCARemedy:
+		return fmt.Sprintf("%s; if %s has a new CA: agentos peering trust %[2]s --ca FILE", k.addressCommand(), k.peering.Organization)
+	case s.Remedy == carrier.TerminatedRemedy:
+		return k.atPeer("pass TCP through to the federation listeners; or start the nodes with --federation-web-listen behind the ingress, "+
+			"and then here: agentos peering addresses %s URL", k.peering.Organization)
+	case s.Name == carrier.Tunnel:
+		return "its nodes open the tunnel, and see why they can't; " + k.atPeer("agentos peers check %s", k.o.Self.Organization)
+	}
+	return s.Remedy + "; to correct the address: " + k.addressCommand()
+}
+
+// expiry tests the certificate of a peer's node, and the peer's CA. Nodes renew their certificates
+// long before the last tenth of their lifetime.
+func (k *check) expiry(leaf *x509.Certificate, now time.Time) Step {
+	const name = "expiry"
+	ending := func(c *x509.Certificate) bool { return c.NotAfter.Sub(now) < c.NotAfter.Sub(c.NotBefore)/10 }
+	end := func(c *x509.Certificate) string { return c.NotAfter.UTC().Format(time.RFC3339) }
+	if authorities, _, err := trust.ParseBundle(k.peering.Bundle); err == nil && ending(authorities[0]) {
+		return failed(name, k.atPeer("agentos cluster rotate-ca"), "its CA expires at %s", end(authorities[0]))
+	}
+	if ending(leaf) {
+		return failed(name, k.askPeer(), "the node's certificate expires at %s, and has not been renewed", end(leaf))
+	}
+	return passed(name, "valid until %s", end(leaf))
+}
+
+// clock compares the Date header of an answer, which has whole seconds, with the times of the call.
+func clock(date string, sent, received time.Time) Step {
+	const name = "clock"
+	theirs, err := http.ParseTime(date)
+	if err != nil {
+		return skipped("it does not tell its time", name)[0]
+	}
+	ahead, behind := theirs.Sub(received), sent.Sub(theirs.Add(time.Second))
+	offset, direction := max(ahead, behind, 0), "ahead of"
+	if behind > ahead {
+		direction = "behind"
+	}
+	if offset <= maxClockOffset {
+		return passed(name, "within %v", offset.Truncate(time.Second)+time.Second)
+	}
+	return failed(name, "synchronise the clocks of both machines: timedatectl set-ntp true",
+		"its clock is %v %s this member's; runs may be refused beyond %v", offset.Round(time.Second), direction, trust.ForwardTokenLeeway)
+}
