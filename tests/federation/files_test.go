@@ -254,3 +254,23 @@ func filesRefusedByHost(t *testing.T, c *couple) {
 		c.there.Want(t, 404, "GET", "/v1/runs/"+run.Str("run.run_id"), nil)
 	}
 }
+
+// filesStayHome checks that a released executor gets no run with files or a schema, and that a
+// conversation goes on there without its files, if the release takes conversations at all.
+func filesStayHome(t *testing.T, c *couple, takesMessages bool) {
+	const conversation = `"conversation":{"id":"claim"}`
+	input := withFiles("/say seen", upload(t, c.here.Client, "dent.png", photo(15)))
+	for feature, body := range map[string]json.RawMessage{
+		"input_files":   harness.JSON(`{"input":%s}`, input),
+		"output_schema": harness.Question("Hello.", `"output_schema":{"type":"object"}`),
+	} {
+		a := c.here.Do(t, "POST", "/v1/agents/"+c.there.Agent+"/runs", body)
+		if err := a.CheckError(409, "unsupported_capability"); err != nil || !bytes.Contains(a.Body, []byte(feature)) {
+			t.Errorf("want a refusal that names %s: %v %s", feature, err, a.Body)
+		}
+	}
+	if takesMessages {
+		c.finish(t, c.here.Agent, input, conversation)
+		wantText(t, c.finish(t, c.there.Agent, withFiles("/history"), conversation), "[Files were here, which stay at their organisation.]")
+	}
+}

@@ -22,6 +22,7 @@ func TestReleased(t *testing.T) {
 				c := pairOf(t, today, released, 1)
 				checksReleased(t, c)
 				releasedExecutor(t, c)
+				filesStayHome(t, c, commit != harness.FirstRelease)
 				endsLate(t, c)
 			})
 			t.Run("it forwards", func(t *testing.T) {
