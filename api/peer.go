@@ -239,15 +239,8 @@ func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Gran
 		}
 	}
 	if all = next == ""; by != nil && c.s.o.Routes != nil {
-		passed, named, err := c.s.o.Routes.PassedOn(c.ctx(), by)
-		if err != nil {
+		if err := c.s.o.Routes.AddPassedOn(c.ctx(), by, offer); err != nil {
 			return false, err
-		}
-		all = all && named
-		for _, agentID := range passed {
-			if !slices.ContainsFunc(offer.Agents, func(a registry.AgentOffered) bool { return a.ID == agentID }) {
-				offer.Agents = append(offer.Agents, registry.AgentOffered{ID: agentID})
-			}
 		}
 	}
 	c.index = index

@@ -99,7 +99,7 @@ func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, er
 		return p, nil
 	}
 	caps := *p.Capabilities
-	caps.CAs = nil
+	caps.CAs, caps.RoutedAgents = nil, nil
 	caps.Grants = slices.DeleteFunc(slices.Clone(caps.Grants), func(g registry.Grant) bool { return g.TenantID != c.auth.TenantID })
 	caps.Offers = slices.DeleteFunc(slices.Clone(caps.Offers), func(o registry.OfferSummary) bool { return o.TenantID != c.auth.TenantID })
 	if len(caps.Grants) == 0 {

@@ -136,7 +136,8 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		return "the grant lacks the scope " + string(g.MissingScope()), k.scopeRemedy(g, g.MissingScope())
 	case match.AgentID != "" && !g.Allows(match.AgentID):
 		return "the grant does not name the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
-	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted):
+	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted) &&
+		!k.caps.PassesOn(match.AgentID):
 		return "it does not host the agent " + match.AgentID, k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
 	case g.MaxDataClassification != "" && class > most:
 		return "the grant takes data up to the class " + g.MaxDataClassification,

@@ -15,6 +15,10 @@ func (d *decision) checkAgent(o *option, p *Peer) {
 		return
 	}
 	there := slices.ContainsFunc(p.Capabilities.Agents, func(a registry.AgentOffered) bool { return a.ID == d.agentID })
+	if !there && p.Capabilities.PassesOn(d.agentID) {
+		o.check("agent", true, "", "It passes runs on to other organisations.")
+		return
+	}
 	o.check("agent", there, "agent:"+d.agentID, "The agent %s is %s there.", d.agentID, hosted(there))
 }
 

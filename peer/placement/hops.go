@@ -75,23 +75,31 @@ func hostsPartners(in *Input) bool {
 	})
 }
 
-// PassedOn returns the agents whose runs the tenant's routes pass on to other organisations under a
-// grant. An agent that the tenant has bought is included only if the grant names it. all is false if
-// a route passes on agents that it doesn't name.
-func (r *Routes) PassedOn(ctx context.Context, g *registry.Grant) (agentIDs []string, all bool, err error) {
+// maxRouted limits Capabilities.RoutedAgents.
+const maxRouted = 200
+
+// AddPassedOn adds the agents to caps whose runs the tenant's routes pass on under a grant. Those
+// that the grant names count as hosted. A grant for all agents doesn't cover what the tenant has
+// bought, and names none if it withholds the host's work.
+func (r *Routes) AddPassedOn(ctx context.Context, g *registry.Grant, caps *registry.Capabilities) error {
 	routes, err := r.of(ctx, g.LocalTenantID, false)
-	all = true
 	for _, route := range routes {
-		bought := slices.ContainsFunc(route.Targets, func(t Target) bool { return t.Terms != nil })
-		switch agentID := route.Match.AgentID; {
-		case !slices.ContainsFunc(route.Targets, func(t Target) bool { return !t.Local }):
-		case agentID == "" && g.Agents != nil:
-			agentIDs = append(agentIDs, g.Agents...)
-		case agentID == "":
-			all = false
-		case g.Allows(agentID) && (!bought || g.Agents != nil):
-			agentIDs = append(agentIDs, agentID)
+		if !slices.ContainsFunc(route.Targets, func(t Target) bool { return !t.Local && (t.Terms == nil || g.Agents != nil) }) {
+			continue
+		}
+		routed := route.Match.AgentID
+		for _, agentID := range g.Agents {
+			listed := slices.ContainsFunc(caps.Agents, func(a registry.AgentOffered) bool { return a.ID == agentID })
+			if !listed && (routed == "" || routed == agentID) {
+				caps.Agents = append(caps.Agents, registry.AgentOffered{ID: agentID})
+			}
+		}
+		if routed == "" || g.Withholds() || len(caps.RoutedAgents) >= maxRouted {
+			routed = registry.AnyAgent
+		}
+		if g.Agents == nil && !caps.PassesOn(routed) {
+			caps.RoutedAgents = append(caps.RoutedAgents, routed)
 		}
 	}
-	return agentIDs, all, err
+	return err
 }

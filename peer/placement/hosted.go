@@ -140,7 +140,7 @@ func (d *decision) granting(p *Peer) bool {
 // names reports whether the peer says that it hosts the agent. If the peer doesn't report its agents, a route that names the
 // agent is enough.
 func (d *decision) names(p *Peer, routed bool) bool {
-	if !d.reportsAgents(p) {
+	if !d.reportsAgents(p) || routed && p.Capabilities.PassesOn(d.agentID) {
 		return routed
 	}
 	return slices.ContainsFunc(p.Capabilities.Agents, func(a registry.AgentOffered) bool { return a.ID == d.agentID })

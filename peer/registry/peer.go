@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/negotiation"
@@ -43,6 +44,8 @@ type Capabilities struct {
 	Agents   []AgentOffered    `json:"agents,omitzero"`
 	Tools    []ToolOffered     `json:"tools,omitzero"`
 	Contract negotiation.Range `json:"contract"`
+	// RoutedAgents are further agents whose runs routes pass on, or AnyAgent. They are sent to peers only.
+	RoutedAgents []string `json:"routed_agents,omitempty"`
 	// Grants are what the caller's organisation may do here. They are sent to peers only, and are part of the digest.
 	Grants []Grant `json:"grants,omitzero"`
 	// Offers are the offers to the caller's organisation. They are sent to peers only.
@@ -56,6 +59,14 @@ type Capabilities struct {
 	CAs *PeerCAs `json:"cas,omitempty"`
 	// Digest covers all other fields: equal digests mean equal capabilities.
 	Digest string `json:"digest,omitempty"`
+}
+
+// AnyAgent stands in RoutedAgents for agents that aren't named.
+const AnyAgent = "*"
+
+// PassesOn reports whether the node may pass on runs of an agent that it doesn't host.
+func (c *Capabilities) PassesOn(agentID string) bool {
+	return slices.Contains(c.RoutedAgents, agentID) || slices.Contains(c.RoutedAgents, AnyAgent)
 }
 
 // ModelsOffered summarises the available models.

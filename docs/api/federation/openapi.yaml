@@ -2286,6 +2286,7 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, description: "All agents that the caller may run; absent where that isn't told.", items: {$ref: "#/components/schemas/AgentOffered"}}
+        routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants:
@@ -2332,6 +2333,7 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, items: {$ref: "#/components/schemas/AgentOffered"}}
+        routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
