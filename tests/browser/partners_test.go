@@ -28,7 +28,7 @@ func (c *console) open(path string) { c.goTo(c.base + "/console/" + path) }
 // text returns the text of the first element that matches.
 func (b *tab) text(selector string) string {
 	b.t.Helper()
-	b.await(fmt.Sprintf(`document.querySelector(%q) !== null`, selector))
+	b.await(fmt.Sprintf(`document.readyState === "complete" && document.querySelector(%q) !== null`, selector))
 	return eval[string](b, fmt.Sprintf(`document.querySelector(%q).innerText`, selector))
 }
 
@@ -169,7 +169,11 @@ func (p *partners) usage(t *testing.T, c *console) {
 	c.click(`.tabs a[href*="month="]`)
 	c.await(`location.search.startsWith("?month=")`)
 	c.has("#organizations", "Runs of globex, here", "Our runs, bought from globex", "$0.25")
-	c.await(`document.querySelector('a[download][href^="/console/usage.csv?month="]') !== null`)
+	eval[bool](c.tab, `fetch(document.querySelector("a[download]").href).then(a => a.text()).then(csv => window.csv = csv) !== null`)
+	c.await(`window.csv !== undefined`)
+	if csv := eval[string](c.tab, `window.csv`); !strings.Contains(csv, "organization") || !strings.Contains(csv, "peer/globex") {
+		t.Errorf("the CSV is\n%s", csv)
+	}
 }
 
 func (p *partners) looks(t *testing.T, c *console) {
@@ -246,6 +250,7 @@ func (p *partners) operate(t *testing.T, c *console) {
 	c.has("#imports", "acme/tnt_claims", "globex/tnt_repairs", "agt_estimate")
 	c.confirm("button[value=suspend]")
 	c.shows("No traffic passes")
+	c.lacks(".head", "Check", "Suspend")
 	if state := p.acme.Root.Want(t, 200, "GET", "/v1/federation/peerings/globex", nil).Str("peering.state"); state != "suspended" {
 		t.Errorf("the peering is %s", state)
 	}

@@ -37,7 +37,7 @@ func newCompany(t *testing.T, name, tenantID, principalID string) company {
 // agent creates an agent. members are further members of its definition, as JSON.
 func (c company) agent(t *testing.T, agentID, members string) {
 	t.Helper()
-	c.Want(t, 201, "PUT", "/v1/agents/"+agentID, harness.JSON(`{"agent":{"model_ref":"tier:fast",%s}}`, members))
+	c.Want(t, 201, "PUT", "/v1/agents/"+agentID, harness.JSON(`{"agent":{"model_ref":"tier:fast","instructions":"Help.",%s}}`, members))
 }
 
 // offer offers an agent to a partner, or changes the terms of that offer.

@@ -20,6 +20,9 @@ type catalogEntry struct{ *client.CatalogEntry }
 // Status returns the entry's state for a badge.
 func (e catalogEntry) Status() string { return words(e.State) }
 
+// Differs reports whether the tenant has accepted other terms than the present ones.
+func (e catalogEntry) Differs() bool { return e.Accepted != nil && *e.Accepted != e.Terms }
+
 // Path returns the address of the entry's page.
 func (e catalogEntry) Path() string { return joinPath("catalog", e.Organization, e.AgentID) }
 

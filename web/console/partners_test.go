@@ -130,3 +130,18 @@ func TestRun_AtPartners(t *testing.T) {
 		t.Errorf("%d of the two runs are shown as waiting:\n%s", n, page)
 	}
 }
+
+// A check puts its failed steps first, with their remedies as text.
+func TestPeering_Check(t *testing.T) {
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/federation/peers":          peers(),
+		"GET /v1/federation/peerings/prg_1": `{"peering":{"peering_id":"prg_1","organization":"globex","state":"active"}}`,
+		"POST /v1/federation/peerings/prg_1:check": `{"check":{"passed":1,"failed":1,"steps":[{"name":"name","status":"ok"},
+			{"name":"tcp","status":"failed","member":"stk_a","address":"EVIL","reason":"EVIL","remedy":"Open the port."}]}}`,
+	}))
+	form := url.Values{"token": {token(t, b.page(base+"/peerings/prg_1"))}, "do": {"check"}}
+	_, page := b.do("POST", base+"/peerings/prg_1", form)
+	failed, _, _ := strings.Cut(page, "All steps")
+	contains(t, failed, "has found faults", "1 passed, 1 failed, 0 skipped", "from stk_a", "Open the port.")
+	checkText(t, "a check", page)
+}

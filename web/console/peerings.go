@@ -30,6 +30,8 @@ type peeringView struct {
 	Theirs, Ours []grantCard
 	Nodes        []peerLine
 	Away         []client.AwayPeer
+	// Check is the result of checking the peering; nil unless that was just done.
+	Check *client.PeeringCheck
 }
 
 // grantCard is a grant in either direction.
@@ -43,13 +45,15 @@ type grantCard struct {
 	Used *budgetBar
 }
 
-func (q *request) showPeering() error {
+func (q *request) showPeering() error { return q.showCheckedPeering(nil) }
+
+func (q *request) showCheckedPeering(check *client.PeeringCheck) error {
 	ctx := q.r.Context()
 	p, err := q.api.GetPeering(ctx, q.r.PathValue("peering_id"))
 	if err != nil {
 		return err
 	}
-	v := peeringView{Peering: p}
+	v := peeringView{Peering: p, Check: check}
 	for _, g := range p.Exports {
 		card := grantCard{
 			Grant: g, Caller: p.Organization + "/" + g.TenantID, Host: q.c.o.Organization + "/" + g.LocalTenantID, Exported: true,
@@ -78,16 +82,22 @@ func (q *request) showPeering() error {
 	return q.show("peering.html", cmp.Or(p.Organization, "Invitation"), v)
 }
 
-// changePeering suspends or resumes a peering.
+// changePeering checks, suspends or resumes a peering.
 func (q *request) changePeering() (err error) {
 	ctx, peeringID := q.r.Context(), q.r.PathValue("peering_id")
 	switch q.form("do") {
+	case "check":
+		var check *client.PeeringCheck
+		if check, err = q.api.CheckPeering(ctx, peeringID, client.CheckOptions{}); err == nil {
+			q.address = joinPath("peerings", peeringID)
+			return q.showCheckedPeering(check)
+		}
 	case "suspend":
 		_, err = q.api.SuspendPeering(ctx, peeringID)
 	case "resume":
 		_, err = q.api.ResumePeering(ctx, peeringID)
 	default:
-		err = fault.Invalid("do", "The form says neither suspend nor resume.")
+		err = fault.Invalid("do", "The form says neither check, suspend nor resume.")
 	}
 	if err != nil {
 		return q.again(err, joinPath("peerings", peeringID), (*request).showPeering)

@@ -14,7 +14,7 @@ const monthLayout = "2006-01"
 type period struct {
 	from, to time.Time
 	days     int
-	// Query is the part of the address that selects it, and Month its calendar month, or "".
+	// Query is the part of the address that selects it, and Month the calendar month in which it ends.
 	Query, Month string
 }
 
@@ -37,7 +37,9 @@ func (q *request) period(now time.Time) (period, error) {
 	if n, _ := strconv.Atoi(q.query("days")); n == 7 || n == 90 {
 		days = n
 	}
-	return period{from: today.AddDate(0, 0, 1-days), to: now, days: days, Query: "days=" + strconv.Itoa(days)}, nil
+	return period{
+		from: today.AddDate(0, 0, 1-days), to: now, days: days, Query: "days=" + strconv.Itoa(days), Month: now.Format(monthLayout),
+	}, nil
 }
 
 // choices returns the periods to choose from, with p as the chosen one.
