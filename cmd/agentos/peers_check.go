@@ -58,7 +58,8 @@ func checkPeer(ctx context.Context, c *conn, name string, o client.CheckOptions)
 	case err != nil:
 		return nil, err
 	case len(p.Namesakes) > 0:
-		return nil, usage("%s is a member of this cluster; to check a peer of that name, use %s", plain(name), plain(fault.Enumerate(p.Namesakes)))
+		return nil, usage("%s is a member of this cluster; to check a peer of that name, use %s",
+			plain(name), plain(fault.Enumerate(p.Namesakes)))
 	case p.PeeringID == "":
 		return nil, usage("%s is of this cluster; 'agentos cluster status' checks that", plain(name))
 	}
@@ -95,7 +96,8 @@ func (a *app) printCheck(r *client.PeeringCheck) error {
 		}
 	}
 	took := time.Duration(r.TookMS) * time.Millisecond
-	fmt.Fprintf(&out, "%s: %d passed, %d failed, %d skipped in %v\n", plain(cmp.Or(r.Organization, r.PeeringID)), r.Passed, r.Failed, r.Skipped, took)
+	fmt.Fprintf(&out, "%s: %d passed, %d failed, %d skipped in %v\n",
+		plain(cmp.Or(r.Organization, r.PeeringID)), r.Passed, r.Failed, r.Skipped, took)
 	_, err := fmt.Fprint(a.out, out.String())
 	return err
 }

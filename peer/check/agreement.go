@@ -28,7 +28,9 @@ const (
 // reports whether runs can be forwarded at all.
 func (k *check) agreement() (steps []Step, usable bool) {
 	ours := k.o.Offer()
-	theirs := negotiation.Offer{APIVersions: k.info.APIVersions, Contract: k.caps.Contract, Supports: k.caps.Supports, Limits: k.caps.Limits}
+	theirs := negotiation.Offer{
+		APIVersions: k.info.APIVersions, Contract: k.caps.Contract, Supports: k.caps.Supports, Limits: k.caps.Limits,
+	}
 	var wanted []string
 	for _, name := range slices.Sorted(maps.Keys(ours.Supports)) {
 		if ours.Supports[name] {
@@ -138,14 +140,19 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		return "the grant does not name the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
 	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted) &&
 		!k.caps.PassesOn(match.AgentID):
-		return "it does not host the agent " + match.AgentID, k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
+		return "it does not host the agent " + match.AgentID,
+			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
 	case g.MaxDataClassification != "" && class > most:
 		return "the grant takes data up to the class " + g.MaxDataClassification,
-			k.atPeer("grant it again with 'agentos peering exports %s --add' and --max-class %s", k.o.Self.Organization, match.DataClassification)
+			k.atPeer("grant it again with 'agentos peering exports %s --add' and --max-class %s",
+				k.o.Self.Organization, match.DataClassification)
 	case t.target.StackID != "" && k.caps.Nodes != nil && !slices.Contains(k.caps.Nodes, t.target.StackID):
-		return "it has no node " + t.target.StackID, fmt.Sprintf("agentos routes put %s … --to %s", t.route.ID, k.peering.Organization)
+		return "it has no node " + t.target.StackID,
+			fmt.Sprintf("name the organisation instead: 'agentos routes put %s' with --to %s", t.route.ID, k.peering.Organization)
 	}
-	lacking := slices.DeleteFunc(slices.Clone(match.RequiredCapabilities), func(name string) bool { return slices.Contains(features, name) })
+	lacking := slices.DeleteFunc(slices.Clone(match.RequiredCapabilities), func(name string) bool {
+		return slices.Contains(features, name)
+	})
 	if len(lacking) > 0 {
 		return "it lacks the required " + fault.Enumerate(lacking), upgradeRemedy
 	}
@@ -156,7 +163,8 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 func (k *check) shareRemedy(agentID, theirs, ours string) string {
 	agentID = cmp.Or(agentID, "AGENT")
 	if !k.caps.Supports[offersFeature] { // such a release replaces all grants, and takes only the peering's id
-		return k.atPeer("add a grant for %s=%s and %s to the others: agentos peering exports %s --file FILE", ours, theirs, agentID, k.peering.ID)
+		return k.atPeer("add a grant for %s=%s and %s to the others: agentos peering exports %s --file FILE",
+			ours, theirs, agentID, k.peering.ID)
 	}
 	return k.atPeer("agentos offers add %s --tenant %s --to %s/%s", agentID, theirs, k.o.Self.Organization, ours)
 }

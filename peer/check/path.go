@@ -147,7 +147,8 @@ func (k *check) probe(ctx context.Context, to link.Target) (steps []Step) {
 		return append(steps, failed(clusterStep, k.askPeer(), "%s", carrier.Reason(err)))
 	case body.Peer.ClusterID != k.peering.ClusterID:
 		remedy := k.addressCommand() + "; if it was restored from a backup, both sides revoke the peering and pair again"
-		return append(steps, failed(clusterStep, remedy, "the cluster %.64q answers there, not %s", body.Peer.ClusterID, k.peering.ClusterID))
+		return append(steps, failed(clusterStep, remedy,
+			"the cluster %.64q answers there, not %s", body.Peer.ClusterID, k.peering.ClusterID))
 	}
 	cluster := passed(clusterStep, "%.128s of %s answers", body.Peer.StackID, k.peering.ClusterID)
 	cluster.TookMS = milliseconds(received.Sub(sent))

@@ -61,7 +61,9 @@ func (r *testRun) claims() *trust.ForwardClaims {
 	if r.head.AgentID != run.CheckAgent {
 		scopes = append(scopes, tenancy.ToolsInvoke, tenancy.ModelsInvoke, tenancy.MemoryRead, tenancy.MemoryWrite)
 	}
-	return &trust.ForwardClaims{Subject: r.k.req.Principal, TenantID: r.grant.LocalTenantID, CallerTenantID: r.grant.TenantID, Scopes: scopes}
+	return &trust.ForwardClaims{
+		Subject: r.k.req.Principal, TenantID: r.grant.LocalTenantID, CallerTenantID: r.grant.TenantID, Scopes: scopes,
+	}
 }
 
 func (r *testRun) call(ctx context.Context, method, path string, body []byte, v any) error {

@@ -27,13 +27,16 @@ func (k *check) terms(targets []routeTarget) []Step {
 			continue
 		}
 		terms, accepted := offers[i].At(time.Now()).Terms, t.target.Terms
-		remedy := fmt.Sprintf("as an administrator of %s: agentos offers use %s/%s", t.route.TenantID, k.peering.Organization, offers[i].AgentID)
+		remedy := fmt.Sprintf("as an administrator of %s: agentos offers use %s/%s",
+			t.route.TenantID, k.peering.Organization, offers[i].AgentID)
 		switch {
 		case !terms.Priced():
 		case accepted == nil:
-			failures = append(failures, failed(termsStep, remedy, "%v has accepted no price, and the agent costs %s", t, terms.Price()))
+			failures = append(failures, failed(termsStep, remedy,
+				"%v has accepted no price, and the agent costs %s", t, terms.Price()))
 		case terms.Exceeds(accepted):
-			failures = append(failures, failed(termsStep, remedy, "%v has accepted %s, and the price is now %s", t, accepted.Price(), terms.Price()))
+			failures = append(failures, failed(termsStep, remedy,
+				"%v has accepted %s, and the price is now %s", t, accepted.Price(), terms.Price()))
 		}
 	}
 	return summarize(failures, passed(termsStep, "no price exceeds what a route has accepted"))

@@ -25,7 +25,9 @@ func (t table) names() *named {
 		for _, r := range list {
 			for i := range r.Targets {
 				all.organizations[r.Targets[i].Organization] = true
-				all.nodes[r.Targets[i].StackID] = true
+				if !r.Targets[i].qualified() { // other organisations' nodes of that name are not meant
+					all.nodes[r.Targets[i].StackID] = true
+				}
 			}
 		}
 	}

@@ -23,7 +23,8 @@ func (d *decision) unknown() {
 		if at < 0 && (t.Local || d.route == nil || slices.ContainsFunc(d.options, t.leads)) {
 			continue
 		}
-		o := &option{Candidate: run.Candidate{StackID: t.StackID, Organization: t.Organization, Reasons: []run.Reason{}}, ok: true, led: true}
+		o := &option{ok: true, led: true}
+		o.Candidate = run.Candidate{StackID: t.StackID, Organization: t.Organization, Reasons: []run.Reason{}}
 		if d.route != nil {
 			o.check("route", true, "", "The route %s leads here.", d.route.ID)
 		}

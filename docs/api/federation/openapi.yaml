@@ -1167,6 +1167,7 @@ paths:
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
@@ -1204,6 +1205,7 @@ paths:
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ProbeAnswer"}
