@@ -55,7 +55,7 @@ func TestRuns_away(t *testing.T) {
 		"placement":{"stack_id":"stk_g","organization":"globex","phase":"accepted"}}}`
 	node := map[string]string{"GET /v1/runs/run_1": run, "POST /v1/runs/run_1:cancel": run}
 	out, _, _ := told(t, node, "runs", "get", "run_1")
-	if !strings.Contains(out, "waits for     globex, which has started it and does not respond; agentos peers show globex --api-url ") {
+	if !strings.Contains(out, "waits for     globex, which has started it and does not respond; agentos peers show --api-url ") || !strings.Contains(out, "/key globex\n") {
 		t.Errorf("runs get:\n%s", out)
 	}
 	_, voice, _ := told(t, node, "runs", "cancel", "run_1")

@@ -74,7 +74,8 @@ func (c *Checker) probeAll(ctx context.Context, r ProbeRequest) []Step {
 		if err == nil {
 			return steps
 		}
-		step := failed("member", "start it, or remove it: agentos cluster remove "+member, "it can't be asked: %s", carrier.Reason(err))
+		step := failed("member", "start it, or remove it: agentos cluster remove "+member+" --yes-really",
+			"it can't be asked: %s", carrier.Reason(err))
 		if fault.Is(err, fault.UnsupportedCapability) {
 			step = skipped("its release can't test its path", step.Name)[0]
 		}
