@@ -90,7 +90,7 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 				t.row("our fingerprint", inv.Peering.Fingerprints.Ours)
 			}))
 			fmt.Fprintf(a.err, "agentos: the other organisation runs:\n  agentos peering accept --token-file FILE --expect-fingerprint %s\n", inv.Peering.Fingerprints.Ours)
-			a.say("next, grant it rights here: agentos peering exports %s --tenant THEIRS=OURS", inv.Peering.ID)
+			a.say("then share an agent with it: agentos offers add AGENT --to ORGANISATION/TENANT")
 			return err
 		},
 	}
@@ -148,7 +148,7 @@ fingerprints are shown: compare them with the other side over another channel, o
 			if fingerprint == "" {
 				a.say("the fingerprint is not verified yet: compare %s with the other organisation's own; if it differs: agentos peering revoke %s --yes-really", p.Fingerprints.Theirs, p.ID)
 			}
-			a.say("next, grant it rights here: agentos peering exports %s --tenant THEIRS=OURS", plain(p.Organization))
+			a.say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares", plain(p.Organization))
 			return peerings().show(a, c, p)
 		},
 	}

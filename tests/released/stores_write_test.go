@@ -46,7 +46,7 @@ func writeFixture(t *testing.T, versionText string) {
 	n := c.AddNode(t, fixtureNode, args...)
 	w := &fixtureWriter{t: t, admin: c.Admin(t, 0), server: startFixtureServer(t)}
 	w.Journals = map[string][]string{}
-	for _, fill := range []func(){w.version1, w.version2, w.version3, w.version4, w.version5}[:version] {
+	for _, fill := range []func(){w.version1, w.version2, w.version3, w.version4, w.version5, w.version6}[:version] {
 		fill()
 	}
 	n.Stop(t) // the next start moves the records from the write-ahead log into tables
@@ -221,6 +221,27 @@ func (w *fixtureWriter) version5() {
 	w.expect(w.admin, "/v1/admin/tenant-deletions")
 }
 
+// version6 sells to a partner and buys from it, and stores a text in Windows-1252.
+func (w *fixtureWriter) version6() {
+	initech := harness.NewOrganization(w.t, suite.Binary(w.t), &starter, "initech")
+	peer := initech.AddNode(w.t, "stk_initech")
+	partner := initech.Admin(w.t, 0)
+	invited := w.send(w.admin, "POST", "/v1/federation/peerings", `{"ttl_seconds":600}`)
+	w.send(partner, "POST", "/v1/federation/peerings", harness.JSON(`{"token":%q}`, invited.Str("token")))
+	w.send(w.admin, "POST", "/v1/federation/offers", `{"offer":{"tenant_id":"tnt_fixture","agent_id":"agt_revised",
+		"organization":"initech","partner_tenant_id":"tnt_demo","terms":{"per_run_usd":0.5},
+		"budget":{"max_cost_usd":100,"window":"month"}}}`)
+	w.send(partner, "POST", "/v1/federation/offers", `{"offer":{"tenant_id":"tnt_demo","agent_id":"agt_sold",
+		"model_ref":"tier:fast","organization":"acme","partner_tenant_id":"tnt_fixture","terms":{"per_run_usd":0.25}}}`)
+	w.send(w.tenant, "POST", "/v1/federation/catalog/initech/agt_sold:use", `{"use":{"as_tool":"tool.bought"}}`)
+	bought := w.send(w.tenant, "POST", "/v1/agents/agt_sold/runs", harness.Question("hello", `"run_options":{"max_cost_usd":1}`))
+	w.finish(bought.Str("run.run_id"))
+	peer.Stop(w.t)
+
+	file := w.send(w.tenant, "POST", "/v1/files?name=prices.csv", "Gr\xf6\xdfe;12\r\n").Str("file.file_id")
+	w.expect(w.tenant, "/v1/federation/offers", "/v1/federation/routes", "/v1/tools/tool.bought", "/v1/files/"+file)
+}
+
 func (w *fixtureWriter) recordReads() {
 	for i, r := range w.Reads {
 		c := w.tenant
@@ -234,6 +255,9 @@ func (w *fixtureWriter) recordReads() {
 // startRuns creates the runs that are unfinished in the fixture.
 func (w *fixtureWriter) startRuns(version int) {
 	options := map[string]any{"timeout_ms": fixtureLifeMS}
+	if version >= 6 {
+		options["max_cost_usd"] = 1
+	}
 	for version >= 3 && len(w.Waiting) < 2 {
 		id := createRun(w.t, w.tenant, `/call tool.echo {"refund":30}`, map[string]any{
 			"run_options": options, "tooling": map[string]any{"require_approval": []string{"tool.echo"}},
