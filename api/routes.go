@@ -1,6 +1,8 @@
 package api
 
 import (
+	"strings"
+
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy"
@@ -29,6 +31,13 @@ func platform(method, path string, serve func(*call) error) Route {
 // invoke returns a route that calls models, whose requests may be large.
 func invoke(path string, openAI bool, serve func(*call) error) Route {
 	return Route{Method: "POST", Template: path, Scope: tenancy.ModelsInvoke, MaxBody: modelBody, OpenAI: openAI, serve: serve}
+}
+
+// forOperators reports whether the admin listener serves the route. Commands of a platform
+// administrator also read offers and peers, which tenants may do at the API.
+func (r Route) forOperators() bool {
+	return r.Admin || r.Scope == "" || r.Scope == tenancy.PlatformAdmin ||
+		strings.HasPrefix(r.Template, "/v1/federation/offers") || strings.HasPrefix(r.Template, "/v1/federation/peers")
 }
 
 // apiRoutes are all routes of the API, public and admin.

@@ -179,7 +179,7 @@ func New(o Options) (*Server, error) {
 		if !r.Admin || !o.AdminApart {
 			public = append(public, r)
 		}
-		if r.Admin || r.Scope == "" || r.Scope == tenancy.PlatformAdmin {
+		if r.forOperators() {
 			admin = append(admin, r)
 		}
 	}
