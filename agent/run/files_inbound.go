@@ -185,7 +185,11 @@ func (s *Service) inboundRules(ctx context.Context, a *Arrival) (model.Rules, er
 	if err != nil {
 		return nil, err
 	}
-	return s.filePolicy.RulesOf(ctx, caller)
+	rules, err := s.filePolicy.RulesOf(ctx, caller)
+	if fault.Is(err, fault.NotFound) { // the message would name the ruleset
+		err = fault.New(fault.PolicyBlocked, "The policy of %s takes no files at present.", s.org).Because(err)
+	}
+	return rules, err
 }
 
 var errFilesMissing = errors.New("run: files are missing")

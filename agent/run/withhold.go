@@ -259,7 +259,7 @@ func (w *withholding) optionalPrincipal(by *payload.Text) *payload.Text {
 
 // run reduces the run's record, which GetForPeer has already cleared of its family and bounds.
 func (w *withholding) run(r *Run) {
-	r.AgentRevision, r.Usage.CostUSD = 0, 0
+	r.AgentRevision, r.Usage.CostUSD, r.Options.MaxCostUSD = 0, 0, nil // the limit may be the host's own
 	p := r.Placement
 	if w.st.Remote.out() {
 		p.StackID = w.stackID
