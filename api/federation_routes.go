@@ -88,16 +88,18 @@ func (c *call) explainRoute() error {
 	var decision struct {
 		Target  *string `json:"target"` // null: nowhere
 		RouteID *string `json:"route_id"`
-		Redact  string  `json:"redact,omitempty"`
 	}
-	decision.Redact = placed.Redact
 	if placed.RouteID != "" {
 		decision.RouteID = &placed.RouteID
 	}
 	if len(placed.Candidates) > 0 && placed.Candidates[0].Chosen {
 		decision.Target = &placed.Candidates[0].StackID
 	}
-	return c.reply(http.StatusOK, member{"decision", decision}, member{"candidates", placed.Candidates})
+	members := []member{{"decision", decision}, {"candidates", placed.Candidates}}
+	if placed.Redact != "" {
+		members = append(members, member{"redact", placed.Redact})
+	}
+	return c.reply(http.StatusOK, members...)
 }
 
 // within prefixes the field that an error names with the member of the body that contains the field.

@@ -223,8 +223,7 @@ func offered(infos []model.Info) registry.ModelsOffered {
 }
 
 // offerAgents adds a tenant's agents and tools; with a grant, only the agents that it allows, and no tools if it
-// withholds the host's work. It reports whether all of the
-// tenant's agents were considered.
+// withholds the host's work. It reports whether all of the tenant's agents were considered.
 func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Grant, offer *registry.Capabilities) (all bool, err error) {
 	agents, next, index, err := c.s.o.Catalog.ListAgents(c.ctx(), read, tenantID, "", maxOffered)
 	if err != nil {

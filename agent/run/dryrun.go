@@ -15,6 +15,8 @@ import (
 type DryRun struct {
 	Decision   Decision    `json:"decision"`
 	Candidates []Candidate `json:"candidates"`
+	// Redact is the ruleset that would redact what is sent to another organisation.
+	Redact string `json:"redact,omitempty"`
 	// PolicyOutcome is the policy's verdict on the input; nil if this node has no Policy.
 	PolicyOutcome *model.PolicyOutcome `json:"policy_outcome"`
 	Quotas        []quota.Limit        `json:"quotas"`
@@ -24,8 +26,6 @@ type DryRun struct {
 type Decision struct {
 	Target  string  `json:"target"` // a stack_id; "" if no place is suitable
 	RouteID *string `json:"route_id"`
-	// Redact is the ruleset that would redact what is sent to another organisation.
-	Redact string `json:"redact,omitempty"`
 }
 
 // Candidate is one place where a run could go, with the reasons for or against it.
@@ -124,7 +124,7 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, 
 	if err := s.checkInput(ctx, a, &req.Input, placed); err != nil {
 		return nil, err
 	}
-	out.Candidates, out.Decision.Redact = placed.Candidates, placed.Redact
+	out.Candidates, out.Redact = placed.Candidates, placed.Redact
 	if placed.RouteID != "" {
 		out.Decision.RouteID = &placed.RouteID
 	}

@@ -94,9 +94,9 @@ type RouteExplanation struct {
 	Decision struct {
 		Target  *string `json:"target"` // nil: nowhere
 		RouteID *string `json:"route_id"`
-		// Redact is the ruleset that redacts what is sent to another organisation, or "" for none.
-		Redact string `json:"redact,omitempty"`
 	} `json:"decision"`
+	// Redact is the ruleset that redacts what is sent to another organisation, or "" for none.
+	Redact     string      `json:"redact,omitempty"`
 	Candidates []Candidate `json:"candidates"`
 }
 

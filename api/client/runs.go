@@ -252,9 +252,9 @@ type DryRun struct {
 	Decision struct {
 		Target  string  `json:"target"`
 		RouteID *string `json:"route_id"`
-		// Redact is the ruleset that redacts what is sent to another organisation, or "" for none.
-		Redact string `json:"redact,omitempty"`
 	} `json:"decision"`
+	// Redact is the ruleset that redacts what is sent to another organisation, or "" for none.
+	Redact        string         `json:"redact,omitempty"`
 	Candidates    []Candidate    `json:"candidates"`
 	PolicyOutcome *PolicyOutcome `json:"policy_outcome"`
 	Quotas        []struct {

@@ -51,7 +51,7 @@ chosen; others that pass every check are tried after it.`,
 				if err != nil {
 					return err
 				}
-				defer a.warnOfRedaction(cmd.Context(), c, e.Decision.Redact)
+				defer a.warnOfRedaction(cmd.Context(), c, e.Redact)
 				return a.printExplanation(c, e)
 			})
 		},
@@ -93,12 +93,12 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 		}
 		groupRows(head, e.Candidates)
 		head.row("by route", route)
-		redactionRow(head, e.Candidates, e.Decision.Redact)
+		redactionRow(head, e.Candidates, e.Redact)
 		return head.flush()
 	}
 	head.row("goes to", target)
 	head.row("by route", route)
-	redactionRow(head, e.Candidates, e.Decision.Redact)
+	redactionRow(head, e.Candidates, e.Redact)
 	if err := head.flush(); err != nil {
 		return err
 	}

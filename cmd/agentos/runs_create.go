@@ -193,7 +193,7 @@ func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 func (a *app) printDryRun(c *conn, d *client.DryRun) error {
 	return a.print(c, func(t *table) {
 		t.row("would run at", chosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
-		redactionRow(t, d.Candidates, d.Decision.Redact)
+		redactionRow(t, d.Candidates, d.Redact)
 		if t.screen > 0 {
 			groupRows(t, d.Candidates)
 			d.Candidates = nil

@@ -71,7 +71,7 @@ func (q *request) explain(v *explainView) error {
 	if err != nil {
 		return err
 	}
-	v.Asked, v.Redact = true, e.Decision.Redact
+	v.Asked, v.Redact = true, e.Redact
 	if e.Decision.Target != nil {
 		v.Target = *e.Decision.Target
 	}

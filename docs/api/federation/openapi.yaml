@@ -3364,7 +3364,7 @@ components:
           properties:
             target: {type: string, nullable: true, description: The node's stack id; null is nowhere.}
             route_id: {type: string, nullable: true, description: The route that decided; null when none matches.}
-            redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
+        redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
         candidates: {type: array, items: {$ref: "#/components/schemas/Candidate"}}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}

@@ -5399,7 +5399,7 @@ components:
           properties:
             target: {type: string, description: "The stack_id of the node that would be asked first; empty when no place is left, and the candidates say why."}
             route_id: {type: string, nullable: true}
-            redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
+        redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
         candidates:
           type: array
           items:
