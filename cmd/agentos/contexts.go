@@ -16,8 +16,8 @@ func (a *app) contextsCommand() *cobra.Command {
 			Long: `A context stores a cluster's URLs and the paths of your keys under a name. Select one with
 --context or AGENTOS_CONTEXT, or make it the current one. The current context applies unless
 --api-url, --state-dir, --org or their environment variables select something else.`,
-			Example: "  agentos contexts set acme --api-url https://agents.acme.example \\\n" +
-				"    --key-file sales.key\n  agentos runs list --context acme\n  agentos contexts use acme",
+			Example: "  agentos contexts set acme --api-url https://agents.acme.example\n" +
+				"  agentos runs list --context acme\n  agentos contexts use acme",
 		},
 		a.contextsSetCommand(), a.contextsUseCommand(), a.contextsListCommand(), a.contextsDeleteCommand(),
 	)
@@ -30,9 +30,9 @@ func (a *app) contextsSetCommand() *cobra.Command {
 		Long: `Create a context from --api-url, --key-file, --ca-file, --tenant and the flags below, or change
 the values that you give. An empty value removes one. Commands of a platform administrator use
 --admin-url and --admin-key-file if the context has them.`,
-		Example: "  agentos contexts set acme --api-url https://agents.acme.example \\\n" +
-			"    --key-file sales.key --ca-file api.crt \\\n" +
-			"    --admin-url https://127.0.0.1:8424 --admin-key-file admin.key",
+		Example: "  agentos contexts set acme --api-url https://agents.acme.example\n" +
+			"  agentos contexts set acme --key-file sales.key --ca-file api.crt\n" +
+			"  agentos contexts set acme --admin-url https://127.0.0.1:8424 --admin-key-file admin.key",
 		Args: exactly(1, "one context name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !id.Valid(args[0]) {

@@ -27,7 +27,10 @@ func (o *org) prints(want []string, key string, args ...string) {
 	}
 }
 
-// TestPairing_DocumentToTheEnd follows docs/federating.md from the first command to the last, with two operators on
+const agreedFeatures = "agreed features check, events_ingest, events_stream, final_ack, input_files, input_messages, offers, " +
+	"origin_run_ids, output_schema, run_limits, run_waiting, runs_forward, subcontracting, tenant_isolation, tunnel\n"
+
+// TestPairing_DocumentToTheEnd follows docs/federating.md and docs/forwarding.md from the first command to the last, with two operators on
 // separate machines.
 //
 // Requirements: P1, P4, P5.
@@ -65,7 +68,7 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 
 	// Look at the peers.
 	acme.prints([]string{"stk_globex globex local peering admitted true yes"}, sales, "peers", "list")
-	acme.prints([]string{"usable yes\n", "agreed contract 1.2\n", "agreed features events_ingest, events_stream, final_ack, input_messages, origin_run_ids, run_waiting, runs_forward, tenant_isolation\n", "\nagents " + summarizer, "supports runs_forward yes\n"}, sales, "peers", "show", "stk_globex")
+	acme.prints([]string{"usable yes\n", "agreed contract 1.2\n", agreedFeatures, "\nagents " + summarizer, "supports runs_forward yes\n"}, sales, "peers", "show", "stk_globex")
 	acme.prints([]string{"differs"}, sales, "peers", "compare", "stk_acme", "stk_globex")
 	acme.prints([]string{"stk_globex of globex answered at TCP " + globex.host.Addr + ":8421"}, key, "peers", "ping", "stk_globex")
 
