@@ -107,6 +107,10 @@ func (o *organisation) forwardTo(other *organisation) {
 		"runs:create", "runs:read", "runs:cancel", "events:read", "tools:invoke", "models:invoke",
 	}}})
 	o.must(err)
+	_, err = other.admin.AddOffer(o.Context(), client.NewOffer{
+		TenantID: busyTenant, ModelRef: "tier:fast", Organization: peering.ID, KeepGrant: true,
+	})
+	o.must(err)
 	other.do("PUT", "/v1/agents/agt_far", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.ask","tool.child"]}}`)
 	o.do("PUT", "/v1/federation/routes/rte_far", `{"route":{"match":{"agent_id":"agt_far"},"targets":[{"organization":"globex"}]}}`)
 	o.until(func() string {

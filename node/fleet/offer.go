@@ -24,7 +24,7 @@ func translator() client.Agent {
 	}
 }
 
-// offer creates the translator and its offer, unless the agent exists or users have changed the grant.
+// offer creates the translator and its offer along with a new peering's grants.
 func (w *pairing) offer(ctx context.Context) error {
 	if w.other.Organization != summarizerOrg {
 		return nil
@@ -38,12 +38,16 @@ func (w *pairing) offer(ctx context.Context) error {
 }
 
 func (w *pairing) createOffer(ctx context.Context) (outcome string, err error) {
+	const unchanged = "is left as it is"
+	if !w.isNew {
+		return unchanged, nil
+	}
 	c, err := w.f.client(w.other, w.other.Nodes[0], tenantAdmin)
 	if err != nil {
 		return "", err
 	}
 	if _, err := c.GetAgent(ctx, translatorID); !fault.Is(err, fault.NotFound) {
-		return "is left as it is", err
+		return unchanged, err
 	}
 	p, err := w.theirs.GetPeering(ctx, w.id)
 	if err != nil {

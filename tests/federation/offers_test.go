@@ -93,6 +93,7 @@ func TestOffers(t *testing.T) {
 	t.Run("grants", func(t *testing.T) { offerGrants(t, c.market(t)) })
 	t.Run("tools and models", func(t *testing.T) { offerTools(t, c.market(t)) })
 	t.Run("pinned text", func(t *testing.T) { offerText(t, c.market(t)) })
+	t.Run("resale", func(t *testing.T) { offerResale(t, c.market(t)) })
 	t.Run("ends", func(t *testing.T) { offerEnds(t, c.market(t)) })
 }
 
@@ -260,6 +261,40 @@ func offerText(t *testing.T, m *market) {
 		t.Errorf("another tenant sees the offer: %s", body)
 	}
 	m.there.Want(t, 404, "GET", "/v1/federation/offers/"+m.seller.Want(t, 200, "GET", "/v1/federation/offers", nil).Str("offers.0.offer_id"), nil)
+}
+
+// offerResale lets globex buy an agent from initech. acme gets it only by an offer, at globex's price.
+func offerResale(t *testing.T, m *market) {
+	initech := harness.NewOrganization(t, suite.Binary(t), &starter, "initech")
+	initech.AddNode(t, "stk_initech_1")
+	supplier := harness.NewTenant(t, initech.Admin(t, 0), nil)
+	invite(t, m.globex.Admin(t, 0), initech.Admin(t, 0))
+	putAgent(t, supplier, "agt_x", client.Agent{Instructions: "Answer."})
+	commandAs(t, initech, initech.AdminKey(t), true,
+		"offers", "add", "agt_x", "--tenant", supplier.ID, "--to", "globex/"+m.seller.ID, "--per-run", "0.01")
+	commandAs(t, m.globex, m.seller.Key, true, "offers", "use", "initech/agt_x")
+
+	before, _ := m.grants(t)
+	m.export(t, 200, append(before, client.Grant{TenantID: m.buyer.ID, LocalTenantID: m.seller.ID, Scopes: allScopes}))
+	m.add(t, true, "--model", "tier:fast", "--keep-grant")
+	m.offers(t, true, "use", "globex/agt_tier_fast") // acme now knows the grant
+	m.buyer.Want(t, 201, "PUT", "/v1/federation/routes/rte_x",
+		harness.JSON(`{"route":{"match":{"agent_id":"agt_x"},"targets":[{"organization":"globex"}]}}`))
+	if run := m.ask(t, "agt_x", "hi"); run.Str("run.error.code") != "not_found" || len(runsOf(t, supplier.Client)) != 0 {
+		t.Errorf("a grant for all agents gives away what globex pays for: %s", run.Body)
+	}
+
+	putAgent(t, m.seller, "agt_x", client.Agent{Description: "Resold."})
+	for _, journal := range []string{"withheld", "full"} {
+		m.add(t, true, "agt_x", "--keep-grant", "--per-run", "0.03", "--subcontracts", "--journal", journal)
+		m.offers(t, true, "use", "globex/agt_x")
+		if run := m.ask(t, "agt_x", "hi"); fmt.Sprint(run.At("run.usage.cost_usd")) != "0.03" {
+			t.Errorf("with a %s journal, acme isn't charged globex's price: %s", journal, run.Body)
+		}
+	}
+	if n := len(runsOf(t, supplier.Client)); n != 2 {
+		t.Errorf("initech has executed %d runs", n)
+	}
 }
 
 // offerEnds revokes the peering, so it is the last subtest.

@@ -1,0 +1,90 @@
+package node_test
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/api/client"
+)
+
+// The second organisation offers its agent to the first at a price, and the first changes the price
+// that it accepts. No run is taken unless its price was accepted, whatever becomes of the grant.
+var _ = register(feature{
+	name: "offers",
+	setup: func(d *draw) step {
+		if !sells(d) {
+			return newStep(func(*world) {}, "nothing is offered")
+		}
+		return newStep(addOffer, "%s offers its agent for %v", orgNames[1], offeredFee)
+	},
+	actions: []action{{2, func(d *draw) step {
+		if !sells(d) {
+			return newStep(func(*world) {}, "there is no offer to accept")
+		}
+		fee := oneOf(d, 0, offeredFee/2, offeredFee, offeredFee, 2*offeredFee)
+		return newStep(func(w *world) { w.acceptFee(fee) }, "%s accepts %v", orgNames[0], fee)
+	}}},
+	onStored: recordAcceptedFee,
+	onEvent:  checkAcceptedFee,
+})
+
+const offeredFee = 0.001
+
+// sales says whether the offer exists, and which fee the first organisation has accepted for each run.
+type sales struct {
+	offered  bool
+	accepted map[string]float64
+}
+
+func recordAcceptedFee(w *world, c change) {
+	part := strings.Split(c.key, "/") // tenant/{tenant}/runs/{run}/forward
+	if c.org.index != 0 || len(part) != 5 || part[4] != "forward" {
+		return
+	}
+	var stored struct {
+		Targets []struct{ Terms client.Terms }
+	}
+	w.must(json.Unmarshal(c.value, &stored))
+	put(&stateOf[sales](w).accepted, part[3], stored.Targets[0].Terms.PerRunUSD)
+}
+
+func checkAcceptedFee(w *world, r *modelRun, e *journalEvent) {
+	s := stateOf[sales](w)
+	fee, bought := s.accepted[r.id]
+	if !s.offered || !bought || e.Type != event.RunStarted || r.org.index != 1 || e.AgentID != agentOf(1) {
+		return
+	}
+	if w.tally["priced runs"]++; fee < offeredFee {
+		w.violate("no run is taken above the accepted price", "%v has started for %v", r, fee)
+	}
+}
+
+// sells reports whether the case has an offer. The invariants of spending bound the seller's own cost by
+// the buyer's limit, which a price replaces.
+func sells(d *draw) bool { return d.has("forwarding") && !d.has("spending") }
+
+func addOffer(w *world) {
+	_, err := w.orgs[1].operator.AddOffer(w.ctx(), client.NewOffer{
+		TenantID: busyTenantID, AgentID: agentOf(1), Organization: orgNames[0], Journal: "full", KeepGrant: true, ShareMemory: true,
+		Terms: &client.Terms{PerRunUSD: offeredFee, Subcontracts: true},
+	})
+	w.must(err)
+	granted := stateOf[grants](w)[1]
+	w.grant(1, granted[len(granted)-1].value) // without the scopes that the offer has added
+	w.acceptFee(offeredFee)
+	stateOf[sales](w).offered = true
+}
+
+func (w *world) acceptFee(fee float64) {
+	buyer := w.orgs[0].admin
+	route, err := buyer.GetRoute(w.ctx(), "rte_"+orgNames[1])
+	if !w.accepted(err) {
+		return
+	}
+	if route.Targets[0].Terms = nil; fee > 0 {
+		route.Targets[0].Terms = &client.Terms{PerRunUSD: fee, CapUSD: fee, Subcontracts: true}
+	}
+	_, err = buyer.PutRoute(w.ctx(), route.ID, *route)
+	w.accepted(err)
+}
