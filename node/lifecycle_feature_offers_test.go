@@ -65,7 +65,9 @@ func checkAcceptedFee(w *world, r *modelRun, e *journalEvent) {
 func sells(d *draw) bool { return d.has("forwarding") && !d.has("spending") }
 
 func addOffer(w *world) {
-	_, err := w.orgs[1].operator.AddOffer(w.ctx(), client.NewOffer{
+	_, err := w.orgs[1].admin.PutAgent(w.ctx(), agentOf(1), client.Agent{}) // it is defined after all features' setup
+	w.must(err)
+	_, err = w.orgs[1].operator.AddOffer(w.ctx(), client.NewOffer{
 		TenantID: busyTenantID, AgentID: agentOf(1), Organization: orgNames[0], Journal: "full", KeepGrant: true, ShareMemory: true,
 		Terms: &client.Terms{PerRunUSD: offeredFee, Subcontracts: true},
 	})

@@ -38,7 +38,7 @@ func (a *app) offersListCommand() *cobra.Command {
 		heads:  []string{"offer", "tenant", "agent", "to", "journal", "granted", "price"},
 		narrow: narrow{leave: []string{"offer", "journal"}, below: []string{"price"}},
 		row: func(t *table, o client.Offer) {
-			t.row(o.ID, o.TenantID, o.AgentID, partner(&o), o.Journal, yes(o.Granted, "no"), price(o.Terms))
+			t.row(o.ID, o.TenantID, o.AgentID, partner(&o), o.Journal, yes(o.Granted, ""), price(o.Terms))
 		},
 	}
 	var p page
@@ -162,7 +162,7 @@ func termsRows(t *table, terms client.Terms, announced *client.AnnouncedTerms, j
 	if announced != nil {
 		t.row("announced", price(announced.Terms)+", from "+cell(announced.From))
 	}
-	t.row("subcontracts", yes(terms.Subcontracts, "no"))
+	t.row("subcontracts", yes(terms.Subcontracts, ""))
 	if journal == "full" {
 		t.row("journal", "full: the buyer sees the tool calls, intermediate answers, models and costs")
 	} else {

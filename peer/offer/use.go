@@ -3,7 +3,6 @@ package offer
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -21,12 +20,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-const (
-	// refreshTimeout is how long Use waits for the seller's report of the offer and its grant.
-	refreshTimeout = 10 * time.Second
-	// maxToolSchema is the size of the largest output schema that a tool's config has room for.
-	maxToolSchema = 8 << 10
-)
+// refreshTimeout is how long Use waits for the seller's report of the offer and its grant.
+const refreshTimeout = 10 * time.Second
 
 // Use says how a tenant uses an offer. The zero value accepts it as it is now.
 type Use struct {
@@ -203,10 +198,7 @@ func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, targe
 	if u.AsTool != "" {
 		config.Files, config.History = !u.NoFiles && e.Details.Kind != agent.KindTool, u.History
 	}
-	config.AgentID, config.Organization, config.OutputSchema = e.AgentID, e.Organization, nil
-	if escaped, _ := json.Marshal(e.Details.OutputSchema); len(escaped) <= maxToolSchema {
-		config.OutputSchema = e.Details.OutputSchema
-	}
+	config.AgentID, config.Organization, config.OutputSchema = e.AgentID, e.Organization, e.Details.OutputSchema
 	if t.Config, err = rawjson.Marshal(config); err != nil {
 		return nil, err
 	}

@@ -1,15 +1,13 @@
 package conformance_test
 
-import "github.com/nexixai/agentos/api/client"
-
 func offerSamples() map[string]sample {
 	// The grants are restored afterwards, because other tests share the deployment.
-	newOffer := func(w *world) map[string]client.NewOffer {
+	newOffer := func(w *world) object {
 		peering := "/v1/federation/peerings/" + w.peering
 		exports := w.Root.Want(w.t, 200, "GET", peering, nil).At("peering.exports")
 		w.after = append(w.after, func() { w.Root.Want(w.t, 200, "PUT", peering+"/exports", object{"exports": exports}) })
-		return map[string]client.NewOffer{"offer": {
-			TenantID: w.ID, AgentID: fresh("agt"), ModelRef: "tier:fast", Organization: "globex", Journal: "full",
+		return object{"offer": object{
+			"tenant_id": w.ID, "agent_id": fresh("agt"), "model_ref": "tier:fast", "organization": "globex", "journal": "full",
 		}}
 	}
 	offered := root(func(w *world) request {
