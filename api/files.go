@@ -55,7 +55,7 @@ func (c *call) fileContent() error {
 	c.index = index
 	c.outHeaders()
 	h := c.w.Header()
-	h.Set("Content-Type", file.Served(f.MediaType))
+	h.Set("Content-Type", f.ContentType())
 	h.Set("Content-Length", strconv.FormatInt(f.Bytes, 10))
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.Name}))
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")

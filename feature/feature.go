@@ -44,6 +44,10 @@ const (
 	Preconditions  Feature = 5 // If-Match and If-None-Match on changes
 	TenantDeletion Feature = 5
 
+	ConsoleSessions   Feature = 6 // tokens of console sessions in the store
+	S3Options         Feature = 6 // session tokens, credentials of the node, and encryption
+	FileCharsets      Feature = 6 // texts in other encodings than UTF-8 and UTF-16
+	CronNicknames     Feature = 6 // such as @daily
 	Offers            Feature = 6
 	PartnerMemory     Feature = 6 // memory that is separate for each partner
 	PeerChecks        Feature = 6

@@ -10,3 +10,15 @@ func MediaType(content []byte, piece int, declared, name string) string {
 	}
 	return look.mediaType(declared, name)
 }
+
+// Text returns the media type, the charset and the text of a file in a legacy charset.
+func Text(content, declared, name string) (mediaType, charset, text string) {
+	var look inspector
+	look.add([]byte(content))
+	var f File
+	if f.MediaType, f.Charset = look.legacyText(declared, name); f.Charset == "" {
+		return "", "", ""
+	}
+	decoded, _ := f.text([]byte(content))
+	return f.MediaType, f.Charset, string(decoded)
+}

@@ -30,7 +30,9 @@ type File struct {
 	TenantID string `json:"tenant_id"`
 	Name     string `json:"name"`
 	// MediaType is what the bytes are, not what the uploader called them, as far as they show it.
-	MediaType string    `json:"media_type"`
+	MediaType string `json:"media_type"`
+	// Charset is the encoding of a text that isn't in UTF-8 and has no byte order mark.
+	Charset   string    `json:"charset,omitempty"`
 	Bytes     int64     `json:"bytes"`
 	SHA256    string    `json:"sha256"` // in hexadecimal digits
 	ExpiresAt time.Time `json:"expires_at"`

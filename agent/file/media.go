@@ -25,9 +25,10 @@ var signatures = [...]struct{ prefix, mediaType string }{
 
 // inspector finds out what a file is from its bytes, which arrive in pieces.
 type inspector struct {
-	head   []byte // the first bytes
-	rest   []byte // the beginning of a character at the end of the last piece
-	binary bool   // the bytes can't be a text in UTF-8
+	head     []byte // the first bytes
+	rest     []byte // the beginning of a character at the end of the last piece
+	binary   bool   // the bytes can't be a text in UTF-8
+	controls bool   // they can't be one in a legacy charset either
 }
 
 // headBytes is how much of a file its format shows in.
@@ -37,7 +38,7 @@ func (i *inspector) add(piece []byte) {
 	if missing := headBytes - len(i.head); missing > 0 {
 		i.head = append(i.head, piece[:min(missing, len(piece))]...)
 	}
-	if i.binary {
+	if i.controls = i.controls || hasControls(piece); i.binary {
 		return
 	}
 	if bytes.IndexByte(piece, 0) >= 0 {

@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 )
@@ -42,7 +41,7 @@ func (s *Service) Load(ctx context.Context, tenantID, fileID string) ([]byte, er
 		}
 	}
 	if IsText(f.MediaType) {
-		data = textfile.Decode(data)
+		return f.text(data)
 	}
 	return data, nil
 }

@@ -41,7 +41,7 @@ func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward, sent *Input) 
 		out := OutgoingFile{Description: file.Description{
 			ID: f.ID, Name: redacted.Name, MediaType: f.MediaType, Bytes: f.Bytes, SHA256: f.SHA256,
 		}}
-		if !bytes.Equal(redacted.Data, text) {
+		if !bytes.Equal(redacted.Data, text) || f.Charset != "" { // the receiver expects UTF-8
 			sum := sha256.Sum256(redacted.Data)
 			out.redacted, out.Bytes, out.SHA256 = redacted.Data, int64(len(redacted.Data)), hex.EncodeToString(sum[:])
 		}

@@ -48,6 +48,11 @@ func parse(text, zone string) (*line, error) {
 
 // read parses the fields of a line.
 func read(text string) (*cron.SpecSchedule, error) {
+	if name, ok := nickname(text); ok {
+		if text = nicknames()[name]; text == "" {
+			return nil, fault.Invalid("schedule.cron", "The names of cron lines are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually.")
+		}
+	}
 	fields := strings.Fields(text)
 	if len(fields) != 5 {
 		return nil, fault.Invalid("schedule.cron", "A cron line has five fields: minute, hour, day of the month, month and day of the week, such as \"0 8 * * 1-5\". This one has %d.", len(fields))
@@ -68,6 +73,19 @@ func read(text string) (*cron.SpecSchedule, error) {
 		return nil, fault.Invalid("schedule.cron", "The cron line can't be read.").Because(err)
 	}
 	return spec, nil
+}
+
+// nickname returns the name in a line such as @daily.
+func nickname(text string) (name string, ok bool) {
+	return strings.CutPrefix(strings.ToLower(strings.TrimSpace(text)), "@")
+}
+
+// nicknames returns the lines that the names of classic cron stand for.
+func nicknames() map[string]string {
+	return map[string]string{
+		"hourly": "0 * * * *", "daily": "0 0 * * *", "midnight": "0 0 * * *", "weekly": "0 0 * * 0",
+		"monthly": "0 0 1 * *", "yearly": "0 0 1 1 *", "annually": "0 0 1 1 *",
+	}
 }
 
 // weekdays returns the days of the week as the parser knows them. There, Sunday is only 0; elsewhere it is 7 too, and ends ranges.

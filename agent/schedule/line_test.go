@@ -24,6 +24,8 @@ func TestLine_Next(t *testing.T) {
 		"each quarter of an hour":  {"*/15 * * * *", "Europe/Berlin", "2026-10-25T02:45:00+02:00", "2026-10-25T02:00:00+01:00 2026-10-25T02:15:00+01:00"},
 		"half an hour of summer":   {"15 2 * * *", "Australia/Lord_Howe", "2026-10-03T12:00:00+10:30", "2026-10-04T02:30:00+11:00 2026-10-05T02:15:00+11:00"},
 		"midnight that is skipped": {"0 0 * * *", "America/Santiago", "2026-09-05T12:00:00-04:00", "2026-09-06T01:00:00-03:00 2026-09-07T00:00:00-03:00"},
+		"daily":                    {"@daily", "Europe/Berlin", "2026-11-27T08:00:00+01:00", "2026-11-28T00:00:00+01:00 2026-11-29T00:00:00+01:00"},
+		"weekly":                   {" @WEEKLY", "UTC", "2026-12-24T00:00:00Z", "2026-12-27T00:00:00Z 2027-01-03T00:00:00Z"},
 		"Sunday as 7":              {"0 0 * * 7", "UTC", "2026-12-24T00:00:00Z", "2026-12-27T00:00:00Z 2027-01-03T00:00:00Z"},
 		"until Sunday":             {"0 0 * * 6-7", "UTC", "2026-12-24T00:00:00Z", "2026-12-26T00:00:00Z 2026-12-27T00:00:00Z 2027-01-02T00:00:00Z"},
 		"until Sunday, by names":   {"0 0 * * wed,fri-Sun", "UTC", "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z 2026-12-26T00:00:00Z 2026-12-27T00:00:00Z 2026-12-30T00:00:00Z"},
@@ -55,7 +57,7 @@ func TestLine_Next(t *testing.T) {
 // Whoever mistypes a line reads which field is wrong, and what it may have.
 func TestLine_refused(t *testing.T) {
 	for line, want := range map[string]string{
-		"0 8 * *": "has 4", "@daily": "has 1", "x 8 * * *": `minute is 0 to 59`, "0 24 * * *": `hour is 0 to 23`, "0 0 0 * *": `day of the month is 1 to 31`,
+		"0 8 * *": "has 4", "@reboot": "@hourly, @daily", "@every 5m": "@hourly, @daily", "x 8 * * *": `minute is 0 to 59`, "0 24 * * *": `hour is 0 to 23`, "0 0 0 * *": `day of the month is 1 to 31`,
 		"0 0 1 13 *": `"13" can't`, "0 0 * * 8": `"8" can't`, "0 0 * * 5-9": "0 to 7", "0 0 * * 1-7/0": `"1-7/0" can't`, "*/99999999999999999999 * * * *": "minute",
 		", * * * *": "minute is 0 to 59", "0 0 30 2 *": "no such day",
 	} {

@@ -88,7 +88,11 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Sch
 	if err != nil {
 		return nil, false, 0, err
 	}
-	if err := feature.Schedules.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+	needed := feature.Schedules
+	if _, ok := nickname(v.Cron); ok {
+		needed = feature.CronNicknames
+	}
+	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, false, 0, err
 	}
 	agentID, req, err := v.request()

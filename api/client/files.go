@@ -15,6 +15,7 @@ type File struct {
 	TenantID  string    `json:"tenant_id"`
 	Name      string    `json:"name"`
 	MediaType string    `json:"media_type"`
+	Charset   string    `json:"charset,omitempty"` // of a text that isn't in UTF-8 or marked as UTF-16
 	Bytes     int64     `json:"bytes"`
 	SHA256    string    `json:"sha256"`     // in hexadecimal digits
 	ExpiresAt time.Time `json:"expires_at"` // moves with each use

@@ -270,6 +270,9 @@ func merged(n *yaml.Node, depth int) ([]*yaml.Node, error) {
 	return own, nil
 }
 
+// zeroPadded matches postal codes and the like, which YAML reads as octal numbers or without their zeros.
+var zeroPadded = regexp.MustCompile(`^[-+]?0[0-9_]`)
+
 func (w *writer) scalar(n *yaml.Node, t reflect.Type) error {
 	tag := n.ShortTag()
 	switch {
@@ -281,6 +284,12 @@ func (w *writer) scalar(n *yaml.Node, t reflect.Type) error {
 		w.Write(rawjson.Quote(n.Value))
 	case (tag == "!!int" || tag == "!!float") && json.Valid([]byte(n.Value)):
 		w.WriteString(n.Value)
+	case (tag == "!!int" || tag == "!!float") && n.Style&yaml.TaggedStyle == 0 && zeroPadded.MatchString(n.Value):
+		decimal, err := strconv.ParseInt(n.Value, 10, 64)
+		if err != nil || t == nil || t.Kind() < reflect.Int || t.Kind() > reflect.Float64 {
+			return fmt.Errorf("line %d: %s begins with 0; put a text in quotes, or leave the zeros out of a number", n.Line, n.Value)
+		}
+		w.WriteString(strconv.FormatInt(decimal, 10))
 	default:
 		var v any
 		if err := n.Decode(&v); err != nil {

@@ -1,0 +1,45 @@
+package file_test
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/nexixai/agentos/agent/file"
+)
+
+// TestCharset checks which uploads count as texts in a legacy charset, and what a model reads.
+func TestCharset(t *testing.T) {
+	for _, c := range []struct{ content, declared, name, want string }{
+		{"Gr\xf6\xdfe;12 \x80\r\n", "", "prices.csv", "text/csv windows-1252 Größe;12 €\r\n"},
+		{"gr\xfcn", "application/vnd.ms-excel", "prices.csv", "text/csv windows-1252 grün"},
+		{"gr\xfcn", "text/plain; charset=ISO-8859-1", "notes", "text/plain windows-1252 grün"},
+		{"\xe4\xe0", "text/plain; charset=windows-1251", "notes", "text/plain windows-1251 да"},
+		{"\x93\xfa\x96\x7b", "text/csv; charset=Shift_JIS", "a", "text/csv shift_jis 日本"},
+		{"\xe5\x65\x2c\x67", "text/plain; charset=utf-16le", "a", "text/plain utf-16le 日本"},
+		{"grün", "text/plain; charset=ISO-8859-1", "notes", ""}, // UTF-8, whatever a library declares
+		{"\xef\xbb\xbfgrün", "text/plain; charset=koi8-r", "notes", ""},
+		{"gr\xfcn", "text/plain; charset=utf-8", "notes", ""},
+		{"gr\xfcn", "text/plain; charset=martian", "notes", ""},
+		{"gr\xfcn", "", "notes.bin", ""},
+		{"PK\x03\x04\xfc", "", "prices.csv", ""},
+		{"%PDF-\xfc", "", "notes.txt", ""},
+	} {
+		mediaType, charset, text := file.Text(c.content, c.declared, c.name)
+		if got := strings.TrimLeft(mediaType+" "+charset+" "+text, " "); got != c.want {
+			t.Errorf("%q, declared as %q and called %q, is %q, want %q", c.content, c.declared, c.name, got, c.want)
+		}
+	}
+}
+
+// FuzzCharset checks that policy and models get valid UTF-8 from any text.
+func FuzzCharset(f *testing.F) {
+	for _, charset := range []string{"latin1", "shift_jis", "utf-16be", "iso-2022-jp", "gb18030"} {
+		f.Add("a\x81\xfc\x1b$B\xd8", "text/plain; charset="+charset)
+	}
+	f.Fuzz(func(t *testing.T, content, declared string) {
+		if _, charset, text := file.Text(content, declared, "a.txt"); !utf8.ValidString(text) {
+			t.Errorf("%q in %s becomes %q", content, charset, text)
+		}
+	})
+}
