@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -21,6 +22,10 @@ type Tokens interface {
 	// Granted returns what the rule by which auth was accepted gives now: nothing if it is gone.
 	Granted(auth *Auth) []Scope
 }
+
+// ErrTokenExpired is the cause of the error for a token that was valid once. Sending one is no guess,
+// and its owner has to learn that it needs renewing, whatever others at the same address have sent.
+var ErrTokenExpired = errors.New("it has expired")
 
 // Rights are what an issuer's rule gives.
 type Rights struct {
@@ -67,7 +72,7 @@ func (d *Directory) authenticateToken(ctx context.Context, token string, src Sou
 	if err == nil {
 		return d.admit(ctx, auth, src)
 	}
-	if fault.Is(err, fault.Unauthorized) {
+	if fault.Is(err, fault.Unauthorized) && !errors.Is(err, ErrTokenExpired) {
 		if wait := d.failed.wait(src.IP, ""); wait > 0 {
 			return nil, tooMany(wait)
 		}

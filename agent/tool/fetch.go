@@ -172,5 +172,6 @@ func unreachable(ctx context.Context, host string, err error) error {
 	}](err); ok && timeout.Timeout() {
 		return fault.New(fault.Timeout, "%.200s did not answer in time.", host).Because(err)
 	}
-	return fault.New(fault.Unavailable, "%.200s could not be reached.", host).With("service", host).Because(err)
+	return fault.New(fault.Unavailable, "%.200s could not be reached%s.", host, safehttp.CertificateTrouble(err)).
+		With("service", host).Because(err)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
@@ -120,8 +121,7 @@ func webhookOutput(ctx context.Context, host string, response *http.Response) (j
 	status := response.StatusCode
 	switch {
 	case status == http.StatusTooManyRequests:
-		after, _ := strconv.Atoi(response.Header.Get("Retry-After"))
-		return nil, fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(time.Duration(max(after, 0)) * time.Second)
+		return nil, fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(response.Header))
 	case status == http.StatusRequestTimeout || status == http.StatusGatewayTimeout:
 		return nil, fault.New(fault.Timeout, "%.200s timed out by itself.", host).With("status", status)
 	case status >= 500:

@@ -253,6 +253,8 @@ type recordArgs struct {
 	Entry entry `json:"entry"`
 	// Attempt is nil if there was none: the delivery has ended long ago, or its webhook is gone.
 	Attempt *Attempt `json:"attempt"`
+	// RetryAfter is how long the receiver has asked to wait.
+	RetryAfter time.Duration `json:"retry_after,omitempty"`
 }
 
 // evalRecord records an attempt and decides what follows. It does nothing if the delivery has gone on since.
@@ -288,7 +290,7 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 	case d.Tries > len(pauses):
 		d.Status, why = Failed, fmt.Sprintf("A delivery failed %d times.", d.Tries)
 	default:
-		next = tx.Now().Add(pauses[d.Tries-1])
+		next = tx.Now().Add(max(pauses[d.Tries-1], a.RetryAfter))
 	}
 	var change int64
 	if d.Status != Pending {

@@ -6,11 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 )
@@ -41,7 +44,12 @@ func (s *Service) pass(ctx context.Context) (time.Duration, error) {
 	for _, e := range s.task.Started() {
 		add(e)
 	}
+	wait := leader.Idle
 	due, err := s.task.Due(ctx, atOnce-total, func(e leader.Entry) bool {
+		if left := s.held.left(lane(e)); left > 0 {
+			wait = min(wait, left)
+			return false
+		}
 		busy := tenants[e.TenantID]
 		if busy > 0 && (total >= atOnce/2 || busy >= perTenant || webhooks[lane(e)] >= perWebhook) {
 			return false
@@ -53,7 +61,7 @@ func (s *Service) pass(ctx context.Context) (time.Duration, error) {
 		webhookID, eventID, _ := strings.Cut(e.ID, "/")
 		s.task.Go(e.Key, func() error { return s.deliver(ctx, entry{e.Key, e.TenantID, webhookID, eventID}) })
 	}
-	return leader.Idle, err
+	return wait, err
 }
 
 // deliver makes one attempt and records it, or removes what has been in the log for long enough.
@@ -74,7 +82,8 @@ func (s *Service) deliver(ctx context.Context, e entry) error {
 	}
 	args := recordArgs{Entry: e}
 	if err == nil && d.Status == Pending && d.due(e.TenantID) == e.Key {
-		args.Attempt = s.attempt(ctx, w, d)
+		args.Attempt, args.RetryAfter = s.attempt(ctx, w, d)
+		s.held.hold(e.TenantID+"/"+e.WebhookID, args.RetryAfter)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err() // the next leader tries again
@@ -86,29 +95,33 @@ func (s *Service) deliver(ctx context.Context, e entry) error {
 	return err
 }
 
-// attempt sends one request.
-func (s *Service) attempt(ctx context.Context, w *stored, d *storedDelivery) *Attempt {
+// attempt sends one request. It also returns how long the receiver asks to wait for the next.
+func (s *Service) attempt(ctx context.Context, w *stored, d *storedDelivery) (*Attempt, time.Duration) {
 	began := time.Now()
 	a := &Attempt{At: began.UTC()}
-	var err error
-	a.StatusCode, err = s.post(ctx, w, d)
+	resp, err := s.post(ctx, w, d)
 	a.DurationMS = time.Since(began).Milliseconds()
-	switch {
-	case err != nil:
+	if err != nil {
 		a.Error = fault.Of(err).Message
+		return a, 0
+	}
+	switch a.StatusCode = resp.StatusCode; {
 	case a.StatusCode/100 == 3:
 		a.Error = "The address redirects, which isn't followed."
+	case a.StatusCode >= 400:
+		return a, safehttp.RetryAfter(resp.Header)
 	}
-	return a
+	return a, 0
 }
 
-func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (status int, err error) {
+// post returns the response with its body closed.
+func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http.Response, error) {
 	if s.o.Seal == nil {
-		return 0, fault.New(fault.Unavailable, "The leading node has no seal key to read the webhook's secret with.")
+		return nil, fault.New(fault.Unavailable, "The leading node has no seal key to read the webhook's secret with.")
 	}
 	key, err := s.o.Seal.Open(purpose(w.TenantID, w.ID), w.Sealed)
 	if err != nil {
-		return 0, fault.New(fault.Unavailable, "The webhook's secret can't be read; delete the webhook and create it again.").Because(err)
+		return nil, fault.New(fault.Unavailable, "The webhook's secret can't be read; delete the webhook and create it again.").Because(err)
 	}
 	body, err := json.Marshal(struct {
 		Type      string    `json:"type"`
@@ -116,13 +129,13 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (statu
 		Data      Data      `json:"data"`
 	}{d.Type, d.Timestamp, d.Data})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerIn)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if err != nil {
-		return 0, fault.New(fault.InvalidRequest, "The address can't be used.").Because(err)
+		return nil, fault.New(fault.InvalidRequest, "The address can't be used.").Because(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "agentos-webhook")
@@ -130,14 +143,40 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (statu
 	resp, err := s.o.Client.Do(req)
 	if err != nil {
 		if _, ok := errors.AsType[*fault.Error](err); ok {
-			return 0, err
+			return nil, err
 		}
 		if ctx.Err() != nil {
-			return 0, fault.New(fault.Timeout, "%s didn't answer within %v.", req.URL.Host, answerIn)
+			return nil, fault.New(fault.Timeout, "%s didn't answer within %v.", req.URL.Host, answerIn)
 		}
-		return 0, fault.New(fault.Unavailable, "%s can't be reached.", req.URL.Host).Because(err)
+		return nil, fault.New(fault.Unavailable, "%s can't be reached%s.", req.URL.Host, safehttp.CertificateTrouble(err)).Because(err)
 	}
 	defer resp.Body.Close()
 	_, _ = io.CopyN(io.Discard, resp.Body, 4096) // so that the connection can be used again
-	return resp.StatusCode, nil
+	return resp, nil
+}
+
+// holds says until when webhooks have asked for no requests, by lane. Only the leader knows them;
+// the delivery that got the response has the time in the store.
+type holds struct {
+	mu    sync.Mutex
+	until map[string]time.Time
+}
+
+func (h *holds) hold(lane string, wait time.Duration) {
+	if wait <= 0 {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.until, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	if h.until == nil {
+		h.until = map[string]time.Time{}
+	}
+	h.until[lane] = time.Now().Add(wait)
+}
+
+func (h *holds) left(lane string) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Until(h.until[lane])
 }

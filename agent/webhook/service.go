@@ -49,6 +49,7 @@ type Service struct {
 	records tenancy.Records[stored]
 	task    *leader.Task
 	sent    totals
+	held    holds
 }
 
 // New returns a Service, which must be closed. It must be called before the store starts.

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type receiver struct {
 	mu     sync.Mutex
 	answer func(n int) (int, error)
+	header http.Header // of every response
 	got    []*http.Request
 	bodies []string
 	at     []time.Time
@@ -46,7 +47,7 @@ func (r *receiver) Do(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &http.Response{StatusCode: status, Body: io.NopCloser(bytes.NewReader(nil))}, nil
+	return &http.Response{StatusCode: status, Header: r.header, Body: io.NopCloser(bytes.NewReader(nil))}, nil
 }
 
 func (*receiver) Reach(context.Context, *url.URL) error { return nil }

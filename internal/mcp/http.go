@@ -7,14 +7,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"sync/atomic"
-	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/safehttp"
 )
 
 // Doer makes HTTP requests.
@@ -64,8 +63,7 @@ func refusal(host string, resp *http.Response) error {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return fault.New(fault.InvalidRequest, "%.200s refuses the credentials with status %d.", host, status).With("status", status)
 	case status == http.StatusTooManyRequests:
-		after, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
-		return fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(time.Duration(max(after, 0)) * time.Second)
+		return fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(resp.Header))
 	case status >= 500:
 		return fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host).With("status", status)
 	}
@@ -134,7 +132,8 @@ func (s *Session) explain(ctx context.Context, err error, what string) error {
 		return fault.New(fault.Timeout, "%.200s did not answer in time.", s.host).Because(err)
 	}
 	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-		return fault.New(fault.Unavailable, "%.200s could not be reached.", s.host).With("service", s.host).Because(err)
+		return fault.New(fault.Unavailable, "%.200s could not be reached%s.", s.host, safehttp.CertificateTrouble(err)).
+			With("service", s.host).Because(err)
 	}
 	return fault.New(fault.Unavailable, "%.200s could not %s: it broke off, or doesn't speak the protocol.", s.host, what).With("service", s.host).Because(err)
 }

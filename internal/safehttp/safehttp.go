@@ -1,15 +1,13 @@
 // Package safehttp makes HTTP requests to addresses that untrusted parties have supplied. It connects only to public
-// addresses, and to private networks that the operator allows. It checks the address that is actually dialled, not the name. It uses no proxy, follows few redirects
-// under the same rule, and limits the time and size of every response.
+// addresses, and to private networks that the operator allows. It checks the address that is actually
+// dialled, not the name, follows few redirects under the same rule, and limits the time and size of
+// every response. A Policy holds the proxy and the authorities, also for the operator's own addresses.
 //
-// Requests to configured backends and to peers do not use it. It imports internal/fault.
+// Requests to model backends and to peers do not use it.
 package safehttp
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"maps"
@@ -48,8 +46,9 @@ type Options struct {
 	// Private lets the host that a request names be in any private network, for addresses that the operator has chosen. Those of metadata
 	// services stay refused, as do other hosts to which it redirects.
 	Private bool
-	// RootCAs are the authorities whose certificates count; nil means those of the system.
-	RootCAs *x509.CertPool
+	// Policy names the proxy and the authorities, and Proxy says whether and how the proxy is used.
+	Policy Policy
+	Proxy  ProxyMode
 	// Resolver looks up names; nil means that of the system. What it answers is checked in any case.
 	Resolver *net.Resolver
 }
@@ -72,8 +71,10 @@ func New(o Options) *Client {
 	if o.MaxRedirects == 0 {
 		o.MaxRedirects = DefaultMaxRedirects
 	}
+	all := &transports{o: &o, named: o.transport(true), others: o.transport(false), proxied: o.Policy.Transport()}
+	all.proxied.ResponseHeaderTimeout = o.Timeout
 	return &Client{max: o.MaxBody, permit: o.permit, http: &http.Client{
-		Transport: &transports{named: o.transport(true), others: o.transport(false)}, Timeout: o.Timeout,
+		Transport: all, Timeout: o.Timeout,
 		CheckRedirect: func(req *http.Request, via []*http.Request) error {
 			if o.MaxRedirects < 0 {
 				return http.ErrUseLastResponse
@@ -103,23 +104,18 @@ func (o *Options) transport(privately bool) *http.Transport {
 			return o.permit(network, address, privately)
 		},
 	}
-	return &http.Transport{
-		Proxy:                  nil, // a proxy would connect on our behalf, by its own rules
-		DialContext:            dialer.DialContext,
-		ForceAttemptHTTP2:      true,
-		TLSClientConfig:        &tls.Config{RootCAs: o.RootCAs, MinVersion: tls.VersionTLS12},
-		TLSHandshakeTimeout:    10 * time.Second,
-		ResponseHeaderTimeout:  o.Timeout,
-		MaxResponseHeaderBytes: 64 << 10,
-		MaxIdleConnsPerHost:    2,
-		MaxIdleConns:           32,
-		IdleConnTimeout:        30 * time.Second,
-	}
+	t := o.Policy.Transport()
+	t.Proxy, t.DialContext = nil, dialer.DialContext // see viaProxy
+	t.ForceAttemptHTTP2, t.ResponseHeaderTimeout = true, o.Timeout
+	return t
 }
 
 // transports sends requests to the host that the caller named by one transport, and redirected ones to other hosts by another: they
 // must not share connections, since only the first may reach private networks.
-type transports struct{ named, others *http.Transport }
+type transports struct {
+	o                      *Options
+	named, others, proxied *http.Transport
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t *transports) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -127,7 +123,11 @@ func (t *transports) RoundTrip(req *http.Request) (*http.Response, error) {
 	for first.Response != nil && first.Response.Request != nil {
 		first = first.Response.Request
 	}
-	if first.URL.Host != req.URL.Host {
+	named := first.URL.Host == req.URL.Host
+	if resp, err := t.viaProxy(req, named); resp != nil || err != nil {
+		return resp, err
+	}
+	if !named {
 		return t.others.RoundTrip(req)
 	}
 	return t.named.RoundTrip(req)
@@ -137,12 +137,13 @@ func (t *transports) RoundTrip(req *http.Request) (*http.Response, error) {
 func (t *transports) CloseIdleConnections() {
 	t.named.CloseIdleConnections()
 	t.others.CloseIdleConnections()
+	t.proxied.CloseIdleConnections()
 }
 
 // Reach returns the error with which a request to a URL would be refused because of the address of its host. It sends nothing, so it
 // returns nil for names, except localhost.
 func (c *Client) Reach(_ context.Context, target *url.URL) error {
-	host, port := target.Hostname(), cmp.Or(target.Port(), map[string]string{"http": "80", "https": "443"}[target.Scheme])
+	host, port := target.Hostname(), portOf(target)
 	if strings.EqualFold(host, "localhost") {
 		host = "127.0.0.1"
 	}

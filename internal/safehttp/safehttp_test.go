@@ -63,16 +63,19 @@ func get(t *testing.T, c *safehttp.Client, url string) (*http.Response, error) {
 }
 
 // loopback answers every question for a name with 127.0.0.1, and asks no server for that.
-func loopback() *net.Resolver {
+func loopback() *net.Resolver { return resolving([4]byte{127, 0, 0, 1}) }
+
+// resolving is like loopback for any address.
+func resolving(ip [4]byte) *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
-		go answer(theirs)
+		go answer(theirs, ip)
 		return ours, nil
 	}}
 }
 
 // answer answers one DNS question over a stream, as RFC 1035 describes it.
-func answer(conn net.Conn) {
+func answer(conn net.Conn, ip [4]byte) {
 	defer conn.Close()
 	var size uint16
 	if binary.Read(conn, binary.BigEndian, &size) != nil {
@@ -88,7 +91,7 @@ func answer(conn net.Conn) {
 	}
 	m.Response, m.Additionals = true, nil
 	if asked := m.Questions[0]; asked.Type == dnsmessage.TypeA {
-		m.Answers = []dnsmessage.Resource{{Header: dnsmessage.ResourceHeader{Name: asked.Name, Class: asked.Class, TTL: 1}, Body: &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1}}}}
+		m.Answers = []dnsmessage.Resource{{Header: dnsmessage.ResourceHeader{Name: asked.Name, Class: asked.Class, TTL: 1}, Body: &dnsmessage.AResource{A: ip}}}
 	}
 	reply, err := m.AppendPack(make([]byte, 2))
 	if err != nil {

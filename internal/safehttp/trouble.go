@@ -19,7 +19,10 @@ func Trouble(err error) string {
 	var invalid x509.CertificateInvalidError
 	var plain tls.RecordHeaderError
 	var slow net.Error
+	var step *net.OpError
 	switch {
+	case errors.As(err, &step) && step.Op == "proxyconnect":
+		return "the proxy can't be used"
 	case errors.As(err, &name):
 		return "its host name can't be resolved"
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -38,6 +41,17 @@ func Trouble(err error) string {
 		return "it doesn't answer in time"
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		return "the connection was closed"
+	}
+	return ""
+}
+
+// CertificateTrouble is Trouble for failures of TLS only, as a clause to append to a message. It
+// tells a tenant nothing about the network behind a name.
+func CertificateTrouble(err error) string {
+	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+	_, plain := errors.AsType[tls.RecordHeaderError](err)
+	if why := Trouble(err); why != "" && (unverified || plain || errors.Is(err, http.ErrSchemeMismatch)) {
+		return ": " + why
 	}
 	return ""
 }

@@ -47,7 +47,7 @@ func TestTrouble(t *testing.T) {
 		{strings.Replace(plain.URL, "http:", "https:", 1), "speak TLS", safehttp.Options{}},
 		{plain.URL + "/silent", "in time", safehttp.Options{Timeout: 50 * time.Millisecond}},
 		{secure.URL, "authority", safehttp.Options{}},
-		{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1), "another name", safehttp.Options{RootCAs: trusted}},
+		{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1), "another name", safehttp.Options{Policy: safehttp.Policy{RootCAs: trusted}}},
 	} {
 		c.options.Private = true
 		client := safehttp.New(c.options)

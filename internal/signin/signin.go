@@ -82,6 +82,11 @@ func Discover(ctx context.Context, o Options) (*Provider, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Left to itself, the library repeats every refused request with the other style, by when a code
+	// may be spent.
+	if endpoints.AuthStyle = oauth2.AuthStyleInHeader; o.ClientSecret == "" {
+		endpoints.AuthStyle = oauth2.AuthStyleInParams
+	}
 	return &Provider{http: o.HTTP, config: oauth2.Config{ClientID: o.ClientID, ClientSecret: o.ClientSecret, Scopes: o.Scopes, Endpoint: endpoints}}, nil
 }
 
@@ -124,9 +129,10 @@ func (p *Provider) Finish(ctx context.Context, a Attempt, back url.Values) (*Ses
 	if reason := back.Get("error"); reason != "" {
 		return nil, &Refusal{reason, back.Get("error_description")}
 	}
-	config := p.config
-	config.RedirectURL = a.Redirect
-	token, err := config.Exchange(p.with(ctx), back.Get("code"), oauth2.VerifierOption(a.Verifier))
+	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) {
+		config.RedirectURL = a.Redirect
+		return config.Exchange(p.with(ctx), back.Get("code"), oauth2.VerifierOption(a.Verifier))
+	})
 	if err != nil {
 		return nil, explain(err)
 	}
@@ -149,7 +155,7 @@ func (p *Provider) Device(ctx context.Context, show func(address, code string)) 
 		return nil, explain(err)
 	}
 	show(asked.VerificationURI, asked.UserCode)
-	token, err := p.config.DeviceAccessToken(ctx, asked)
+	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) { return config.DeviceAccessToken(ctx, asked) })
 	if err != nil {
 		return nil, explain(err)
 	}
@@ -162,12 +168,27 @@ func (p *Provider) Renew(ctx context.Context, s *Session) (*Session, error) {
 	if s.Refresh == "" {
 		return nil, errors.New("the sign-in has ended")
 	}
-	token, err := p.config.TokenSource(p.with(ctx), &oauth2.Token{RefreshToken: s.Refresh}).Token()
+	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) {
+		return config.TokenSource(p.with(ctx), &oauth2.Token{RefreshToken: s.Refresh}).Token()
+	})
 	if err != nil {
 		return nil, explain(err)
 	}
 	next, _, err := session(token)
 	return next, err
+}
+
+// request asks the token endpoint. If that doesn't recognise a client with a secret in the header,
+// it gets the secret in the form.
+func (p *Provider) request(ask func(oauth2.Config) (*oauth2.Token, error)) (*oauth2.Token, error) {
+	config := p.config
+	token, err := ask(config)
+	refused, ok := errors.AsType[*oauth2.RetrieveError](err)
+	if !ok || config.ClientSecret == "" || refused.ErrorCode == "invalid_grant" || refused.ErrorCode == "access_denied" {
+		return token, err
+	}
+	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
+	return ask(config)
 }
 
 func (p *Provider) with(ctx context.Context) context.Context {
@@ -196,8 +217,8 @@ func session(token *oauth2.Token) (s *Session, nonce string, err error) {
 // Connect Core 1.0, section 3.1.3.7), and proves nothing until a node has checked it.
 func ParseIDToken(token string) (ends time.Time, nonce string, err error) {
 	var claims struct {
-		Expires int64  `json:"exp"`
-		Nonce   string `json:"nonce"`
+		Expires float64 `json:"exp"`
+		Nonce   string  `json:"nonce"`
 	}
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
@@ -207,8 +228,8 @@ func ParseIDToken(token string) (ends time.Time, nonce string, err error) {
 	if err == nil {
 		err = json.Unmarshal(raw, &claims)
 	}
-	if err != nil || claims.Expires <= 0 {
+	if err != nil || claims.Expires < 1 || claims.Expires > 1<<37 {
 		return ends, "", errors.New("the issuer's ID token can't be read")
 	}
-	return time.Unix(claims.Expires, 0).UTC(), claims.Nonce, nil
+	return time.Unix(int64(claims.Expires), 0).UTC(), claims.Nonce, nil
 }

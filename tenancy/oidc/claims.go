@@ -56,6 +56,9 @@ func (c claims) texts(name string) (all []string) {
 			if v != "" {
 				all = append(all, v)
 			}
+			if words := strings.Fields(v); len(words) > 1 && (name == "scope" || name == "scp") { // RFC 8693, 4.2
+				all = append(all, words...)
+			}
 		case json.Number:
 			all = append(all, v.String())
 		case bool:
@@ -63,6 +66,14 @@ func (c claims) texts(name string) (all []string) {
 		}
 	}
 	return all
+}
+
+// audiences returns whom a token is for. Cognito's access tokens name only their client.
+func (c claims) audiences() []string {
+	if c["aud"] == nil && c.text("token_use") == "access" {
+		return c.texts("client_id")
+	}
+	return c.texts("aud")
 }
 
 // text returns the value of a claim that is a text or a number, or "".

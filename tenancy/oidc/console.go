@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/signin"
 )
 
@@ -36,7 +37,7 @@ func (s *Issuers) Provider(ctx context.Context, issuerID string) (*signin.Provid
 		if p := o.provider.Load(); p != nil && time.Since(p.readAt) < refreshEvery {
 			return p.Provider, nil
 		}
-		p, err := o.discoverProvider(ctx)
+		p, err := o.discoverProvider(ctx, s.o.Outbound)
 		if err != nil {
 			return nil, err
 		}
@@ -47,8 +48,8 @@ func (s *Issuers) Provider(ctx context.Context, issuerID string) (*signin.Provid
 }
 
 // discoverProvider asks the issuer where it signs people in. It is reached by the same rules as for its keys.
-func (o *opened) discoverProvider(ctx context.Context) (*signin.Provider, error) {
-	from, err := newSource(o.Issuer)
+func (o *opened) discoverProvider(ctx context.Context, policy safehttp.Policy) (*signin.Provider, error) {
+	from, err := newSource(o.Issuer, policy)
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func (s *Issuers) Explain(ctx context.Context, token string) *Explanation {
 		if fault.Is(err, fault.Unavailable) && len(e.Warnings) > 0 { // they are the reason
 			e.Reason, e.Warnings = strings.Join(e.Warnings, " "), nil
 		}
-		if cause := errors.Unwrap(err); cause != nil && fault.Is(err, fault.Unauthorized) {
+		if cause := errors.Unwrap(err); cause != nil && cause != tenancy.ErrTokenExpired && fault.Is(err, fault.Unauthorized) {
 			e.Reason = "The token isn't valid here: " + cause.Error() + "."
 		}
 		return e

@@ -93,7 +93,7 @@ func (i *Issuer) validate(by *tenancy.Auth) error {
 		return err
 	}
 	if i.KeysURL != "" {
-		if err := checkURL("issuer.keys_url", i.KeysURL); err != nil {
+		if err := checkKeysURL("issuer.keys_url", i.KeysURL); err != nil {
 			return err
 		}
 	}
@@ -144,6 +144,14 @@ func checkURL(field, text string) error {
 		return fault.Invalid(field, "The URL has a user, a query or a part after #; leave that out.")
 	}
 	return nil
+}
+
+// checkKeysURL is checkURL for the address of a key set, which may have a query.
+func checkKeysURL(field, text string) error {
+	if address, query, _ := strings.Cut(text, "?"); len(text) <= maxText && !strings.Contains(query, "#") {
+		text = address
+	}
+	return checkURL(field, text)
 }
 
 func loopback(host string) bool {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
 	"github.com/nexixai/agentos/tenancy"
@@ -24,6 +25,8 @@ import (
 type Options struct {
 	Store    storage.Store
 	Commands *Commands
+	// Outbound names the proxy, and the authorities for issuers without their own.
+	Outbound safehttp.Policy
 	Logger   *zap.Logger
 }
 
@@ -116,7 +119,7 @@ func (s *Issuers) use(stored cache.Records) {
 
 // follow begins to fetch an issuer's keys.
 func (s *Issuers) follow(o *opened) error {
-	from, err := newSource(o.Issuer)
+	from, err := newSource(o.Issuer, s.o.Outbound)
 	if err != nil {
 		return err
 	}

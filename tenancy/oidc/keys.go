@@ -57,13 +57,21 @@ func (k *keySet) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause := refreshEvery
 		if keys, err := k.refresh(ctx); err != nil {
-			pause = askAgain
+			pause = pauseAfter(err)
 		} else if err := k.keep(ctx, keys); err != nil && ctx.Err() == nil {
 			k.log.Warn("an issuer's keys can't be kept for nodes that start while it is down", zap.Error(err))
 			pause = askAgain
 		}
 		retry.Wait(ctx, k.wanted, pause)
 	}
+}
+
+// pauseAfter returns the least time until the next fetch, after one that has ended with err.
+func pauseAfter(err error) time.Duration {
+	if f := fault.Of(err); f != nil {
+		return max(askAgain, f.RetryAfter)
+	}
+	return askAgain
 }
 
 // end releases those who wait for keys.
@@ -136,7 +144,12 @@ func (k *keySet) look(keyID string, wait bool) (_ *jose.JSONWebKey, coming chan 
 	if key, known := k.keys[keyID]; known && k.valid() {
 		return &key, nil, nil
 	}
-	if wait && k.coming == nil && !k.ended && time.Since(k.asked) >= askAgain {
+	if keyID == "" && len(k.keys) == 1 && k.valid() { // OpenID Connect Core 1.0, section 10.1
+		for _, key := range k.keys {
+			return &key, nil, nil
+		}
+	}
+	if wait && k.coming == nil && !k.ended && time.Since(k.asked) >= pauseAfter(k.err) {
 		k.coming = make(chan struct{})
 		k.wanted <- struct{}{} // there is room: whoever sends sets coming, and the fetch that unsets it has taken this back
 	}

@@ -46,12 +46,15 @@ type document struct {
 	KeysURL string `json:"jwks_uri"`
 }
 
-func newSource(i *Issuer) (*source, error) {
+func newSource(i *Issuer, policy safehttp.Policy) (*source, error) {
 	roots, err := i.authorities()
 	if err != nil {
 		return nil, err
 	}
-	o := safehttp.Options{Timeout: fetchTimeout, MaxBody: maxDocument, MaxRedirects: -1, RootCAs: roots}
+	policy.RootCAs = cmp.Or(roots, policy.RootCAs)
+	o := safehttp.Options{
+		Timeout: fetchTimeout, MaxBody: maxDocument, MaxRedirects: -1, Policy: policy, Proxy: safehttp.ProxyByName,
+	}
 	s := &source{issuer: i, public: safehttp.New(o)}
 	o.Private = true
 	s.named = safehttp.New(o)
@@ -141,6 +144,9 @@ func (s *source) get(ctx context.Context, address string) ([]byte, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
+	if wait := safehttp.RetryAfter(resp.Header); wait > 0 && resp.StatusCode != http.StatusOK {
+		return nil, fault.New(fault.Unavailable, "the issuer answers with status %d", resp.StatusCode).After(wait)
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the issuer answers with status %d", resp.StatusCode)
 	}
@@ -173,7 +179,7 @@ func parseDocument(raw []byte, issuer string) (d document, err error) {
 	if d.Issuer != issuer {
 		return d, fmt.Errorf("it belongs to the issuer %.256q; the URL has to be the same, letter by letter", d.Issuer)
 	}
-	if err := checkURL("jwks_uri", d.KeysURL); err != nil {
+	if err := checkKeysURL("jwks_uri", d.KeysURL); err != nil {
 		return d, fmt.Errorf("jwks_uri: %w", err)
 	}
 	return d, nil

@@ -106,11 +106,17 @@ func (s *Issuers) verify(ctx context.Context, token string) (*verified, error) {
 // Kubernetes, may have the same URL.
 func (s *Issuers) judges(c claims) (some []*opened) {
 	for _, o := range *s.current.Load() {
-		if o.URL == c.text("iss") && slices.ContainsFunc(c.texts("aud"), func(a string) bool { return slices.Contains(o.Audiences, a) }) {
+		if o.issued(c) && slices.ContainsFunc(c.audiences(), func(a string) bool { return slices.Contains(o.Audiences, a) }) {
 			some = append(some, o)
 		}
 	}
 	return some
+}
+
+// issued reports whether a token names the issuer. Some of Google's tokens leave the scheme out.
+func (i *Issuer) issued(c claims) bool {
+	_, bare, _ := strings.Cut(i.URL, "://")
+	return c.text("iss") == i.URL || c.text("iss") == bare
 }
 
 // parseToken decodes a token. Its claims prove nothing yet.
@@ -148,7 +154,7 @@ func checkTimes(c claims, now time.Time) (ends time.Time, err error) {
 		return ends, unaccepted(errors.New("it doesn't say when it expires"))
 	}
 	if !now.Before(ends.Add(tolerance)) {
-		return ends, fault.New(fault.Unauthorized, "The token has expired; sign in again.")
+		return ends, fault.New(fault.Unauthorized, "The token has expired; sign in again.").Because(tenancy.ErrTokenExpired)
 	}
 	for _, name := range []string{"nbf", "iat"} {
 		if from, ok := c.time(name); ok && now.Add(tolerance).Before(from) {

@@ -27,7 +27,7 @@ type world struct {
 	damage  storage.Call[string, struct{}]
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T, changes ...func(*oidc.Options)) *world {
 	t.Helper()
 	reg := storage.NewRegistry()
 	cmds, commands := tenancy.Define(reg), oidc.Define(reg)
@@ -36,7 +36,11 @@ func newWorld(t *testing.T) *world {
 		tx.Set(key, []byte("{"))
 		return none, nil
 	})
-	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: commands})
+	o := oidc.Options{Store: w.store, Commands: commands}
+	for _, change := range changes {
+		change(&o)
+	}
+	w.issuers = oidc.New(o)
 	w.dir = tenancy.New(tenancy.Options{Store: w.store, Commands: cmds, Tokens: w.issuers})
 	w.store.Start()
 	t.Cleanup(func() {

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +34,8 @@ type Issuer struct {
 	down   bool
 	asked  map[string]int
 	grants map[string]grant // by their codes, refresh tokens and device codes
+
+	refused atomic.Int64
 }
 
 // grant is what somebody has agreed to.

@@ -66,7 +66,10 @@ func (i *Issuer) Approve(person string) (n int) {
 
 // token exchanges a code, a device code or a refresh token, each of which counts once.
 func (i *Issuer) token(w http.ResponseWriter, r *http.Request) {
-	refuse := func(reason string) { answer(w, http.StatusBadRequest, map[string]string{"error": reason}) }
+	refuse := func(reason string) {
+		i.refused.Add(1)
+		answer(w, http.StatusBadRequest, map[string]string{"error": reason})
+	}
 	code := r.PostFormValue("code") + r.PostFormValue("device_code") + r.PostFormValue("refresh_token")
 	i.mu.Lock()
 	g, known := i.grants[code]
@@ -100,3 +103,6 @@ func (i *Issuer) token(w http.ResponseWriter, r *http.Request) {
 		"refresh_token": i.grant(grant{person: g.person, approved: true}),
 	})
 }
+
+// Refused returns how many requests for a token were refused.
+func (i *Issuer) Refused() int64 { return i.refused.Load() }

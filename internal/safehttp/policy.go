@@ -1,0 +1,59 @@
+package safehttp
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Policy is what all outbound requests of a node have in common. The zero value follows the
+// machine: its proxy variables and its certificate authorities.
+type Policy struct {
+	// Proxy returns the proxy for a request, or nil for a direct connection. A nil Proxy follows
+	// HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+	Proxy func(*http.Request) (*url.URL, error)
+	// RootCAs are the trusted authorities; nil means those of the system.
+	RootCAs *x509.CertPool
+}
+
+func (p Policy) proxy(req *http.Request) (*url.URL, error) {
+	if p.Proxy == nil {
+		return http.ProxyFromEnvironment(req)
+	}
+	return p.Proxy(req)
+}
+
+// Transport returns a transport for addresses that the operator has chosen. It checks no address.
+func (p Policy) Transport() *http.Transport {
+	return &http.Transport{
+		Proxy:                  p.proxy,
+		DialContext:            (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		TLSClientConfig:        &tls.Config{RootCAs: p.RootCAs, MinVersion: tls.VersionTLS12},
+		TLSHandshakeTimeout:    10 * time.Second,
+		MaxResponseHeaderBytes: 64 << 10,
+		MaxIdleConnsPerHost:    2,
+		MaxIdleConns:           32,
+		IdleConnTimeout:        30 * time.Second,
+	}
+}
+
+// MaxRetryAfter limits what RetryAfter returns, so that a wrong header can't stop a sender for good.
+const MaxRetryAfter = time.Hour
+
+// RetryAfter returns how long a response asks its client to wait, in seconds or until a date
+// (RFC 9110, section 10.2.3), or 0.
+func RetryAfter(h http.Header) time.Duration {
+	text := strings.TrimSpace(h.Get("Retry-After"))
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds > 0 {
+		return time.Duration(min(seconds, MaxRetryAfter.Seconds()) * float64(time.Second))
+	}
+	if at, err := http.ParseTime(text); err == nil {
+		return min(max(time.Until(at), 0), MaxRetryAfter)
+	}
+	return 0
+}

@@ -1,0 +1,67 @@
+package signin_test
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"testing"
+
+	"github.com/nexixai/agentos/internal/signin"
+)
+
+// TestFinish_strictProvider uses a provider that takes the client only from the form. A public client
+// has to get its code right at once, and a refusal has to keep its reason.
+func TestFinish_strictProvider(t *testing.T) {
+	for name, c := range map[string]struct {
+		secret, code, refusal string
+		requests              int
+	}{
+		"public client":   {code: "good", requests: 1},
+		"refused":         {code: "bad", refusal: "access_denied", requests: 1},
+		"secret in forms": {secret: "s", code: "good", requests: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var attempt signin.Attempt
+			requests := 0
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Type", "application/json")
+				if r.Method == http.MethodGet {
+					fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q}`, "http://"+r.Host)
+					return
+				}
+				claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":4102444800.5,"nonce":%q}`, attempt.Nonce))
+				switch requests++; {
+				case r.Header.Get("Authorization") != "" || r.PostFormValue("client_id") != "app":
+					w.WriteHeader(http.StatusUnauthorized)
+					fmt.Fprint(w, `{"error":"invalid_client"}`)
+				case r.PostFormValue("code") != "good":
+					w.WriteHeader(http.StatusBadRequest)
+					fmt.Fprint(w, `{"error":"access_denied"}`)
+				default:
+					fmt.Fprintf(w, `{"access_token":"a","id_token":"h.%s.s"}`, claims)
+				}
+			}))
+			defer server.Close()
+			p, err := signin.Discover(t.Context(), signin.Options{
+				Issuer: server.URL, ClientID: "app", ClientSecret: c.secret, HTTP: server.Client(),
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			attempt = p.Begin("http://127.0.0.1/")
+			s, err := p.Finish(t.Context(), attempt, url.Values{"state": {attempt.State}, "code": {c.code}})
+			refusal, _ := errors.AsType[*signin.Refusal](err)
+			switch {
+			case requests != c.requests:
+				t.Errorf("%d requests, want %d", requests, c.requests)
+			case c.refusal != "" && (refusal == nil || refusal.Code != c.refusal):
+				t.Errorf("got %v, want %s", err, c.refusal)
+			case c.refusal == "" && (err != nil || s.Ends.Unix() != 4102444800):
+				t.Errorf("got %+v, %v", s, err)
+			}
+		})
+	}
+}
