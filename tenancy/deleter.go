@@ -19,8 +19,14 @@ type DeleterOptions struct {
 	Commands *Commands
 	// EndRuns asks the runs of a tenant to end whose deletion began at since, and returns how many it still has to wait for.
 	EndRuns func(ctx context.Context, tenantID string, since time.Time) (left int, err error)
-	Logger  *zap.Logger
+	// AwaitsAudit, if set, reports whether a copy outside of the cluster still lacks a tenant's audit
+	// log up to a record. The deletion waits for it, at most MaxAuditWait.
+	AwaitsAudit func(tenantID string, sequence uint64) bool
+	Logger      *zap.Logger
 }
+
+// MaxAuditWait is how long a copy of the audit log can hold up a tenant's deletion.
+const MaxAuditWait = 7 * 24 * time.Hour
 
 // Deleter deletes tenants while its node is the leader. It goes on where a former leader has stopped.
 type Deleter struct {
@@ -76,6 +82,9 @@ func (d *Deleter) step(ctx context.Context, one *Deletion) error {
 		if left, err := d.o.EndRuns(ctx, one.TenantID, one.RequestedAt); err != nil || left > 0 {
 			return err
 		}
+		if waits, err := d.awaitsAudit(ctx, one); err != nil || waits {
+			return err
+		}
 		removed, _, err := d.o.Commands.removeTenant.Do(ctx, d.o.Store, "", one.TenantID)
 		if err != nil || removed == nil {
 			return err
@@ -97,6 +106,18 @@ func (d *Deleter) step(ctx context.Context, one *Deletion) error {
 	}
 	_, _, err = d.o.Commands.removeEntries.Do(ctx, d.o.Store, "", removeEntries{TenantID: one.TenantID})
 	return err
+}
+
+func (d *Deleter) awaitsAudit(ctx context.Context, one *Deletion) (bool, error) {
+	if d.o.AwaitsAudit == nil || time.Since(one.RequestedAt) > MaxAuditWait {
+		return false, nil
+	}
+	var head AuditHead
+	err := d.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) (err error) {
+		head, err = ReadAuditHead(s, one.TenantID)
+		return err
+	})
+	return err == nil && d.o.AwaitsAudit(one.TenantID, head.Sequence), err
 }
 
 // entries returns the keys that a removed tenant still has.

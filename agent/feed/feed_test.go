@@ -206,3 +206,23 @@ func TestFeed_off(t *testing.T) {
 		}
 	})
 }
+
+// A receiver that asks for a pause gets no request before it is over.
+func TestFeed_busy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		busy := &receiver{broken: &feed.Busy{Cause: errors.New("429"), Wait: time.Minute}}
+		w := newWorld(map[string]feed.Target{"busy": {Receiver: busy}})
+		w.store.Start()
+		defer w.close()
+		synctest.Wait()
+		w.mustEnd(t, "run_a")
+		time.Sleep(2 * time.Second)
+		busy.set(nil)
+		time.Sleep(57 * time.Second)
+		early := busy.told()
+		time.Sleep(5 * time.Second)
+		if len(early) != 0 || len(busy.told()) != 1 {
+			t.Errorf("within the minute: %v, after it: %v", early, busy.told())
+		}
+	})
+}

@@ -3,6 +3,7 @@ package feed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/metric"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 )
@@ -19,6 +21,8 @@ const (
 	maxBatch = 500
 	// gather is how long the leader waits for more, so that many runs are delivered by one request and deleted by one command.
 	gather = 500 * time.Millisecond
+	// maxBackoff limits the pause after failures. A bad run is recognised only at the next attempt.
+	maxBackoff = 15 * time.Second
 	// settling is how long a new cluster may take to agree on its store version.
 	settling = 2 * time.Second
 	// maxWait limits how long a timer is trusted: times refer to the wall clock, which may be changed.
@@ -32,6 +36,17 @@ type Receiver interface {
 	// Deliver takes over entries from the first one on. It returns how many of them are done, also beside an error; refused of these were given up,
 	// because they can never be delivered. The others are shown again after a pause. The error's text goes to the log, so it names no secret.
 	Deliver(ctx context.Context, entries []Entry) (done, refused int, err error)
+}
+
+// Busy is the error of a receiver that has asked for a pause.
+type Busy struct {
+	Cause error
+	Wait  time.Duration
+}
+
+// Error implements error.
+func (b *Busy) Error() string {
+	return fmt.Sprintf("%v, and asks to wait %v", b.Cause, b.Wait.Round(time.Second))
 }
 
 // Target is a receiver and how it is treated.
@@ -70,7 +85,7 @@ func New(o Options) *Service {
 		s.deliveries[name] = d
 		d.task = leader.Start(leader.Options{
 			Store: o.Store, Name: "feed_" + name, Pass: d.pass, Indexes: []leader.Index{index(name)}, Gather: gather,
-			Begin: func() { d.opened = false }, Logger: d.log,
+			Begin: func() { d.opened = false }, MaxBackoff: maxBackoff, Logger: d.log,
 		})
 	}
 	s.cleanup = leader.Start(leader.Options{Store: o.Store, Name: "feed_cleanup", Pass: s.forget, Logger: o.Logger})
@@ -151,6 +166,10 @@ func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
 	if err != nil && ctx.Err() == nil {
 		d.failures.Add(1)
 		err = errors.Join(err, d.trim(ctx))
+	}
+	if busy, ok := errors.AsType[*Busy](err); ok {
+		d.log.Warn("a receiver is busy", zap.Error(err))
+		retry.Wait(ctx, nil, busy.Wait)
 	}
 	return wait, err
 }

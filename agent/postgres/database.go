@@ -1,9 +1,11 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"sync"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/secret"
 )
 
@@ -82,6 +85,9 @@ func (d *database) connect(ctx context.Context) error {
 		return fmt.Errorf("the connection string can't be read: %w", err)
 	}
 	config, err := pgx.ParseConfig(url)
+	if file, ok := errors.AsType[*fs.PathError](err); ok {
+		return fmt.Errorf("a file that the connection string names can't be read: %w", file)
+	}
 	if err != nil { // the error may repeat the password
 		return errors.New("postgres-url-file gives no connection string such as postgres://USER:PASSWORD@HOST/DATABASE")
 	}
@@ -132,7 +138,10 @@ func explain(what string, err error) error {
 	if strings.Contains(err.Error(), "connection refused") {
 		return fmt.Errorf("%s: connection refused", what)
 	}
-	return fmt.Errorf("%s: the connection broke", what)
+	if why := safehttp.CertificateTrouble(err); why != "" {
+		return fmt.Errorf("%s%s; see sslmode and sslrootcert in the connection string", what, why)
+	}
+	return fmt.Errorf("%s: %s", what, cmp.Or(safehttp.Trouble(err), "the connection broke"))
 }
 
 // unfit reports whether an error is the fault of a row, which the database would refuse again: wrong data (class 22), a constraint (23), a limit (54), or
@@ -240,7 +249,11 @@ func (d *database) insertInto(ctx context.Context, tx pgx.Tx, t *table, rows []r
 	for c := range columns {
 		list := make([]*string, len(rows))
 		for i := range rows {
-			list[i] = rows[i].values[c]
+			if v := rows[i].values[c]; v != nil && strings.HasSuffix(t.columns[c], " json") {
+				list[i] = text(readableJSON(storable(*v)))
+			} else if v != nil {
+				list[i] = text(storable(*v))
+			}
 		}
 		columns[c] = list
 	}

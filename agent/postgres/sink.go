@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy/audit"
@@ -54,6 +56,8 @@ type Sink struct {
 	other      *database // a connection of its own, so that many runs don't hold up the audit log
 	task       *leader.Task
 	usageSince map[string]time.Time // from which day on usage has to be copied, by tenant
+
+	records, failures atomic.Int64 // of copying the audit log and usage
 
 	mu     sync.Mutex
 	copied map[string]uint64 // the last audit record that the database has, by tenant
@@ -145,6 +149,7 @@ func (s *Sink) eventRow(r *run.Run, raw []byte) row {
 func (s *Sink) copyRecords(ctx context.Context) (wait time.Duration, err error) {
 	positions, err := s.other.positions(ctx)
 	if err != nil {
+		s.failures.Add(1)
 		return 0, err
 	}
 	wait = copyEvery
@@ -158,6 +163,7 @@ func (s *Sink) copyRecords(ctx context.Context) (wait time.Duration, err error) 
 				err = cmp.Or(err, s.copyUsage(ctx, tenantID))
 			}
 			if err != nil { // if the database is at fault, the other tenants need not try
+				s.failures.Add(1)
 				_, away = s.other.positions(ctx)
 			}
 			return err
@@ -175,6 +181,22 @@ func (s *Sink) Copied(tenantID string) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.copied[tenantID]
+}
+
+// AwaitsAudit reports whether the database lacks a tenant's audit log up to a record. If so, it is
+// copied without the usual pause.
+func (s *Sink) AwaitsAudit(tenantID string, sequence uint64) bool {
+	if s.Copied(tenantID) >= sequence {
+		return false
+	}
+	s.task.Wake()
+	return true
+}
+
+// RecordStats returns how many audit records this node has copied, and how often copying them or the
+// usage has failed.
+func (s *Sink) RecordStats() metric.Delivery {
+	return metric.Delivery{Delivered: s.records.Load(), Failed: s.failures.Load()}
 }
 
 // copyAudit copies a part of a tenant's audit log after a position, and reports whether there may be
@@ -212,6 +234,7 @@ func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) 
 		if _, err := s.other.write(ctx, rows); err != nil {
 			return false, err
 		}
+		s.records.Add(int64(len(records)))
 	}
 	return true, nil
 }

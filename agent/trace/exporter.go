@@ -2,8 +2,8 @@ package trace
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +25,7 @@ import (
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/secret"
 )
 
@@ -53,6 +54,8 @@ type Options struct {
 	// Content adds what people, models and tools have said.
 	Content bool
 	Runs    Journals
+	// Outbound names the proxy and the trusted authorities.
+	Outbound safehttp.Policy
 	// Organization and Version describe the service.
 	Organization, Version string
 	Logger                *zap.Logger
@@ -75,15 +78,13 @@ func New(o Options) (*Exporter, error) {
 		return nil, errors.New("trace: the endpoint is no URL")
 	}
 	if !strings.HasSuffix(target.Path, "/v1/traces") {
+		target.Path = cmp.Or(target.Path, "/")
 		target = target.JoinPath("v1/traces")
 	}
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, MaxIdleConns: 2, IdleConnTimeout: time.Minute, TLSHandshakeTimeout: answerIn,
-		DialContext: (&net.Dialer{Timeout: answerIn}).DialContext, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}, MaxResponseHeaderBytes: maxAnswer,
-	}
+	transport := o.Outbound.Transport()
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Exporter{o: o, target: target, client: &http.Client{Transport: transport, Timeout: answerIn, CheckRedirect: noRedirects}}, nil
 }
@@ -93,6 +94,16 @@ func (e *Exporter) Close() { e.client.CloseIdleConnections() }
 
 // Deliver implements feed.Receiver.
 func (e *Exporter) Deliver(ctx context.Context, entries []feed.Entry) (done, refused int, err error) {
+	done, refused, err = e.deliver(ctx, entries)
+	if !errors.Is(err, errFailed) || len(entries)-done < 2 {
+		return done, refused, err
+	}
+	more, dropped, err := e.isolate(ctx, entries[done:])
+	return done + more, refused + dropped, err
+}
+
+// deliver sends entries in as few requests as their size allows.
+func (e *Exporter) deliver(ctx context.Context, entries []feed.Entry) (done, refused int, err error) {
 	var batch [][]*tracepb.Span // those of each run
 	size, lost := 0, 0
 	for i := range entries {
@@ -235,7 +246,7 @@ func (e *Exporter) unreachable(err error) error {
 	if strings.Contains(cause.Error(), "malformed HTTP") {
 		return fmt.Errorf("%s doesn't speak HTTP/1.1; a collector's port for OTLP over HTTP is usually 4318, and 4317 that for gRPC", e.target.Host)
 	}
-	return fmt.Errorf("the collector at %s can't be reached: %w", e.target.Host, cause)
+	return fmt.Errorf("the collector at %s can't be reached%s: %w", e.target.Host, safehttp.CertificateTrouble(err), cause)
 }
 
 // checkAnswer returns what is wrong with an answer, or nil.
@@ -251,8 +262,14 @@ func (e *Exporter) checkAnswer(resp *http.Response) error {
 		return fmt.Errorf("%s, a redirect, which isn't followed: set otlp-endpoint to the address it leads to", said)
 	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
 		return fmt.Errorf("%w: %s", errRefused, said)
-	case code == http.StatusUnauthorized, code == http.StatusForbidden:
+	case safehttp.RetryAfter(resp.Header) > 0:
+		return &feed.Busy{Cause: errors.New(said), Wait: safehttp.RetryAfter(resp.Header)}
+	case code == http.StatusUnauthorized:
 		return fmt.Errorf("%s: the key in otlp-headers-file is missing or wrong", said)
+	case code == http.StatusForbidden:
+		return fmt.Errorf("%w: %s: the key in otlp-headers-file may be missing or wrong", errFailed, said)
+	case code == http.StatusInternalServerError:
+		return fmt.Errorf("%w: %s", errFailed, said)
 	case code == http.StatusNotFound, code == http.StatusMethodNotAllowed, code == http.StatusUnsupportedMediaType:
 		return fmt.Errorf("%s: otlp-endpoint doesn't lead to a collector's OTLP over HTTP", said)
 	}

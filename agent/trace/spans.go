@@ -3,7 +3,6 @@ package trace
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
@@ -135,7 +134,7 @@ func (b *builder) add(e *event.Envelope, at time.Time) error {
 		set(s, toolName, p.ToolID)
 		set(s, callID, p.CallID)
 		if b.content {
-			set(s, toolArguments, clip(string(p.Input)))
+			set(s, toolArguments, value(p.Input))
 		}
 		b.tools[p.CallID] = s
 	case *payload.ToolCallCompleted:
@@ -289,7 +288,7 @@ func (b *builder) returned(p *payload.ToolCallCompleted, at time.Time) {
 	case p.Status != "ok":
 		fail(s, p.Status)
 	case b.content:
-		set(s, toolResult, clip(string(p.Output)))
+		set(s, toolResult, value(p.Output))
 	}
 	b.finish(s, at)
 }
@@ -297,48 +296,4 @@ func (b *builder) returned(p *payload.ToolCallCompleted, at time.Time) {
 func fail(s *tracepb.Span, code string) {
 	set(s, errorType, code)
 	s.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR, Message: code}
-}
-
-// message is one of the messages in an attribute with content.
-type message struct {
-	Role  string `json:"role"`
-	Parts []part `json:"parts"`
-}
-
-type part struct {
-	Type      string          `json:"type"`
-	Content   string          `json:"content,omitempty"`
-	ID        string          `json:"id,omitempty"`
-	Name      string          `json:"name,omitempty"`
-	Arguments json.RawMessage `json:"arguments,omitempty"`
-}
-
-func inputOf(in *run.Input) string {
-	if in.Type == "text" {
-		return messages("user", in.Text)
-	}
-	raw, _ := json.Marshal(in)
-	return clip(string(raw))
-}
-
-func messages(role, text string, calls ...payload.ToolCall) string {
-	m := message{Role: role, Parts: []part{}}
-	if text != "" {
-		m.Parts = append(m.Parts, part{Type: "text", Content: clip(text)})
-	}
-	for _, c := range calls {
-		m.Parts = append(m.Parts, part{Type: "tool_call", ID: c.CallID, Name: string(c.Name), Arguments: c.Arguments})
-	}
-	raw, _ := json.Marshal([]message{m}) // arguments are JSON, because they come from a journal
-	return clip(string(raw))
-}
-
-// maxText limits a text in an attribute. Many collectors cut or refuse longer ones.
-const maxText = 64 << 10
-
-func clip(s string) string {
-	if len(s) <= maxText {
-		return s
-	}
-	return strings.ToValidUTF8(s[:maxText], "") + "…"
 }

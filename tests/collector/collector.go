@@ -3,6 +3,7 @@
 package collector
 
 import (
+	"bytes"
 	"encoding/hex"
 	"io"
 	"net/http"
@@ -37,6 +38,7 @@ type Collector struct {
 	last   http.Header
 	answer func(http.ResponseWriter)
 	hang   chan struct{}
+	poison string
 }
 
 // New starts a collector on loopback, which must be closed.
@@ -98,10 +100,17 @@ func (c *Collector) Spans(traceID string) (spans []Span) {
 	return spans
 }
 
+// FailFor makes the collector answer 500 to requests that contain a text.
+func (c *Collector) FailFor(text string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.poison = text
+}
+
 func (c *Collector) serve(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	c.mu.Lock()
-	hang, answer := c.hang, c.answer
+	hang, answer, poison := c.hang, c.answer, c.poison
 	c.last = r.Header
 	c.mu.Unlock()
 	var req collectorpb.ExportTraceServiceRequest
@@ -114,6 +123,9 @@ func (c *Collector) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	case answer != nil:
 		answer(w)
+		return
+	case poison != "" && bytes.Contains(body, []byte(poison)):
+		w.WriteHeader(http.StatusInternalServerError)
 		return
 	case r.URL.Path != "/v1/traces":
 		http.NotFound(w, r)

@@ -1,0 +1,66 @@
+package trace_test
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/agent/feed"
+	"github.com/nexixai/agentos/agent/feed/feedtest"
+	"github.com/nexixai/agentos/agent/trace"
+	"github.com/nexixai/agentos/tests/collector"
+)
+
+// TestExporter_conformance uses a collector that answers 500 to every request with a certain run.
+//
+// Requirements: A3, M2.
+func TestExporter_conformance(t *testing.T) {
+	c := collector.New()
+	defer c.Close()
+	c.FailFor(feedtest.Poisoned)
+	e, err := trace.New(trace.Options{Endpoint: c.URL, Runs: feedtest.Journals{}, Content: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Close()
+	feedtest.Run(t, feedtest.Sink{
+		Receiver: e,
+		Has: func(t *testing.T, runID string) bool {
+			for _, s := range c.Spans("") {
+				if s.Attributes["agentos.run_id"] != runID {
+					continue
+				}
+				input, _ := s.Attributes["gen_ai.input.messages"].(string)
+				if !json.Valid([]byte(input)) || len(input) > 64<<10 || !strings.Contains(input, "…") {
+					t.Errorf("an input of 70 kB became %d bytes that end in %q", len(input), input[max(len(input)-40, 0):])
+				}
+				return true
+			}
+			return false
+		},
+		Fail: func(_ *testing.T, failing bool) {
+			if c.Answer(nil); failing {
+				c.Answer(func(w http.ResponseWriter) { w.WriteHeader(http.StatusInternalServerError) })
+			}
+		},
+	})
+}
+
+// TestExporter_retryAfter checks that the feed learns how long to wait, and that the address in the
+// message is right for an endpoint without a path.
+func TestExporter_retryAfter(t *testing.T) {
+	c := collector.New()
+	defer c.Close()
+	c.Answer(func(w http.ResponseWriter) {
+		w.Header().Set("Retry-After", "60")
+		w.WriteHeader(http.StatusTooManyRequests)
+	})
+	_, _, err := newExporter(t, c.URL, "").Deliver(t.Context(), []feed.Entry{{RunID: "run_a", Sequence: 2}})
+	busy, ok := errors.AsType[*feed.Busy](err)
+	if !ok || busy.Wait != time.Minute || !strings.Contains(err.Error(), strings.TrimPrefix(c.URL, "http://")+"/v1/traces") {
+		t.Errorf("got %v", err)
+	}
+}

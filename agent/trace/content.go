@@ -1,0 +1,85 @@
+package trace
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+)
+
+// maxText limits a text in an attribute. Many collectors cut or refuse longer ones.
+const maxText = 64 << 10
+
+// message is one of the messages in an attribute with content.
+type message struct {
+	Role  string `json:"role"`
+	Parts []part `json:"parts"`
+}
+
+type part struct {
+	Type      string          `json:"type"`
+	Content   string          `json:"content,omitempty"`
+	ID        string          `json:"id,omitempty"`
+	Name      string          `json:"name,omitempty"`
+	Arguments json.RawMessage `json:"arguments,omitempty"`
+}
+
+func inputOf(in *run.Input) string {
+	if in.Type == "text" {
+		return messages("user", in.Text)
+	}
+	raw, _ := json.Marshal(in)
+	if len(raw) > maxText {
+		return messages("user", string(raw))
+	}
+	return string(raw)
+}
+
+// messages returns a list of one message as JSON.
+func messages(role, text string, calls ...payload.ToolCall) string {
+	return fit(func(limit int) []byte {
+		m := message{Role: role, Parts: []part{}}
+		if text != "" {
+			m.Parts = append(m.Parts, part{Type: "text", Content: clip(text, limit)})
+		}
+		for _, c := range calls {
+			m.Parts = append(m.Parts, part{
+				Type: "tool_call", ID: clip(c.CallID, limit), Name: clip(string(c.Name), limit),
+				Arguments: clipJSON(c.Arguments, limit),
+			})
+		}
+		raw, _ := json.Marshal([]message{m}) // arguments are JSON, because they come from a journal
+		return raw
+	})
+}
+
+// value returns a JSON value as an attribute.
+func value(raw json.RawMessage) string {
+	return fit(func(limit int) []byte { return clipJSON(raw, limit) })
+}
+
+// fit lowers the limit for the texts inside a JSON document until the document fits into an
+// attribute. Cutting the document itself would leave it unreadable.
+func fit(encode func(limit int) []byte) string {
+	for limit := maxText; ; limit = limit * 3 / 4 {
+		if raw := encode(limit); len(raw) <= maxText || limit == 0 {
+			return string(raw)
+		}
+	}
+}
+
+// clipJSON returns a value or, if that is longer than limit, its beginning as a JSON string.
+func clipJSON(raw json.RawMessage, limit int) json.RawMessage {
+	if len(raw) <= limit {
+		return raw
+	}
+	return payload.AppendString(nil, clip(string(raw), limit))
+}
+
+func clip(s string, limit int) string {
+	if len(s) <= limit {
+		return s
+	}
+	return strings.ToValidUTF8(s[:limit], "") + "…"
+}
