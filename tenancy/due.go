@@ -56,13 +56,16 @@ func DueIndexes() (all []leader.Index) {
 }
 
 // dueKinds lists the kinds of due entries, of this package and of others.
-var dueKinds = [...]string{dueIdempotency, dueSecret, DueReservation, DueFile}
+var dueKinds = [...]string{dueIdempotency, dueSecret, DueReservation, DueFile, DueSession}
 
 // DueReservation is the kind of due entry for the reservations of package quota.
 const DueReservation = "reservation"
 
 // DueFile is the kind of due entry for the files of package file, which belongs to Stack A.
 const DueFile = "file"
+
+// DueSession is the kind of due entry for the console sessions of package session.
+const DueSession = "session"
 
 // NextDue returns the time of the first due entry of any kind; ok is false if there is none.
 func NextDue(r storage.Reader) (first time.Time, ok bool, err error) {

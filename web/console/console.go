@@ -51,6 +51,8 @@ type Options struct {
 	Reader func(ctx context.Context, key string) (r Reader, known bool)
 	// Issuers sign people in who have no key; nil if there are none.
 	Issuers Issuers
+	// Sessions stores the tokens of issuers. Without it, they are in the cookie.
+	Sessions Sessions
 	// Logger may be nil.
 	Logger *zap.Logger
 }
@@ -127,7 +129,11 @@ func (c *Console) handler(p page) http.HandlerFunc {
 
 // run checks the request, and serves its page.
 func (q *request) run() error {
-	if q.session = q.c.session(q.r); q.session == nil && !q.page.open {
+	q.session = q.c.session(q.r)
+	if err := q.loadTokens(); err != nil {
+		return err
+	}
+	if q.session == nil && !q.page.open {
 		if q.r.Method == http.MethodGet && q.r.Header.Get("Sec-Fetch-Site") == "cross-site" {
 			return q.reopen()
 		}

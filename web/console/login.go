@@ -182,7 +182,7 @@ func (q *request) renew() error {
 	if q.session == nil || q.session.Login == nil || time.Until(q.session.Login.Ends) > early {
 		return nil
 	}
-	l := *q.session.Login
+	s, l := *q.session, *q.session.Login
 	if l.Refresh == "" || q.c.o.Issuers == nil {
 		return nil
 	}
@@ -194,7 +194,11 @@ func (q *request) renew() error {
 		if err != nil {
 			return nil, err
 		}
-		return p.Renew(ctx, &signin.Session{Refresh: l.Refresh})
+		renew := func() (*signin.Session, error) { return p.Renew(ctx, &signin.Session{Refresh: l.Refresh}) }
+		if s.StoredAs != "" {
+			return q.c.renewStored(ctx, s, renew)
+		}
+		return renew()
 	})
 	patience := renewalLimit
 	if time.Now().Before(l.Ends) {
@@ -212,12 +216,19 @@ func (q *request) renew() error {
 		return nil
 	}
 	q.session.Key, q.session.Login = r.next.Token, &login{l.Issuer, r.next.Refresh, r.next.Ends}
+	if s.StoredAs != "" {
+		return nil
+	}
 	return q.keepSession()
 }
 
 // keepSession stores the session in the browser.
 func (q *request) keepSession() error {
-	sealed, err := q.seal(sealPurpose, q.session)
+	s := *q.session
+	if s.StoredAs != "" {
+		s.Key, s.Login = "", nil
+	}
+	sealed, err := q.seal(sealPurpose, s)
 	if err != nil {
 		return err
 	}
@@ -248,7 +259,8 @@ func (q *request) keep(name, value string, life time.Duration, site http.SameSit
 		part := value[:min(len(value), maxCookie)]
 		value = value[len(part):]
 		cookie := &http.Cookie{
-			Name: partName(name, n), Value: part, Path: Root, MaxAge: int(life / time.Second), HttpOnly: true, SameSite: site, Secure: q.r.TLS != nil,
+			Name: partName(name, n), Value: part, Path: Root, MaxAge: int(life / time.Second), HttpOnly: true, SameSite: site,
+			Secure: q.secure(),
 		}
 		if part == "" {
 			if _, err := q.r.Cookie(cookie.Name); err != nil && n > 0 {
@@ -258,6 +270,13 @@ func (q *request) keep(name, value string, life time.Duration, site http.SameSit
 		}
 		http.SetCookie(q.w, cookie)
 	}
+}
+
+// secure reports whether the browser uses HTTPS, perhaps to a proxy. Anybody may claim that: it only
+// restricts the sender's own cookies.
+func (q *request) secure() bool {
+	scheme, _, _ := strings.Cut(q.r.Header.Get("X-Forwarded-Proto"), ",")
+	return q.r.TLS != nil || strings.EqualFold(strings.TrimSpace(scheme), "https")
 }
 
 // cookieValue returns what keep has stored.

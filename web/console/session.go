@@ -9,12 +9,17 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
 // sessionLife is how long a session lasts.
 const sessionLife = 12 * time.Hour
+
+// maxNext limits the address to open after a sign-in, which is part of a cookie.
+const maxNext = 1000
 
 // sealPurpose separates sessions from everything else that is encrypted with the cluster's key.
 const sealPurpose = "console session"
@@ -25,8 +30,8 @@ type Seal interface {
 	Open(purpose string, sealed []byte) ([]byte, error)
 }
 
-// session is the content of the session's cookie. Nodes store nothing: each request authenticates the key anew, so that a session ends
-// with its key.
+// session is the content of the session's cookie. Each request authenticates the key anew, so that a
+// session ends with its key.
 type session struct {
 	Key string `json:"key"`
 	// TenantID is shown; the API decides by the key alone.
@@ -35,6 +40,8 @@ type session struct {
 	Ends     time.Time `json:"ends"`
 	// Login is set if the key is an issuer's token.
 	Login *login `json:"login,omitempty"`
+	// StoredAs is the id under which Key and Login are in Options.Sessions, instead of the cookie.
+	StoredAs string `json:"stored_as,omitempty"`
 }
 
 // cookieName differs between clusters, since browsers don't tell the ports of a host apart.
@@ -104,6 +111,9 @@ func (q *request) begin(s *session, next string) error {
 			Next: next, Problem: "This key is valid, but there are no pages for it. It is for a program, such as one that serves tools.", Issuers: q.issuers(next),
 		})
 	}
+	if err := q.storeTokens(); err != nil {
+		return err
+	}
 	if err := q.keepSession(); err != nil {
 		return err
 	}
@@ -138,6 +148,11 @@ func (q *request) signOut(ended bool) {
 		http.Error(q.w, "The session has ended.", http.StatusUnauthorized)
 		return
 	}
+	if s := q.session; s != nil && s.StoredAs != "" {
+		if err := q.c.o.Sessions.Delete(q.r.Context(), s.TenantID, s.StoredAs); err != nil {
+			q.c.log.Warn("a session can't be deleted; it stays until it expires", zap.Error(err))
+		}
+	}
 	q.setCookie("")
 	query := url.Values{}
 	if q.r.Method == http.MethodGet && q.r.URL.Path != Root {
@@ -157,7 +172,7 @@ func (q *request) endSession() error {
 
 // ownPath returns path if it is a page of the console, and else the first page: an address may come from anywhere.
 func ownPath(path string) string {
-	if !strings.HasPrefix(path, Root) || strings.ContainsAny(path, "\\\r\n") || strings.Contains(path, "/../") {
+	if len(path) > maxNext || !strings.HasPrefix(path, Root) || strings.ContainsAny(path, "\\\r\n") || strings.Contains(path, "/../") {
 		return Root
 	}
 	return path
