@@ -53,35 +53,28 @@ func (t *Targets) listDeleted(ctx context.Context, v *Target) error {
 	if err != nil || len(list) == 0 || t.lists[v.Name] == now {
 		return err
 	}
-	if err = t.putDeleted(ctx, v, list); err == nil {
-		t.lists[v.Name] = now
+	if err = t.putDeleted(ctx, v, list); err != nil {
+		return errors.New(t.reason(v, err))
 	}
-	return err
+	t.lists[v.Name] = now
+	return nil
 }
 
 func (t *Targets) putDeleted(ctx context.Context, v *Target, list []byte) error {
-	at, secret, done, err := t.open(v)
-	if err != nil {
-		return hide(err, secret)
-	}
-	defer done()
 	ctx, cancel := context.WithTimeout(ctx, stall)
 	defer cancel()
+	at, done, err := t.open(ctx, v)
+	if err != nil {
+		return err
+	}
+	defer done()
 	same := func(stored io.Reader) error {
 		if got, err := io.ReadAll(stored); err != nil || !bytes.Equal(got, list) {
 			return errors.Join(errors.New("what was written is read differently"), err)
 		}
 		return nil
 	}
-	return hide(at.put(ctx, "agentos-"+t.o.ClusterID+deletedSuffix, bytes.NewReader(list), int64(len(list)), same), secret)
-}
-
-// hide removes a secret from the text of an error.
-func hide(err error, secret string) error {
-	if err == nil || secret == "" {
-		return err
-	}
-	return errors.New(strings.ReplaceAll(err.Error(), secret, "…"))
+	return at.put(ctx, "agentos-"+t.o.ClusterID+deletedSuffix, bytes.NewReader(list), int64(len(list)), same)
 }
 
 // deletedBeside returns the tenants that the list beside a backup with this note names as deleted in its cluster. elsewhere are those that only other

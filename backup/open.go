@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -95,10 +96,10 @@ func (s Source) findObject(ctx context.Context) (at place, name, full string, do
 	if err := cmp.Or(v.complete(), v.validate()); err != nil {
 		return nil, "", "", nil, err
 	}
-	if v.SecretKey == nil {
+	if v.SecretKey == nil && v.Credentials == "" {
 		return nil, "", "", nil, fault.Invalid("secret_access_key", "The secret of the access key is missing.")
 	}
-	b, err := openBucket(v, *v.SecretKey)
+	b, err := openBucket(ctx, v, safehttp.Policy{})
 	if err != nil {
 		return nil, "", "", nil, err
 	}

@@ -6,59 +6,123 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/safehttp"
 )
 
 // bucket is a place at a server that speaks the S3 protocol.
 type bucket struct {
-	client    *minio.Client
-	transport *http.Transport
-	name      string
-	prefix    string
+	client     *minio.Client
+	transport  *http.Transport
+	name       string
+	prefix     string
+	encryption encrypt.ServerSide // nil leaves it to the bucket
 }
 
-// openBucket returns the bucket of s. It sends no request. The address is the operator's own choice, and may be private.
-func openBucket(s *S3, secret string) (*bucket, error) {
+// defaultRegion is the region of a target that names none.
+const defaultRegion = "us-east-1"
+
+// openBucket returns the bucket of s, which holds its secrets in plain form. The address is the
+// operator's own choice, and may be private.
+func openBucket(ctx context.Context, s *S3, policy safehttp.Policy) (*bucket, error) {
 	u, err := url.Parse(s.Endpoint)
 	if err != nil {
 		return nil, err
 	}
-	t := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, TLSHandshakeTimeout: 10 * time.Second,
-		ResponseHeaderTimeout: stall, IdleConnTimeout: time.Minute,
+	b := &bucket{transport: policy.Transport(), name: s.Bucket, prefix: s.Prefix}
+	b.transport.ResponseHeaderTimeout = stall
+	switch s.Encryption {
+	case EncryptS3:
+		b.encryption = encrypt.NewSSE()
+	case EncryptKMS:
+		if b.encryption, err = encrypt.NewSSEKMS(s.KMSKeyID, nil); err != nil {
+			return nil, err
+		}
 	}
-	client, err := minio.New(u.Host, &minio.Options{
-		Creds: credentials.NewStaticV4(s.AccessKeyID, secret, ""), Secure: u.Scheme == "https", Region: cmp.Or(s.Region, "us-east-1"), Transport: t, MaxRetries: 3,
-	})
-	if err != nil {
+	o := minio.Options{Secure: u.Scheme == "https", Region: s.Region, Transport: &patient{next: b.transport}, MaxRetries: 3}
+	if o.Creds, err = s.credentials(&http.Client{Transport: b.transport, Timeout: stall}); err != nil {
 		return nil, err
 	}
-	return &bucket{client: client, transport: t, name: s.Bucket, prefix: s.Prefix}, nil
+	unnamed := s.Region == defaultRegion
+	if unnamed {
+		o.Region = cmp.Or(s3utils.GetRegionFromURL(*u), defaultRegion)
+	}
+	if b.client, err = minio.New(u.Host, &o); err != nil || !unnamed {
+		return b, err
+	}
+	if region := regionIn(b.probe(ctx)); region != "" && region != o.Region {
+		o.Region = region
+		b.client, err = minio.New(u.Host, &o)
+	}
+	return b, err
+}
+
+// regionIn returns the region that a server names when it refuses a request for another, or "".
+func regionIn(err error) string {
+	r := minio.ToErrorResponse(err)
+	if _, expected, named := strings.Cut(r.Message, "expecting '"); named {
+		r.Region, _, _ = strings.Cut(expected, "'")
+	}
+	if !id.Valid(r.Region) {
+		return ""
+	}
+	return r.Region
+}
+
+// patient holds requests back for as long as the server has asked. The library's retries would not.
+type patient struct {
+	next      http.RoundTripper
+	notBefore atomic.Int64 // Unix milliseconds
+}
+
+// RoundTrip implements http.RoundTripper.
+func (p *patient) RoundTrip(req *http.Request) (*http.Response, error) {
+	if wait := time.Until(time.UnixMilli(p.notBefore.Load())); wait > stall/2 {
+		return nil, fmt.Errorf("the server asks to wait %v", wait.Round(time.Second))
+	} else if wait > 0 {
+		retry.Wait(req.Context(), nil, wait)
+	}
+	resp, err := p.next.RoundTrip(req)
+	if err == nil && resp.StatusCode >= 400 {
+		p.notBefore.Store(time.Now().Add(safehttp.RetryAfter(resp.Header)).UnixMilli())
+	}
+	return resp, err
 }
 
 func (b *bucket) close() { b.transport.CloseIdleConnections() }
 
-func (b *bucket) check(ctx context.Context) error {
+// probe makes the smallest request for the bucket.
+func (b *bucket) probe(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	o := <-b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + "agentos-", MaxKeys: 1})
-	if minio.ToErrorResponse(o.Err).Code == "AccessDenied" { // a key may be allowed to write, and not to list
+	return (<-b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + "agentos-", MaxKeys: 1})).Err
+}
+
+func (b *bucket) check(ctx context.Context) error {
+	err := b.probe(ctx)
+	if minio.ToErrorResponse(err).Code == "AccessDenied" { // a key may be allowed to write, and not to list
 		return nil
 	}
-	return inWords(o.Err)
+	return inWords(err)
 }
 
 func (b *bucket) put(ctx context.Context, name string, r io.Reader, size int64, check func(io.Reader) error) error {
 	b.clear(ctx)
 	// A server shows an object only when all of it has arrived. Content-MD5 is the one checksum that all servers know.
-	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{ContentType: "application/x-tar", SendContentMd5: true})
+	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
+		ContentType: "application/x-tar", SendContentMd5: true, ServerSideEncryption: b.encryption,
+	})
 	if err != nil {
 		return inWords(err)
 	}
@@ -105,6 +169,9 @@ func (b *bucket) delete(ctx context.Context, name string) error {
 func inWords(err error) error {
 	if r, ok := errors.AsType[minio.ErrorResponse](err); ok && r.Code != "" {
 		return fmt.Errorf("%s (%s)", strings.TrimSuffix(r.Message, "."), r.Code)
+	}
+	if why := safehttp.CertificateTrouble(err); why != "" {
+		return fmt.Errorf("the server can't be reached%s", why)
 	}
 	return err
 }

@@ -101,7 +101,10 @@ func TestTargets_ReadBack(t *testing.T) {
 			s3 := &fakeS3{get: c.get, objects: map[string][]byte{}}
 			server := httptest.NewServer(s3)
 			defer server.Close()
-			failure := firstFailure(t, server.URL)
+			failure := firstAttempt(t, backup.Target{S3: withKey(server.URL)}).LastFailure
+			if failure == nil {
+				t.Fatal("the attempt didn't fail")
+			}
 			if !strings.Contains(failure.Reason, c.reason) {
 				t.Errorf("the target says %q, want %q", failure.Reason, c.reason)
 			}
@@ -115,8 +118,8 @@ func TestTargets_ReadBack(t *testing.T) {
 	}
 }
 
-// firstFailure lets a cluster with a deleted tenant write to a bucket until an attempt has failed.
-func firstFailure(t *testing.T, endpoint string) *backup.Failure {
+// firstAttempt lets a cluster with a deleted tenant write to a target once, and returns the target.
+func firstAttempt(t *testing.T, target backup.Target) *backup.Target {
 	t.Helper()
 	stream, reg := copied(t), storage.NewRegistry()
 	commands := backup.Define(reg)
@@ -137,17 +140,17 @@ func firstFailure(t *testing.T, endpoint string) *backup.Failure {
 	if _, _, err := remove.Do(t.Context(), store, "", "tnt_gone"); err != nil {
 		t.Fatal(err)
 	}
-	bucket := &backup.S3{Endpoint: endpoint, Bucket: "bucket", AccessKeyID: "tester", SecretKey: new("secret-of-the-test")}
-	if _, _, _, err := targets.Put(t.Context(), operator, backup.Target{Name: "nightly", S3: bucket}); err != nil {
+	target.Name = "nightly"
+	if _, _, _, err := targets.Put(t.Context(), operator, target); err != nil {
 		t.Fatal(err)
 	}
 	for tick, deadline := time.Tick(10*time.Millisecond), time.After(time.Minute); ; {
 		v, _, err := targets.Get(t.Context(), storage.Read{}, "nightly")
-		if err != nil || v.LastBackup != nil {
-			t.Fatalf("the attempt didn't fail: %+v, %v", v, err)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if v.LastFailure != nil {
-			return v.LastFailure
+		if v.LastFailure != nil || v.LastBackup != nil {
+			return v
 		}
 		select {
 		case <-tick:

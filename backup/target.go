@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 )
@@ -62,7 +64,21 @@ type S3 struct {
 	// SecretKey is accepted in requests, and never returned. Sealed is how it is stored.
 	SecretKey *string `json:"secret_access_key,omitempty"`
 	Sealed    []byte  `json:"secret_sealed,omitempty"`
+	// SessionToken belongs to a temporary access key. It is treated like SecretKey, and replaced with it.
+	SessionToken *string `json:"session_token,omitempty"`
+	SealedToken  []byte  `json:"token_sealed,omitempty"`
+	// Credentials is FromEnvironment or FromWebIdentity, in place of an access key.
+	Credentials string `json:"credentials,omitempty"`
+	// Encryption is EncryptS3 or EncryptKMS, the latter with an optional key; "" leaves it to the bucket.
+	Encryption string `json:"encryption,omitempty"`
+	KMSKeyID   string `json:"kms_key_id,omitempty"`
 }
+
+// The kinds of server-side encryption.
+const (
+	EncryptS3  = "AES256"
+	EncryptKMS = "aws:kms"
+)
 
 // Written is a complete backup.
 type Written struct {
@@ -71,6 +87,8 @@ type Written struct {
 	Bytes      int64     `json:"bytes"`
 	Index      uint64    `json:"index"`
 	DurationMS int64     `json:"duration_ms"`
+	// ExpiryFailure says why older backups could not be deleted afterwards.
+	ExpiryFailure string `json:"expiry_failure,omitempty"`
 }
 
 // Failure is an attempt that failed.
@@ -129,10 +147,10 @@ func (t *Target) complete() error {
 // complete sets the defaults, and refuses what is missing or too long.
 func (s *S3) complete() error {
 	if s.Region == "" {
-		s.Region = "us-east-1"
+		s.Region = defaultRegion
 	}
 	for _, v := range []struct{ name, text string }{{"endpoint", s.Endpoint}, {"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
-		if v.text == "" || len(v.text) > maxText {
+		if v.text == "" && (v.name != "access_key_id" || s.Credentials == "") || len(v.text) > maxText {
 			return fault.Invalid("backup_target.s3."+v.name, "%s has 1 to %d bytes.", v.name, maxText)
 		}
 	}
@@ -141,6 +159,23 @@ func (s *S3) complete() error {
 	}
 	if s.SecretKey != nil && (*s.SecretKey == "" || len(*s.SecretKey) > maxSecret) {
 		return fault.Invalid("backup_target.s3.secret_access_key", "secret_access_key has 1 to %d bytes.", maxSecret)
+	}
+	return s.validateOptions()
+}
+
+func (s *S3) validateOptions() error {
+	const at = "backup_target.s3."
+	switch {
+	case s.Credentials != "" && s.Credentials != FromEnvironment && s.Credentials != FromWebIdentity:
+		return fault.Invalid(at+"credentials", "credentials is environment or web_identity.")
+	case s.Credentials != "" && (s.AccessKeyID != "" || s.SecretKey != nil):
+		return fault.Invalid(at+"credentials", "A target has either credentials or an access key.")
+	case s.SessionToken != nil && (s.SecretKey == nil || *s.SessionToken == "" || len(*s.SessionToken) > maxSecret):
+		return fault.Invalid(at+"session_token", "session_token has 1 to %d bytes, and goes with secret_access_key.", maxSecret)
+	case s.Encryption != "" && s.Encryption != EncryptS3 && s.Encryption != EncryptKMS:
+		return fault.Invalid(at+"encryption", "encryption is AES256 or aws:kms.")
+	case s.KMSKeyID != "" && s.Encryption != EncryptKMS, len(s.KMSKeyID) > maxText, !httpguts.ValidHeaderFieldValue(s.KMSKeyID):
+		return fault.Invalid(at+"kms_key_id", "kms_key_id is one line of up to %d bytes, and goes with the encryption aws:kms.", maxText)
 	}
 	return nil
 }
@@ -172,7 +207,7 @@ func (t *Target) shown(clusterID string) *Target {
 	v.Paused, v.ClusterID = t.pausedIn(clusterID), ""
 	if v.S3 != nil {
 		v.S3 = new(*v.S3)
-		v.S3.SecretKey, v.S3.Sealed = nil, nil
+		v.S3.SecretKey, v.S3.Sealed, v.S3.SessionToken, v.S3.SealedToken = nil, nil, nil, nil
 	}
 	return &v
 }

@@ -9,8 +9,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
 	"github.com/nexixai/agentos/storage/leader"
@@ -38,7 +40,9 @@ type Options struct {
 	// Seal encrypts the keys of S3; without it, this node can neither store nor use one. SealKey is its fingerprint.
 	Seal    Sealer
 	SealKey string
-	Logger  *zap.Logger
+	// Outbound names the proxy and the trusted authorities.
+	Outbound safehttp.Policy
+	Logger   *zap.Logger
 }
 
 // Targets are the backup targets of a cluster. While its node leads, it writes the backups. It is safe for concurrent use.
@@ -103,14 +107,8 @@ func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *
 	}
 	if v.S3 != nil {
 		v.S3 = new(*v.S3)
-		if v.S3.Sealed = nil; v.S3.SecretKey != nil {
-			if t.o.Seal == nil {
-				return nil, false, 0, noSeal()
-			}
-			if v.S3.Sealed, err = t.o.Seal.Seal(purpose(v.Name), []byte(*v.S3.SecretKey)); err != nil {
-				return nil, false, 0, err
-			}
-			v.S3.SecretKey = nil
+		if err := t.seal(ctx, v.Name, v.S3); err != nil {
+			return nil, false, 0, err
 		}
 	}
 	done, index, err := t.o.Commands.put.Do(ctx, t.o.Store, "", putArgs{By: by.ForPlatform(), Target: v})
@@ -118,6 +116,46 @@ func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *
 		return nil, false, index, err
 	}
 	return done.Target.shown(t.o.ClusterID), done.New, index, nil
+}
+
+// seal replaces the secrets of a request by their stored form.
+func (t *Targets) seal(ctx context.Context, name string, s *S3) (err error) {
+	if s.SessionToken != nil || s.Credentials != "" || s.Encryption != "" {
+		if err := feature.S3Options.Check(ctx, t.o.Store, storage.Read{}); err != nil {
+			return err
+		}
+	}
+	if s.Sealed, s.SealedToken = nil, nil; s.SecretKey == nil {
+		return nil
+	}
+	if t.o.Seal == nil {
+		return noSeal()
+	}
+	s.Sealed, err = t.o.Seal.Seal(purpose(name), []byte(*s.SecretKey))
+	if err == nil && s.SessionToken != nil {
+		s.SealedToken, err = t.o.Seal.Seal(purpose(name), []byte(*s.SessionToken))
+	}
+	s.SecretKey, s.SessionToken = nil, nil
+	return err
+}
+
+// unseal returns a target's bucket with its secrets in plain form.
+func (t *Targets) unseal(v *Target) (*S3, error) {
+	s := *v.S3
+	for plain, sealed := range map[**string][]byte{&s.SecretKey: s.Sealed, &s.SessionToken: s.SealedToken} {
+		if sealed == nil {
+			continue
+		}
+		if t.o.Seal == nil {
+			return nil, noSeal()
+		}
+		text, err := t.o.Seal.Open(purpose(v.Name), sealed)
+		if err != nil {
+			return nil, err
+		}
+		*plain = new(string(text))
+	}
+	return &s, nil
 }
 
 // Tried waits a few seconds for a backup that is due since the target v was stored at index, and returns what became of the target. Only the

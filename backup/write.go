@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -66,16 +68,13 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 func (t *Targets) write(ctx context.Context, v *Target) {
 	began := time.Now()
 	args := reportArgs{Name: v.Name, Place: v.place(), Began: began, StackID: t.o.StackID}
-	secret, written, err := t.attempt(ctx, v, began)
+	written, err := t.attempt(ctx, v, began)
 	if ctx.Err() != nil {
 		return // the next leader does it
 	}
 	log := t.o.Logger.With(zap.String("target", v.Name))
 	if err != nil {
-		if args.Reason = strings.ToValidUTF8(err.Error(), "?"); secret != "" {
-			args.Reason = strings.ReplaceAll(args.Reason, secret, "…")
-		}
-		args.Reason = strings.ToValidUTF8(args.Reason[:min(len(args.Reason), maxReason)], "")
+		args.Reason = t.reason(v, err)
 		t.mu.Lock()
 		t.failures[v.Name]++
 		t.mu.Unlock()
@@ -90,21 +89,21 @@ func (t *Targets) write(ctx context.Context, v *Target) {
 	}
 }
 
-// attempt writes one backup and removes those that need not be kept. It also returns the secret that it has used.
-func (t *Targets) attempt(ctx context.Context, v *Target, began time.Time) (secret string, written *Written, err error) {
+// attempt writes one backup and removes those that need not be kept.
+func (t *Targets) attempt(ctx context.Context, v *Target, began time.Time) (written *Written, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, longest, fmt.Errorf("it took longer than %v", longest))
 	defer cancel()
-	at, secret, closePlace, err := t.open(v)
+	at, closePlace, err := t.open(ctx, v)
 	if err != nil {
-		return secret, nil, err
+		return nil, err
 	}
 	defer closePlace()
 	if err := at.check(ctx); err != nil {
-		return secret, nil, fmt.Errorf("%s can't write to %s: %w", t.o.StackID, v.place(), err)
+		return nil, fmt.Errorf("%s can't write to %s: %w", t.o.StackID, v.place(), err)
 	}
 	copied, err := t.o.Backup(ctx)
 	if err != nil {
-		return secret, nil, err
+		return nil, err
 	}
 	defer copied.Close()
 	name := fileName(t.o.ClusterID, v.Name, began)
@@ -115,31 +114,49 @@ func (t *Targets) attempt(ctx context.Context, v *Target, began time.Time) (secr
 		if cause := context.Cause(moving.ctx); cause != nil && !errors.Is(err, errUnchecked) {
 			err = cause
 		}
-		return secret, nil, err
+		return nil, err
 	}
+	written = &Written{Name: name, Time: began.UTC(), Bytes: copied.Size, Index: copied.Index}
 	if err := t.expire(moving.ctx, v, at, began); err != nil {
-		t.o.Logger.Warn("old backups can't be deleted", zap.String("target", v.Name), zap.Error(err))
+		written.ExpiryFailure = t.reason(v, err)
+		t.o.Logger.Warn("old backups can't be deleted", zap.String("target", v.Name), zap.String("reason", written.ExpiryFailure))
 	}
-	return secret, &Written{Name: name, Time: began.UTC(), Bytes: copied.Size, Index: copied.Index, DurationMS: time.Since(began).Milliseconds()}, nil
+	written.DurationMS = time.Since(began).Milliseconds()
+	return written, nil
 }
 
 // open opens the place of a target.
-func (t *Targets) open(v *Target) (at place, secret string, closePlace func(), err error) {
+func (t *Targets) open(ctx context.Context, v *Target) (at place, closePlace func(), err error) {
 	if v.S3 == nil {
-		return directory(v.Directory), "", func() {}, nil
+		return directory(v.Directory), func() {}, nil
 	}
-	if t.o.Seal == nil {
-		return nil, "", nil, noSeal()
-	}
-	plain, err := t.o.Seal.Open(purpose(v.Name), v.S3.Sealed)
+	s, err := t.unseal(v)
 	if err != nil {
-		return nil, "", nil, err
+		return nil, nil, err
 	}
-	b, err := openBucket(v.S3, string(plain))
+	b, err := openBucket(ctx, s, t.o.Outbound)
 	if err != nil {
-		return nil, string(plain), nil, err
+		return nil, nil, err
 	}
-	return b, string(plain), b.close, nil
+	return b, b.close, nil
+}
+
+// reason returns the text of an error at a target, bounded and without secrets that a server may
+// have repeated.
+func (t *Targets) reason(v *Target, err error) string {
+	text := strings.ToValidUTF8(err.Error(), "?")
+	secrets := []string{os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN")}
+	if v.S3 != nil {
+		if s, err := t.unseal(v); err == nil {
+			secrets = append(secrets, *cmp.Or(s.SecretKey, new(string)), *cmp.Or(s.SessionToken, new(string)))
+		}
+	}
+	for _, secret := range secrets {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, "…")
+		}
+	}
+	return strings.ToValidUTF8(text[:min(len(text), maxReason)], "")
 }
 
 // expire deletes the backups of this target that need not be kept: never the one that was begun now, and no other file.
@@ -162,7 +179,7 @@ func (t *Targets) expire(ctx context.Context, v *Target, at place, now time.Time
 	for i, name := range names {
 		written, _ := writtenAt(t.o.ClusterID, v.Name, name)
 		if last > 0 && i+2 > last || v.KeepDays > 0 && now.Sub(written) > time.Duration(v.KeepDays)*24*time.Hour {
-			faults = errors.Join(faults, at.delete(ctx, name))
+			faults = cmp.Or(faults, at.delete(ctx, name))
 		}
 	}
 	return faults

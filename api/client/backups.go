@@ -39,6 +39,13 @@ type BackupS3 struct {
 	AccessKeyID string `json:"access_key_id"`
 	// SecretKey is never returned. Nil keeps the one that is stored.
 	SecretKey *string `json:"secret_access_key,omitempty"`
+	// SessionToken belongs to a temporary access key, and is never returned.
+	SessionToken *string `json:"session_token,omitempty"`
+	// Credentials is environment or web_identity: the leader's own, in place of an access key.
+	Credentials string `json:"credentials,omitempty"`
+	// Encryption is AES256 or aws:kms, the latter with an optional key; "" leaves it to the bucket.
+	Encryption string `json:"encryption,omitempty"`
+	KMSKeyID   string `json:"kms_key_id,omitempty"`
 }
 
 // WrittenBackup is a complete backup at a target.
@@ -48,6 +55,8 @@ type WrittenBackup struct {
 	Bytes      int64     `json:"bytes"`
 	Index      uint64    `json:"index"`
 	DurationMS int64     `json:"duration_ms"`
+	// ExpiryFailure says why older backups could not be deleted afterwards.
+	ExpiryFailure string `json:"expiry_failure,omitempty"`
 }
 
 // BackupFailure is the last attempt to write a backup, if it failed.

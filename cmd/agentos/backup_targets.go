@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/secret"
 )
 
 func (a *app) backupTargetsCommand() *cobra.Command {
@@ -21,6 +20,9 @@ func (a *app) backupTargetsCommand() *cobra.Command {
 			var last, failing any
 			if v.LastBackup != nil {
 				last = v.LastBackup.Time
+				if why := v.LastBackup.ExpiryFailure; why != "" {
+					failing = "old backups can't be deleted: " + why
+				}
 			}
 			if v.LastFailure != nil {
 				failing = v.LastFailure.Reason
@@ -33,8 +35,8 @@ func (a *app) backupTargetsCommand() *cobra.Command {
 	}
 	return group(
 		&cobra.Command{
-			Use: "targets", Short: "Have the cluster write backups by a schedule",
-			Long: `Have the cluster write backups by a schedule, to a directory or to a bucket of S3. The leader writes them, and reads each one
+			Use: "targets", Short: "Manage scheduled backups",
+			Long: `Manage scheduled backups to a directory or to a bucket of S3. The leader writes them, and reads each one
 again before it counts.`,
 			Example: "  agentos backup targets put nightly --dir /mnt/backups --at 02:30\n  agentos backup targets list",
 		},
@@ -52,7 +54,7 @@ func (a *app) backupTargetsPutCommand(targets *resource[client.BackupTarget]) *c
 	var t client.BackupTarget
 	var s3 client.BackupS3
 	var every time.Duration
-	var secretFile string
+	var secrets s3Secrets
 	var keepLast int
 	cmd := &cobra.Command{
 		Use: "put TARGET", Short: "Create a backup target, or replace it",
@@ -67,15 +69,12 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 			if cmd.Flags().Changed("keep-last") {
 				t.KeepLast = &keepLast
 			}
+			var err error
+			if s3.SecretKey, s3.SessionToken, err = secrets.read(); err != nil {
+				return err
+			}
 			if s3 != (client.BackupS3{}) {
 				t.S3 = &s3
-			}
-			if secretFile != "" {
-				secret, err := secret.ReadKey(secretFile)
-				if err != nil {
-					return err
-				}
-				s3.SecretKey, t.S3 = &secret, &s3
 			}
 			return a.with(rolePlatformAdmin, func(c *conn) error {
 				stored, err := c.PutBackupTarget(cmd.Context(), args[0], t)
@@ -90,11 +89,13 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 	flags := cmd.Flags()
 	flags.StringVar(&t.Directory, "dir", "", "directory on the nodes' machines")
 	flags.StringVar(&s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT]")
-	flags.StringVar(&s3.Region, "s3-region", "", "region of the bucket; us-east-1 when left out")
+	flags.StringVar(&s3.Region, "s3-region", "", "region of the bucket; taken from the endpoint or the server when left out")
 	flags.StringVar(&s3.Bucket, "s3-bucket", "", "bucket, which has to exist")
 	flags.StringVar(&s3.Prefix, "s3-prefix", "", "what the names of the backups begin with, such as acme/")
 	flags.StringVar(&s3.AccessKeyID, "s3-access-key", "", "ID of the access key")
-	flags.StringVar(&secretFile, "s3-secret-file", "", "file that holds the secret of the access key")
+	secrets.flags(flags, &s3.Credentials)
+	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption: AES256 or aws:kms; the bucket's default when left out")
+	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
 	flags.DurationVar(&every, "every", 24*time.Hour, "interval, from 1m to 744h")
 	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
 	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
@@ -171,6 +172,9 @@ func backupTargetRows(t *table, v *client.BackupTarget) {
 		t.row("last backup", b.Name)
 		t.row("made", b.Time)
 		t.row("bytes", b.Bytes)
+		if b.ExpiryFailure != "" {
+			t.row("failure", "old backups can't be deleted: "+b.ExpiryFailure)
+		}
 	}
 	if f := v.LastFailure; f != nil {
 		t.row("failure", f.Reason)

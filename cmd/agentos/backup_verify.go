@@ -16,15 +16,39 @@ import (
 
 // backupSource holds the flags that say how to reach a bucket with backups.
 type backupSource struct {
-	s3         backup.S3
-	secretFile string
+	s3      backup.S3
+	secrets s3Secrets
+}
+
+// s3Secrets holds the flags that name the files with the secrets for a bucket.
+type s3Secrets struct{ keyFile, tokenFile string }
+
+func (s *s3Secrets) flags(flags *pflag.FlagSet, credentials *string) {
+	flags.StringVar(&s.keyFile, "s3-secret-file", "", "file that holds the secret of the access key")
+	flags.StringVar(&s.tokenFile, "s3-session-token-file", "", "file that holds the session token of a temporary access key")
+	flags.StringVar(credentials, "s3-credentials", "", "environment or web_identity, in place of an access key")
+}
+
+// read returns the secret key and the session token; nil for one that has no file.
+func (s *s3Secrets) read() (key, token *string, err error) {
+	for value, file := range map[**string]string{&key: s.keyFile, &token: s.tokenFile} {
+		if file == "" {
+			continue
+		}
+		text, err := secret.ReadKey(file)
+		if err != nil {
+			return nil, nil, err
+		}
+		*value = &text
+	}
+	return key, token, nil
 }
 
 func (s *backupSource) flags(flags *pflag.FlagSet) {
 	flags.StringVar(&s.s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT], for s3://BUCKET/NAME")
-	flags.StringVar(&s.s3.Region, "s3-region", "", "region of the bucket; us-east-1 when left out")
+	flags.StringVar(&s.s3.Region, "s3-region", "", "region of the bucket; taken from the endpoint or the server when left out")
 	flags.StringVar(&s.s3.AccessKeyID, "s3-access-key", "", "ID of the access key")
-	flags.StringVar(&s.secretFile, "s3-secret-file", "", "file that holds the secret of the access key")
+	s.secrets.flags(flags, &s.s3.Credentials)
 }
 
 // source returns the backup that an argument names.
@@ -33,15 +57,15 @@ func (s *backupSource) source(name string) (backup.Source, error) {
 	if !remote {
 		return backup.Source{Path: name}, nil
 	}
-	if s.s3.Endpoint == "" || s.s3.AccessKeyID == "" || s.secretFile == "" {
-		return backup.Source{}, usage("%s needs --s3-endpoint, --s3-access-key and --s3-secret-file", name)
+	if s.s3.Endpoint == "" || s.s3.Credentials == "" && (s.s3.AccessKeyID == "" || s.secrets.keyFile == "") {
+		return backup.Source{}, usage("%s needs --s3-endpoint, --s3-access-key and --s3-secret-file, or --s3-credentials", name)
 	}
-	secret, err := secret.ReadKey(s.secretFile)
+	key, token, err := s.secrets.read()
 	if err != nil {
 		return backup.Source{}, err
 	}
 	at := s.s3
-	at.SecretKey = &secret
+	at.SecretKey, at.SessionToken = key, token
 	bucket, path, _ := strings.Cut(rest, "/")
 	at.Bucket = bucket
 	return backup.Source{Path: path, S3: &at}, nil

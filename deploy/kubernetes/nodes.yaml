@@ -85,7 +85,10 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/agentos}
             - {name: keys, mountPath: /etc/agentos/keys, readOnly: true}
+            - {name: tmp, mountPath: /tmp} # "agentos backup verify" unpacks a backup there
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: keys
           secret: {secretName: agentos-keys, defaultMode: 0440}
   volumeClaimTemplates:
