@@ -21,6 +21,8 @@ type Options struct {
 	Commands *Commands
 	// Builtins are the tools that every tenant has.
 	Builtins []Tool
+	// Kinds are the names of further kinds of tools, beside those of the API's contract.
+	Kinds []string
 	// CheckTool, if set, rejects definitions that could not be called, with fault.InvalidRequest and details.field.
 	CheckTool func(*Tool) error
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
@@ -40,6 +42,7 @@ type Catalog struct {
 	agents   tenancy.Records[Agent]
 	tools    tenancy.Records[Tool]
 	builtins []Tool // by id
+	kinds    []string
 	check    func(*Tool) error
 	schemas  func(json.RawMessage) error
 	warnings func(context.Context, *Tool) []string
@@ -53,7 +56,7 @@ func New(o Options) *Catalog {
 	}
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
-		warnings: o.ToolWarnings, offers: o.Offers,
+		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds,
 		agents: tenancy.Records[Agent]{Table: &o.Commands.agents, Store: o.Store, Log: o.Logger},
 		tools:  tenancy.Records[Tool]{Table: &o.Commands.tools, Store: o.Store, Log: o.Logger},
 	}
@@ -204,7 +207,7 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 	if err := c.readOnly(t.ID); err != nil {
 		return nil, false, 0, err
 	}
-	if err := t.normalize(); err != nil {
+	if err := t.normalize(c.kinds); err != nil {
 		return nil, false, 0, err
 	}
 	if c.check != nil {

@@ -184,8 +184,8 @@ func ToolName(toolID string) string {
 	return strings.ReplaceAll(strings.TrimPrefix(toolID, "tool."), ".", "_")
 }
 
-// normalize fills in defaults and validates t. Errors name the field.
-func (t *Tool) normalize() error {
+// normalize fills in defaults and validates t, which may be of one of the further kinds. Errors name the field.
+func (t *Tool) normalize(kinds []string) error {
 	t.Name = ToolName(t.ID)
 	if len(t.InputSchema) == 0 || string(t.InputSchema) == "null" {
 		t.InputSchema = json.RawMessage(`{"type":"object"}`)
@@ -201,7 +201,7 @@ func (t *Tool) normalize() error {
 		return fault.Invalid("tool_id", "A tool id must be \"tool.\" and a dotted name of letters, digits, '.', '_' and '-', at most %d bytes long.", id.MaxLen)
 	case len(t.Name) > maxToolName:
 		return fault.Invalid("tool_id", "A tool's name can have at most %d characters, the most that models accept.", maxToolName)
-	case !slices.Contains([]string{"http", "agent", "mcp", "worker"}, t.Kind):
+	case !slices.Contains([]string{"http", "agent", "mcp", "worker"}, t.Kind) && !slices.Contains(kinds, t.Kind):
 		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp or agent.")
 	case t.Approval != "" && t.Approval != "never" && t.Approval != Always:
 		return fault.Invalid("tool.approval", "A tool's approval must be never or always.")

@@ -37,8 +37,8 @@ func TestExtending_Quotes(t *testing.T) {
 		}
 		return "<!-- " + file + " -->\n```go\n" + string(code) + "```\n"
 	})
-	if quoted != 3 {
-		t.Errorf("%d examples are quoted, want a tool, a backend and an engine", quoted)
+	if quoted != 4 {
+		t.Errorf("%d examples are quoted, want a program, a tool, a backend and an engine", quoted)
 	}
 	if want == string(text) {
 		return

@@ -35,6 +35,7 @@ type BackupNote struct {
 func (n *Node) openBackups() {
 	o := backup.Options{
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.backup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
+		Outbound: n.w.outbound,
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal, o.SealKey = seal, fingerprint(seal)

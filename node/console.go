@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/session"
 	"github.com/nexixai/agentos/web/console"
 )
 
@@ -22,6 +23,7 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		VerifyAudit: n.verifyAudit,
 		Reader:      n.reader,
 		Issuers:     n.w.issuers,
+		Sessions:    session.Sessions{Store: n.w.store, Commands: n.w.commands.session},
 		Logger:      n.log.Named("console"),
 	}
 	if n.cluster.credentials.seal == nil { // sessions then count on this node only, until it stops

@@ -75,7 +75,7 @@ func (n *Node) certificateMetrics(set metric.Set) {
 		ends("ca", end)
 	}
 	if n.certs != nil {
-		ends("api", n.certs.Load().Leaf.NotAfter)
+		ends("api", n.certs.current.Load().Leaf.NotAfter)
 	}
 }
 

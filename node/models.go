@@ -47,6 +47,9 @@ func (n *Node) openModels(context.Context) error {
 	if n.hasBuiltin() {
 		own = append(own, w.metrics.count(builtin.New()))
 	}
+	for _, p := range n.o.Providers {
+		own = append(own, w.metrics.count(p))
+	}
 	var err error
 	if w.backends, err = n.connectedBackends(); err != nil {
 		return err
@@ -91,6 +94,7 @@ func (n *Node) backendNames() (names []string) {
 	if n.hasBuiltin() {
 		names = append(names, builtin.Name)
 	}
+	names = append(names, n.o.providerNames()...)
 	for _, b := range n.w.backends.Connected().Backends {
 		names = append(names, b.Provider.Name())
 	}
@@ -100,7 +104,8 @@ func (n *Node) backendNames() (names []string) {
 // connectedBackends returns the backends in the store, and the one from the settings.
 func (n *Node) connectedBackends() (*backend.Backends, error) {
 	o := backend.Options{
-		Store: n.w.store, Commands: n.w.commands.backend, Taken: []string{builtin.Name}, Wrap: n.w.metrics.count, Known: known.Info, Logger: n.log.Named("model"),
+		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
+		Wrap: n.w.metrics.count, Known: known.Info, Logger: n.log.Named("model"),
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal

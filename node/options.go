@@ -8,6 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -75,6 +77,12 @@ type Options struct {
 
 	// ToolNetworks are private networks, with optional ports, that tenants' tools and webhooks may reach.
 	ToolNetworks []string
+	// ToolProxy is off, address or name: whether tools and webhooks use the machine's proxy, and how.
+	ToolProxy string
+	// OutboundCAFile holds further authorities for issuers, S3, collectors, webhooks and tools.
+	OutboundCAFile string
+	// TrustedProxies are the addresses and networks of reverse proxies in front of the API.
+	TrustedProxies []string
 
 	LogLevel        string
 	LogFormat       string
@@ -95,6 +103,11 @@ type Options struct {
 	DiskFloor     Bytes
 	MemoryLimit   Bytes
 	GCPercent     int
+
+	// Providers are model backends, and ToolKinds kinds of tools by their names, that a program adds to
+	// those of the node. All nodes of a cluster need the same. They can't be configured.
+	Providers []model.Provider
+	ToolKinds map[string]tool.Kind
 
 	// OwnsProcess says that the node is the only one in its process, so that it may change process-wide state: the limit
 	// of open files, the garbage collector and the metrics sink of libraries. It can't be configured.

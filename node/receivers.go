@@ -26,7 +26,7 @@ func (n *Node) openReceivers() error {
 	if n.o.OTLPEndpoint != "" {
 		exporter, err := trace.New(trace.Options{
 			Endpoint: n.o.OTLPEndpoint, HeadersFile: n.o.OTLPHeadersFile, Content: n.o.OTLPContent, Runs: w.runs,
-			Organization: n.o.Organization, Version: n.o.Build.Version, Logger: n.log.Named("trace"),
+			Organization: n.o.Organization, Version: n.o.Build.Version, Outbound: w.outbound, Logger: n.log.Named("trace"),
 		})
 		if err != nil {
 			return fmt.Errorf("traces: %w", err)
@@ -39,6 +39,7 @@ func (n *Node) openReceivers() error {
 			URLFile: n.o.PostgresURLFile, ClusterID: n.dir.id.ClusterID, Store: w.store, Runs: w.runs, Tenants: everyTenant(w.directory), Logger: n.log.Named("postgres"),
 		})
 		targets["postgres"] = feed.Target{Holds: true, Receiver: w.postgres}
+		w.metrics.deliveries.Add("postgres_records", w.postgres.RecordStats)
 	}
 	w.feed = feed.New(feed.Options{Store: w.store, Commands: w.commands.feed, Targets: targets, Logger: n.log.Named("feed")})
 	n.down.close("feed", w.feed.Close)

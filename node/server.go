@@ -13,7 +13,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/api"
-	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // handler is an http.Handler that can be replaced while it serves: a node that waits for a cluster answers at its addresses already.
@@ -32,7 +31,11 @@ type server struct {
 // serveHTTP answers the callers of the API or admin listener with h, until the teardown that it pushes. It opens the listener, unless
 // a handler before h has been served there.
 func (n *Node) serveHTTP(ctx context.Context, name, addr string, h http.Handler) error {
-	if n.serveAgain(name, h) {
+	proxies, err := n.o.trustedProxies()
+	if err != nil {
+		return err
+	}
+	if h = proxies.wrap(h); n.serveAgain(name, h) {
 		return nil
 	}
 	ln, err := listen(ctx, name+"-listen", addr)
@@ -40,7 +43,7 @@ func (n *Node) serveHTTP(ctx context.Context, name, addr string, h http.Handler)
 		return err
 	}
 	if n.certs != nil {
-		ln = tls.NewListener(ln, n.certs.config())
+		ln = tls.NewListener(ln, n.apiTLS())
 	}
 	n.serveOn(name, ln, h)
 	return nil
@@ -95,44 +98,4 @@ func listen(ctx context.Context, setting, addr string) (net.Listener, error) {
 		return nil, &FieldError{setting, fmt.Sprintf("tcp %s is taken by another process", addr), "stop it, or give another address"}
 	}
 	return nil, &FieldError{setting, fmt.Sprintf("listen on tcp %s: %v", addr, err), ""}
-}
-
-// certificate is the API's TLS certificate, which can be replaced while it is in use.
-type certificate struct {
-	atomic.Pointer[tls.Certificate]
-}
-
-// loadCertificate reads the certificate of the API, if there is one.
-func (n *Node) loadCertificate() error {
-	if n.o.APITLSCertFile == "" {
-		return nil
-	}
-	n.certs = new(certificate)
-	return n.loadPair(n.o.APITLSCertFile, n.o.APITLSKeyFile)
-}
-
-// loadPair reads the certificate of the API and its key, which is used from then on.
-func (n *Node) loadPair(certFile, keyFile string) error {
-	cert, err := textfile.Read(certFile)
-	if err != nil {
-		return &FieldError{"api-tls-cert-file", err.Error(), "give a PEM certificate chain and its key"}
-	}
-	key, err := n.readSecret("api-tls-key-file", keyFile)
-	if err != nil {
-		return err
-	}
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return &FieldError{"api-tls-cert-file", err.Error(), "give a PEM certificate chain and its key"}
-	}
-	n.certs.Store(&pair)
-	return nil
-}
-
-func (c *certificate) config() *tls.Config {
-	return &tls.Config{
-		MinVersion:     tls.VersionTLS12,
-		NextProtos:     []string{"h2", "http/1.1"},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.Load(), nil },
-	}
 }

@@ -43,6 +43,11 @@ var sections = []struct {
 			Name: "api-allow-origins",
 			Doc:  "Origins whose web pages may call the API from a browser, such as https://app.example.com, separated by commas; * allows all. None when left out. A page still needs a key, which everybody who can open the page can read.",
 		},
+		{
+			Name: "trusted-proxies",
+			Doc: "Addresses or networks of reverse proxies, separated by commas. For their requests, the client's " +
+				"address in the audit log and in rate limits comes from X-Forwarded-For. None when left out.",
+		},
 		{Name: "federation-listen", Default: ":8421", Doc: "Address for the nodes of other organisations. Mutual TLS only."},
 		{Name: "federation-advertise", Doc: "HOST:PORT under which peers reach it, or none if they can't: the node then opens a tunnel to each peer."},
 		{
@@ -63,8 +68,12 @@ var sections = []struct {
 		{Name: "metrics-listen", Doc: "Further address of /metrics, and of nothing else, for a Prometheus on another machine. It is always plain HTTP, without a key. None when left out."},
 	}},
 	{"Keys and certificates", []Setting{
-		{Name: "api-tls-cert-file", Reload: true, Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again on SIGHUP."},
-		{Name: "api-tls-key-file", Reload: true, Doc: "Private key of this certificate, PEM. The file is read again on SIGHUP."},
+		{Name: "api-tls-cert-file", Reload: true, Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again when it changes, and on SIGHUP."},
+		{Name: "api-tls-key-file", Reload: true, Doc: "Private key of this certificate, PEM. It is read again with the certificate."},
+		{
+			Name: "outbound-ca-file",
+			Doc:  "CA certificates, PEM, that are trusted beside the system's for issuers, S3, collectors, webhooks and tools.",
+		},
 		{
 			Name: "federation-web-ca-file",
 			Doc:  "CAs, in addition to the system's, for the ingresses of other organisations and for a proxy that inspects TLS, PEM.",
@@ -88,6 +97,11 @@ var sections = []struct {
 		{
 			Name: "tool-networks",
 			Doc:  "Private networks that tools of the kinds http and mcp, and webhooks, may reach, separated by commas: 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:443. None when left out, or with none; agentos up allows the machine itself. tool.http.fetch never reaches them, because models choose its addresses. All nodes of a cluster use the same.",
+		},
+		{
+			Name: "tool-proxy", Default: "off", oneOf: "off, address, name",
+			Doc: "Whether tools and webhooks use the proxy of HTTPS_PROXY and HTTP_PROXY: off; address, which gives it " +
+				"the checked IP address; or name, for a proxy that refuses private addresses itself.",
 		},
 	}},
 	{"Logs and traces", []Setting{

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -38,6 +40,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/oidc"
+	"github.com/nexixai/agentos/tenancy/session"
 	"github.com/nexixai/agentos/tenancy/sweep"
 )
 
@@ -53,6 +56,7 @@ type wiring struct {
 	replica        *replica.Store
 	bootClock      func() time.Duration // for sessions; nil means the machine's
 	issuers        *oidc.Issuers
+	outbound       safehttp.Policy
 	directory      *tenancy.Directory
 	denials        *audit.Denials
 	auditRetention *audit.Retention
@@ -88,6 +92,7 @@ type commands struct {
 	registry *storage.Registry
 	tenancy  *tenancy.Commands
 	issuers  *oidc.Commands
+	session  *session.Commands
 	audit    *audit.Commands
 	sweep    *sweep.Commands
 	backup   *backup.Commands
@@ -115,8 +120,9 @@ func define() commands {
 	reg := storage.NewRegistry()
 	c := commands{registry: reg, tenancy: tenancy.Define(reg), audit: audit.Define(reg), file: file.Define(reg), agent: agent.Define(reg)}
 	c.feed = feed.Define(reg)
-	c.sweep = sweep.Define(reg, c.file.Expire)
+	c.sweep = sweep.Define(reg, session.Expire, c.file.Expire)
 	c.issuers = oidc.Define(reg)
+	c.session = session.Define(reg)
 	c.backup = backup.Define(reg)
 	c.memory, c.queue, c.model = memory.Define(reg), queue.Define(reg), model.Define(reg)
 	c.policy, c.meter = policy.Define(reg), meter.Define(reg)
@@ -162,12 +168,15 @@ func (n *Node) prepare(context.Context) error {
 	if err := n.loadCarrier(); err != nil {
 		return err
 	}
+	if err := n.loadOutbound(); err != nil {
+		return err
+	}
 	return n.loadCertificate() // a node that can't serve anybody must not take part in the cluster first
 }
 
 func (n *Node) openTenancy(context.Context) error {
 	w := &n.w
-	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Logger: n.log.Named("issuers")})
+	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Outbound: w.outbound, Logger: n.log.Named("issuers")})
 	n.down.close("issuers", w.issuers.Close)
 	w.metrics.total("issuer_fetches_total", "How often this node has read the keys of issuers.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.total("issuer_fetch_failures_total", "How often that has failed.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
@@ -184,22 +193,6 @@ func (n *Node) openTenancy(context.Context) error {
 	w.auditRetention = audit.NewRetention(retention)
 	n.down.close("audit retention", w.auditRetention.Close)
 	n.openBackups()
-	return nil
-}
-
-// openOutside opens the clients for addresses that tenants choose.
-func (n *Node) openOutside(context.Context) error {
-	allowed, err := n.o.toolNetworks()
-	if err != nil {
-		return err
-	}
-	public := safehttp.New(safehttp.Options{})
-	n.down.close("requests of models", public.Close)
-	outside := safehttp.New(safehttp.Options{Timeout: tool.MaxTimeout, Allow: allowed, Setting: "--tool-networks (" + EnvName("tool-networks") + ")"})
-	n.down.close("requests of tools", outside.Close)
-	informed := safehttp.New(safehttp.Options{Allow: allowed, Setting: "--tool-networks (" + EnvName("tool-networks") + ")", MaxRedirects: -1})
-	n.down.close("requests to webhooks", informed.Close)
-	n.w.public, n.w.outside, n.w.informed = public, outside, informed
 	return nil
 }
 
@@ -240,19 +233,20 @@ func (n *Node) openAgents(context.Context) error {
 	})
 	n.down.close("MCP servers", servers.Close)
 	w.tools = tool.New(tool.Options{
-		Kinds: map[string]tool.Kind{
+		Kinds: n.o.withToolKinds(map[string]tool.Kind{
 			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.public),
 			tool.KindHTTP:    tool.NewWebhook(w.outside),
 			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
 			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
-		},
+		}),
 		Logger: n.log.Named("tool"),
 	})
 	w.catalog = agent.New(agent.Options{
 		Store:             w.store,
 		Commands:          w.commands.agent,
 		Builtins:          tool.Builtins(),
+		Kinds:             slices.Collect(maps.Keys(n.o.ToolKinds)),
 		CheckTool:         w.tools.Check,
 		CheckOutputSchema: n.checkOutputSchema,
 		ToolWarnings:      w.tools.Warnings,
@@ -293,6 +287,9 @@ func (n *Node) openAgents(context.Context) error {
 	}
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store: w.store, Commands: w.commands.tenancy, EndRuns: w.runs.EndAll, Logger: n.log.Named("tenancy"),
+		AwaitsAudit: func(tenantID string, sequence uint64) bool {
+			return w.postgres != nil && w.postgres.AwaitsAudit(tenantID, sequence)
+		},
 	})
 	n.down.close("deletion of tenants", deleter.Close)
 	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: w.commands.schedule, Runs: w.runs, Principals: w.directory, Logger: n.log.Named("schedule")})

@@ -27,6 +27,10 @@ func (o Options) Validate() error {
 		}
 	}
 	faults = append(faults, o.validateTrustDomain(), o.validateAddresses(), o.validateURLs(), o.validateCombinations())
+	faults = append(faults, o.validateExtensions())
+	if _, err := o.trustedProxies(); err != nil {
+		faults = append(faults, err)
+	}
 	if _, err := o.toolNetworks(); err != nil {
 		faults = append(faults, err)
 	}

@@ -11,6 +11,7 @@ import (
 // those before it. The reason is that of the layer's place.
 var layers = []struct{ name, why string }{
 	{"internal", "it knows nothing of the domain"},
+	{"fault", "it only makes the error type public"},
 	{"storage", "it stores bytes and must not know what they mean"},
 	{"feature", "every package that writes to the store asks it what the cluster's members can read"},
 	{"negotiation", "it compares two descriptions by pure functions, which are tested without a node"},
@@ -24,6 +25,7 @@ var layers = []struct{ name, why string }{
 	{"api", "the HTTP API calls the others; none of them knows HTTP"},
 	{"web/console", "it does only what a client of the API can"},
 	{"node", "it connects all packages; a package that knew how could not be tested alone"},
+	{"docs/examples/custom", "it is a program that contains a node"},
 	{"cmd", "commands only parse and print"},
 	{"tests", "the suites look at the binary from outside"},
 }

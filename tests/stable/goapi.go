@@ -19,7 +19,7 @@ const module = "github.com/nexixai/agentos/"
 // Packages are those that programs outside of this module are written against, with the suites for implementations.
 func Packages() []string {
 	return []string{
-		"agent/tool", "agent/tool/tooltest", "api/client", "api/worker", "model", "model/modeltest", "node",
+		"agent/tool", "agent/tool/tooltest", "api/client", "api/worker", "fault", "model", "model/modeltest", "node",
 		"storage", "storage/storagetest",
 	}
 }

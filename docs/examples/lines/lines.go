@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/fault"
 	"github.com/nexixai/agentos/model"
 )
 

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/docs/examples/lines"
-	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/model/provider/builtin"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/fault"
 )
 
 // maxText bounds how many bytes of a file are read. The node truncates the output at tool.MaxOutput in any case.

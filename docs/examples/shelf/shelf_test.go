@@ -11,7 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/tooltest"
 	"github.com/nexixai/agentos/docs/examples/shelf"
-	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/fault"
 )
 
 // books returns a shelf with two texts in a folder and one outside it.

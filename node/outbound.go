@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"crypto/x509"
+
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/internal/textfile"
+)
+
+// loadOutbound reads the policy for requests to issuers, S3, collectors, webhooks and tools.
+func (n *Node) loadOutbound() error {
+	if n.o.OutboundCAFile == "" {
+		return nil
+	}
+	pem, err := textfile.Read(n.o.OutboundCAFile)
+	if err != nil {
+		return refuse("outbound-ca-file", "%v", err)
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	if !roots.AppendCertsFromPEM(pem) {
+		return refuse("outbound-ca-file", "%s holds no PEM certificate", n.o.OutboundCAFile)
+	}
+	n.w.outbound.RootCAs = roots
+	return nil
+}
+
+// openOutside opens the clients for addresses that tenants and models choose.
+func (n *Node) openOutside(context.Context) error {
+	allowed, err := n.o.toolNetworks()
+	if err != nil {
+		return err
+	}
+	fetch := safehttp.Options{Policy: n.w.outbound, Proxy: safehttp.ProxyMode(n.o.ToolProxy)}
+	tools := fetch
+	tools.Allow, tools.Setting = allowed, "--tool-networks ("+EnvName("tool-networks")+")"
+	webhooks := tools
+	tools.Timeout, webhooks.MaxRedirects = tool.MaxTimeout, -1
+
+	fetchClient, toolClient, webhookClient := safehttp.New(fetch), safehttp.New(tools), safehttp.New(webhooks)
+	n.down.close("requests of models", fetchClient.Close)
+	n.down.close("requests of tools", toolClient.Close)
+	n.down.close("requests to webhooks", webhookClient.Close)
+	n.w.public, n.w.outside, n.w.informed = fetchClient, toolClient, webhookClient
+	return nil
+}
