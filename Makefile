@@ -9,6 +9,10 @@ SHA     := $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 STAMP   := $(shell TZ=UTC git log -1 --format=%cd --date=format-local:%Y-%m-%dT%H:%M:%SZ 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.gitSHA=$(SHA) -X main.timestamp=$(STAMP)
 
+# One set of flags for everything but the race detector, so that no package is compiled twice.
+export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
+export CGO_ENABLED := 0
+
 GOFUMPT     := mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
@@ -17,7 +21,7 @@ RACE = $(if $(CI)$(shell $$($(GO) env CC) -fsyntax-only -include stdlib.h -xc /d
 
 # Flags of every test run: no test may depend on another's order, and none may hang. -p 2 keeps two packages at work on a
 # small machine without starving the suites that watch the clock.
-TESTFLAGS ?= $(RACE) -shuffle=$(or $(SEED),1) -timeout 20m -p 2
+TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m -p 2
 
 # `test` has a fixed seed, so that its result depends on the code alone. `faults` and `soak` draw fresh ones, and print them.
 # SEED=N sets it for all three. SEEDS hands the shell variable seed to tests/seed and to the rapid library.
@@ -26,7 +30,7 @@ SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 # The packages with randomized tests.
 RANDOMIZED = $(patsubst %/,./%,$(dir $(shell git grep -lE '"(pgregory.net/rapid|.*/tests/seed)"' -- '*_test.go')))
 
-.PHONY: build release image binaries up nuke test check fmt release-contract bench faults soak clean
+.PHONY: build release image binaries up nuke quick test test-slow check fmt release-contract bench faults soak clean
 
 build:
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
@@ -53,16 +57,38 @@ up: build
 nuke: build
 	$(BIN) nuke --yes-really --hard
 
-# Tests whose tools are missing are left out (tests/harness/needs.go), except in CI. go test doesn't show that, so they add a line to a file.
+# The packages of the product run with the race detector. The suites in tests/ run the built binary, which has none.
+PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
+# The slowest suites, the longest first.
+SLOW    = cluster federation faults deploy released monitoring tools
+SUITES  = $(filter-out $(SLOW:%=./tests/%/...),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
+# Packages that start processes or clusters, which `quick` leaves out.
+STARTERS = /(cmd/agentos|node|node/fleet|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
+
+# $(call run-tests,COMMANDS) runs them with the seed and the built binary. Tests whose tools are missing are left out
+# (tests/harness/needs.go), except in CI. go test doesn't show that, so they add a line to a file.
+define run-tests
+@seed=$(or $(SEED),1); missing=$$(mktemp); code=0; \
+export $(SEEDS) AGENTOS_TEST_MISSING=$$missing AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN); \
+$(1); \
+if [ -s $$missing ]; then echo 'Not tested, because this machine lacks'; sort -u $$missing; fi; rm -f $$missing; exit $$code
+endef
+DETECTOR = $(if $(RACE),CGO_ENABLED=1,echo 'a C compiler: the race detector' >>$$missing;)
+
+quick:
+	$(call run-tests,$(GO) test -shuffle=$$seed $$(printf '%s\n' $(PRODUCT) | grep -vE '$(STARTERS)') || code=1)
+
 test: build
-	@seed=$(or $(SEED),1); missing=$$(mktemp); $(if $(findstring -race,$(TESTFLAGS)),,echo 'a C compiler: the race detector' >$$missing;) \
-	$(SEEDS) AGENTOS_TEST_MISSING=$$missing AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test $(TESTFLAGS) ./...; code=$$?; \
-	if [ -s $$missing ]; then echo 'Not tested, because this machine lacks'; sort -u $$missing; fi; rm -f $$missing; exit $$code
+	$(call run-tests,$(DETECTOR) $(GO) test $(RACE) $(TESTFLAGS) $(PRODUCT) || code=1; $(GO) test $(TESTFLAGS) $(SUITES) || code=1)
+
+test-slow: build
+	$(call run-tests,$(GO) test $(TESTFLAGS) $(SLOW:%=./tests/%/...) || code=1)
 
 check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) ./...
+	GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l' -o /dev/null ./cmd/agentos
 	$(GO) test -count=1 ./internal/imports
 	$(GO) mod tidy -diff
 	$(GO) mod verify
