@@ -4,6 +4,4 @@
 // Every field of the format is either supported or refused by name. None is silently ignored, so nobody believes that a
 // setting has an effect when it has none. Values that request the default behaviour (n: 1, logprobs: false, an empty
 // logit_bias) are accepted. Fields that the format does not define are ignored, as everywhere in /v1.
-//
-// It imports api, model and internal/….
 package openai

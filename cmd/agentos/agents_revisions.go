@@ -11,7 +11,7 @@ import (
 func (a *app) agentRevisionsCommand() *cobra.Command {
 	var p page
 	cmd := &cobra.Command{
-		Use: "revisions AGENT", Short: "List what an agent is and was, the newest first", Example: "  agentos agents revisions agt_mine",
+		Use: "revisions AGENT", Short: "List an agent's revisions, newest first", Example: "  agentos agents revisions agt_mine",
 		Args: exactly(1, "one agent id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return listing[client.Agent]{
@@ -31,7 +31,7 @@ func (a *app) agentRevisionsCommand() *cobra.Command {
 func (a *app) agentRevertCommand(agents resource[client.Agent]) *cobra.Command {
 	var to int64
 	cmd := &cobra.Command{
-		Use: "revert AGENT", Short: "Make an agent what it was before its last change, or in any former revision",
+		Use: "revert AGENT", Short: "Roll an agent back to an earlier revision",
 		Example: "  agentos agents revert agt_mine\n  agentos agents revert agt_mine --to 3",
 		Args:    exactly(1, "one agent id"),
 		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) error {

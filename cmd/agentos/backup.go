@@ -16,7 +16,7 @@ func (a *app) backupCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "backup --out FILE",
-		Short: "Copy a cluster's whole store into a file",
+		Short: "Back up a cluster to a file",
 		Long: `Copy the whole store of a cluster, of all its tenants, into a file (mode 0600), while it runs. The file appears only
 when it is complete; a pipe gets the data as it is copied. To restore it, you also need the cluster's seal key, which it doesn't contain.`,
 		Example: "  agentos backup --out acme.backup\n  agentos backup --out globex.backup --org globex",

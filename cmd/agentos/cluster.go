@@ -37,7 +37,7 @@ member that is down receives it when it is back. An interrupted rotation is cont
 		a.clusterRotateCACommand(),
 		a.clusterChange(&cobra.Command{
 			Use:   "retire-ca",
-			Short: "Refuse certificates of the former CA now, without waiting for those who have not followed",
+			Short: "Retire the former CA now, without waiting for members and peers",
 			Long: `End the trust in the CA that "cluster rotate-ca" has replaced, without waiting for members and peers that have not followed.
 Use it if the former CA's key has leaked. Members that were away get a new certificate when they return. Compare the new
 fingerprint with your peers over another channel: until a peer has followed, the leaked key still opens the way to it.`,

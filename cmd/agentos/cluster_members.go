@@ -95,7 +95,7 @@ func (a *app) clusterDrainCommand() *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Give a node no new runs, or end that",
+		Short: "Drain a node, or undrain it",
 		Long: `Give a node no new runs: it is no longer ready, finishes the runs that it executes, and gives up its vote and its
 leadership when other members can take them over. --undo lets it take runs again.`,
 		Example: "  agentos cluster drain stk_acme_node_03\n  agentos cluster drain stk_acme_node_03 --undo",

@@ -19,7 +19,7 @@ func (a *app) issuersCommand() *cobra.Command {
 	}
 	return group(
 		&cobra.Command{
-			Use: "issuers", Short: "Let people and programs in with tokens of your own identity provider",
+			Use: "issuers", Short: "Manage identity providers (OpenID Connect)",
 			Long: `Let people and programs in with tokens of your own identity provider (OpenID Connect), such as Keycloak, Entra ID or a Kubernetes
 cluster. An issuer's rules say which tokens get which tenant and roles; a token that fits none gets nothing.`,
 			Example: "  agentos issuers put keycloak --file keycloak.yaml\n  agentos issuers explain --token-file token.txt",

@@ -161,7 +161,7 @@ func openBrowser(ctx context.Context, address string) error {
 
 func (a *app) logoutCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "logout", Short: "Forget the sign-in for a node", Example: "  agentos logout", Args: none,
+		Use: "logout", Short: "Sign out from a node", Example: "  agentos logout", Args: none,
 		RunE: func(*cobra.Command, []string) error {
 			at, err := a.nodeURL()
 			if err != nil {
@@ -178,7 +178,7 @@ func (a *app) logoutCommand() *cobra.Command {
 
 func (a *app) whoamiCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "whoami", Short: "Show in whose name commands act, with which roles, and until when", Example: "  agentos whoami", Args: none,
+		Use: "whoami", Short: "Show the current identity, its roles and its expiry", Example: "  agentos whoami", Args: none,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.whoami(cmd) },
 	}
 }

@@ -101,7 +101,7 @@ func (a *app) showMissing(p *client.KnownPeer) error {
 func (a *app) peersPingCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "ping PEER",
-		Short: "Let the node contact a peer now, and show how long that took",
+		Short: "Ping a peer from the node",
 		Long: `Let the node contact a peer over the connection that runs would take, and show how long that took. If the peer doesn't
 respond, the error contains its address and the reason.`,
 		Example: "  agentos peers ping globex\n  agentos peers ping globex/stk_globex_node_01",

@@ -19,7 +19,7 @@ func (a *app) modelsPricesCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "prices",
-		Short: "Show what models cost, or replace the price list",
+		Short: "Show or replace the price list of models",
 		Long: `Show what models cost, or replace the price list. Prices are in US dollars per million tokens. The file may also be LiteLLM's
 public list (model_prices_and_context_window.json) as it is, or hold entries of it; its prices are in US dollars per token. A file
 without a default price leaves that as it is. Models that the list doesn't name cost what the node knows of them, or the default price.`,

@@ -72,7 +72,7 @@ func (a *app) auditRetentionCommand() *cobra.Command {
 	var sure bool
 	cmd := &cobra.Command{
 		Use:   "retention",
-		Short: "Show how long audit records are kept, or change it",
+		Short: "Show or set the retention of audit records",
 		Long: `Show how long the audit records of a tenant, or of the platform, are kept, or change it. Without a period they are kept for ever. Once old
 records are deleted, a record signed by a node stands for them. "audit verify" of earlier releases doesn't know it, and calls such a log broken.`,
 		Example: "  agentos audit retention --tenant tnt_demo\n  agentos audit retention --tenant platform --keep 8760h",

@@ -38,7 +38,7 @@ instructions are left out.`,
 
 func (a *app) runsForgetCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "forget CONVERSATION", Short: "Forget a conversation", Example: "  agentos runs forget case-4711", Args: exactly(1, "one conversation id"),
+		Use: "forget CONVERSATION", Short: "Delete a conversation's history", Example: "  agentos runs forget case-4711", Args: exactly(1, "one conversation id"),
 		Long: `Forget a conversation. The next run with its id begins a new one; the runs of the former stay.`,
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
 			if err := c.DeleteConversation(cmd.Context(), args[0]); err != nil {

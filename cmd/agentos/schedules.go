@@ -22,15 +22,15 @@ func (a *app) schedulesCommand() *cobra.Command {
 	}
 	return group(
 		&cobra.Command{
-			Use: "schedules", Short: "Have runs created at certain times",
+			Use: "schedules", Short: "Manage schedules that create runs",
 			Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
 		},
 		list.command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
-		all.get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, its next times and what it left out", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
+		all.get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
 		a.schedulesPutCommand(&all),
 		all.delete(a, &cobra.Command{Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news"}, (*client.Client).DeleteSchedule),
-		all.change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Keep a schedule from creating runs", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
-		all.change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Let a schedule create runs again", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
+		all.change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
+		all.change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
 		&cobra.Command{
 			Use: "trigger SCHEDULE", Short: "Create a run of a schedule now", Long: "Create a run of a schedule now, also if the schedule is paused, and whatever its --overlap says of an earlier run that has not ended.",
 			Example: "  agentos schedules trigger sch_news", Args: exactly(1, all.id),

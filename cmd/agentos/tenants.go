@@ -111,7 +111,7 @@ func (a *app) tenantsUpdateCommand() *cobra.Command {
 	var name, file string
 	var retention time.Duration
 	cmd := &cobra.Command{
-		Use: "update TENANT", Short: "Change members of a tenant",
+		Use: "update TENANT", Short: "Update a tenant",
 		Long:    `Change those members of a tenant that a flag or the file names, and leave the others.`,
 		Example: "  agentos tenants update tnt_mine --name 'New name'\n  agentos tenants update tnt_mine --run-retention 720h\n  echo '{\"quotas\":{\"runs\":{\"max_concurrent_runs\":20}}}' | agentos tenants update tnt_mine --file -",
 	}

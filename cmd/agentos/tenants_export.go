@@ -42,7 +42,7 @@ var exportFiles = [...]struct{ member, file string }{
 func (a *app) tenantsExportCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
-		Use: "export TENANT --out DIR", Short: "Copy what a tenant has into files",
+		Use: "export TENANT --out DIR", Short: "Export a tenant's data to files",
 		Long: `Copy everything that deleting the tenant would destroy, except for secrets, into a new directory: one file for each kind of
 record, one JSON object a line. The directory appears only when it is complete.
 "agentos audit verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,

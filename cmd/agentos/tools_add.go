@@ -121,7 +121,7 @@ func readHeaders(name string) (map[string]string, error) {
 
 func (a *app) toolsRefreshCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "refresh TOOL", Short: "Take over what an MCP server offers now, and show the difference",
+		Use: "refresh TOOL", Short: "Refresh an MCP server's tools, and show the difference",
 		Long: `Take over what an MCP server offers now, and show the difference. Until then, runs use the definitions of its tools as they were,
 so that a server can't change them unnoticed.`,
 		Example: "  agentos tools refresh tool.crm",

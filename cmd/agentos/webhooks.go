@@ -22,7 +22,7 @@ func (a *app) webhooksCommand() *cobra.Command {
 	}
 	return group(
 		&cobra.Command{
-			Use: "webhooks", Short: "Have addresses told when runs end or wait, and see what they were told",
+			Use: "webhooks", Short: "Manage webhooks and inspect their deliveries",
 			Example: "  agentos webhooks put whk_crm --url https://crm.example.com/hook\n  agentos webhooks deliveries whk_crm",
 		},
 		list.command(a, &cobra.Command{Use: "list", Short: "List webhooks", Example: "  agentos webhooks list"}),
@@ -61,7 +61,7 @@ standardwebhooks.com says, which has libraries for checking them.`,
 	}
 	cmd.Args = exactly(1, hooks.id)
 	flags := cmd.Flags()
-	flags.StringVar(&w.URL, "url", "", "address to tell")
+	flags.StringVar(&w.URL, "url", "", "URL that receives the events")
 	flags.StringArrayVar(&w.Events, "event", nil, "tell only of this: completed, failed, canceled or waiting; may be repeated")
 	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "tell only of runs of this agent; may be repeated")
 	flags.StringArrayVar(&labels, "label", nil, "tell only of runs with this label, KEY=VALUE; may be repeated")
@@ -102,7 +102,7 @@ func (a *app) deliveriesCommand() *cobra.Command {
 		},
 	}
 	cmd := list.command(a, &cobra.Command{
-		Use: "deliveries WEBHOOK", Short: "List what a webhook was told in the last days, the newest first", Example: "  agentos webhooks deliveries whk_crm",
+		Use: "deliveries WEBHOOK", Short: "List a webhook's recent deliveries, newest first", Example: "  agentos webhooks deliveries whk_crm",
 		PreRun: func(_ *cobra.Command, args []string) { webhookID = args[0] },
 	})
 	cmd.Args = exactly(1, "one webhook id")
@@ -111,7 +111,7 @@ func (a *app) deliveriesCommand() *cobra.Command {
 
 func (a *app) redeliverCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "redeliver WEBHOOK DELIVERY", Short: "Tell a webhook again", Example: "  agentos webhooks redeliver whk_crm evt_01J...",
+		Use: "redeliver WEBHOOK DELIVERY", Short: "Redeliver an event to a webhook", Example: "  agentos webhooks redeliver whk_crm evt_01J...",
 		Args: exactly(2, "a webhook id and the id of one of its deliveries"),
 		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
 			if _, err := c.Redeliver(cmd.Context(), args[0], args[1]); err != nil {

@@ -6249,7 +6249,7 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp]}
+            kind: {type: string, enum: [http, agent, worker, mcp], description: "A node that is part of another program may know further kinds."}
             description: {type: string, maxLength: 4096}
             input_schema:
               type: object
@@ -6432,6 +6432,7 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string}
         media_type: {type: string}
+        charset: {type: string, description: "The encoding of a text that isn't in UTF-8 and has no byte order mark, such as `windows-1252`."}
         bytes: {type: integer, format: int64, minimum: 1}
         sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
         expires_at: {type: string, format: date-time, description: "30 days after its last use. It stays longer while an unfinished run names it."}
@@ -7660,14 +7661,18 @@ components:
             directory: {type: string, maxLength: 1024, description: "An absolute path, the same directory on every node that may lead. It has to exist."}
             s3:
               type: object
-              required: [endpoint, bucket, access_key_id]
+              required: [endpoint, bucket]
               properties:
                 endpoint: {type: string, maxLength: 1024, description: "`https://HOST` or `https://HOST:PORT`."}
-                region: {type: string, default: us-east-1}
+                region: {type: string, default: us-east-1, description: "With the default, the region that the endpoint or the server names is used."}
                 bucket: {type: string}
                 prefix: {type: string, maxLength: 512, default: "", description: "What the names of the backups begin with, such as `acme/`."}
                 access_key_id: {type: string}
                 secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Left out, the stored one is kept, unless endpoint or access_key_id change."}
+                session_token: {type: string, maxLength: 8192, description: "Of a temporary access key. It goes with `secret_access_key`, and is treated like it."}
+                credentials: {type: string, enum: [environment, web_identity], description: "The leader's own credentials, in place of an access key."}
+                encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+                kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
             every_seconds: {type: integer, format: int64, minimum: 60, maximum: 2678400, default: 86400}
             at: {type: string, default: "00:00", description: The time of day in UTC from which the intervals are counted.}
             keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. Without `keep_last` and `keep_days`, 14."}
@@ -7687,6 +7692,9 @@ components:
             bucket: {type: string}
             prefix: {type: string}
             access_key_id: {type: string}
+            credentials: {type: string, enum: [environment, web_identity], description: "The leader's own credentials, in place of an access key."}
+            encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+            kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
         every_seconds: {type: integer, format: int64}
         at: {type: string}
         keep_last: {type: integer}
@@ -7706,6 +7714,7 @@ components:
             bytes: {type: integer, format: int64}
             index: {type: integer, format: int64}
             duration_ms: {type: integer, format: int64}
+            expiry_failure: {type: string, description: Why older backups could not be deleted afterwards.}
         last_failure:
           type: object
           nullable: true

@@ -1,0 +1,52 @@
+package desk_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// TestReadme runs every command of the README as it is written, in a copy of the working tree and a
+// network namespace of its own. Only "make test" is a dry run, because this test is part of it.
+//
+// Requirements: O1.
+func TestReadme(t *testing.T) {
+	t.Parallel()
+	harness.Needs(t, "mount", "ip")
+	if !harness.InNamespace(t, suite.Binary(t), 15*time.Minute) {
+		return
+	}
+	root, err := harness.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	shell := func(in, line string) string {
+		out := harness.Command(t, 10*time.Minute, in, []string{"XDG_CONFIG_HOME=" + t.TempDir(), "COPY=" + dir}, "sh", "-c", line)
+		if out.Code != 0 {
+			t.Fatalf("%s: exit code %d\n%s%s", line, out.Code, out.Stdout, out.Stderr)
+		}
+		return out.Stdout
+	}
+	shell(root, `git ls-files -co --exclude-standard -z | tar --null --ignore-failed-read -T - -cf - | tar -xf - -C "$COPY"`)
+	forwarded := 0
+	for line := range strings.Lines(string(readme)) {
+		if command, ok := strings.CutPrefix(line, "$ "); ok {
+			out := shell(dir, strings.Replace(command, "make test", "make -n test", 1))
+			if strings.Contains(out, "run.forwarded") && strings.Contains(out, "run.completed") {
+				forwarded++
+			}
+		}
+	}
+	if forwarded != 2 {
+		t.Errorf("%d runs were forwarded and completed, want 2", forwarded)
+	}
+}
