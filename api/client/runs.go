@@ -235,6 +235,8 @@ type Refusal struct {
 	Code         string `json:"code"`
 	Message      string `json:"message"`
 	Permanent    bool   `json:"permanent"`
+	// Reason is the peer's details.reason, if that is about its file quota or an offer's price.
+	Reason string `json:"reason,omitempty"`
 	// ResetsAt is when the grant's budget has room again, if that is why.
 	ResetsAt *time.Time `json:"resets_at,omitempty"`
 }
