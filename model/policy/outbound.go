@@ -3,6 +3,7 @@ package policy
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -31,6 +32,7 @@ func (r *Rules) CheckOutbound(texts []string, documents ...json.RawMessage) *fau
 	p := pass{rules: &deny}
 	for _, text := range texts {
 		p.text(text, noPath)
+		p.escaped(text)
 	}
 	for _, document := range documents {
 		p.json(document, noPath)
@@ -46,7 +48,27 @@ func (r *Rules) Redact(text string) string {
 	if r.reportOnly {
 		return text
 	}
-	return (&pass{rules: &r.in}).text(text, noPath)
+	p := pass{rules: &r.in}
+	return p.text(p.escaped(text), noPath)
+}
+
+// escaped applies the rules to the decoded strings of a text that is JSON or JSON Lines and has
+// escape sequences. Its receiver will decode them, so they must not hide anything.
+func (p *pass) escaped(text string) string {
+	if !strings.Contains(text, `\`) {
+		return text
+	}
+	if json.Valid([]byte(text)) {
+		return p.data(text, noPath)
+	}
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, `\`) && json.Valid([]byte(line)) {
+			line = p.data(line, noPath)
+		}
+		out.WriteString(line)
+	}
+	return out.String()
 }
 
 // RedactJSON is like Redact, for the strings, member names and numbers of a JSON document.
