@@ -65,12 +65,12 @@ func (v *originView) withholding(r storage.Reader) (*withholding, error) {
 	w := &withholding{
 		r: r, st: st, organization: v.s.org, stackID: v.s.stackID, origin: &v.inbound.Origin, approves: v.grant.Approves,
 	}
-	if w.approves && st.Remote.out() { // the next organisation has to allow it too
+	if w.approves && st.Remote.out() { // the organisations further on have to allow it too
 		f, err := readForwarding(r, v.keys)
 		if err != nil {
 			return nil, err
 		}
-		w.approves = f.Target().Approving
+		w.approves = f.mayApprove()
 	}
 	return w, nil
 }
@@ -117,8 +117,12 @@ func (s *Service) withholdRun(ctx context.Context, index uint64, out *Run) error
 
 // ResolvedForPeer returns what the origin of a run may see of the result of resolving a call. A
 // repeated approval would otherwise return what has become of the call since, and a conflict would
-// name who else has resolved it.
+// name who else has resolved it. Our rulesets stay unnamed under any journal.
 func (s *Service) ResolvedForPeer(ctx context.Context, tenantID, runID string, c *Call, refused error) (*Call, error) {
+	// A missing ruleset is included, because not_found would tell the origin that the call has ended.
+	if refused != nil && fault.Of(refused).Details["policy_id"] != nil {
+		return nil, fault.New(fault.PolicyBlocked, "The policy of %s doesn't let this outcome be passed on.", s.org).Because(refused)
+	}
 	view := originView{s: s, keys: keys{tenantID, runID}}
 	err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) error {
 		if fault.Is(refused, fault.Conflict) {

@@ -141,8 +141,8 @@ func allowed(there bool, g *registry.Grant, agentID, class string) error {
 	if s := g.MissingScope(); s != "" {
 		return fault.New(fault.Forbidden, "The grant does not give the scope %s.", s).With("scope", string(s))
 	}
-	if !g.Allows(agentID) && agentID != run.CheckAgent {
-		return fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+	if !covers(g, agentID) {
+		return errNoAgent()
 	}
 	most, _ := tenancy.ClassRank(g.MaxDataClassification)
 	if rank, ok := tenancy.ClassRank(class); g.MaxDataClassification != "" && (!ok || rank > most) {
@@ -151,8 +151,18 @@ func allowed(there bool, g *registry.Grant, agentID, class string) error {
 	return nil
 }
 
+// covers reports whether the agent exists for the holder of a grant.
+func covers(g *registry.Grant, agentID string) bool {
+	return g.Allows(agentID) || agentID == run.CheckAgent
+}
+
+func errNoAgent() error {
+	return fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+}
+
 type refuseArgs struct {
 	Token   token      `json:"token"`
+	AgentID string     `json:"agent_id,omitempty"`
 	Origin  run.Origin `json:"origin"`
 	RunID   string     `json:"run_id"`
 	Attempt uint64     `json:"attempt"`
@@ -161,8 +171,13 @@ type refuseArgs struct {
 
 // evalRefuse records that a run can't be accepted in its current form, unless it has already been accepted.
 func (c *Commands) evalRefuse(tx storage.Tx, a refuseArgs) (run.InboundResult, error) {
-	if _, err := admit(tx, a.Origin.PeeringID, &a.Token); err != nil {
+	p, err := admit(tx, a.Origin.PeeringID, &a.Token)
+	if err != nil {
 		return run.InboundResult{}, err
+	}
+	// The reason may describe the agent, such as its input schema or its route.
+	if grant, ok := p.Export(a.Origin.TenantID); ok && a.AgentID != "" && !covers(&grant, a.AgentID) {
+		return c.runs.Refuse(tx, &a.Origin, a.RunID, a.Attempt, errNoAgent())
 	}
 	return c.runs.Refuse(tx, &a.Origin, a.RunID, a.Attempt, &fault.Error{Code: fault.Code(a.Why.Code), Message: a.Why.Message, Details: a.Why.Details})
 }

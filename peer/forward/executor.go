@@ -75,7 +75,7 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 	case decides(fault.CodeOf(err)) && id.Valid(a.RunID):
 		f := fault.Of(err)
 		taken, index, err = e.o.Commands.refuse.Do(ctx, e.o.Store, id.New(id.Command), refuseArgs{
-			Token: tokenOf(by), Origin: a.Origin, RunID: a.RunID, Attempt: a.Attempt,
+			Token: tokenOf(by), Origin: a.Origin, AgentID: agentID, RunID: a.RunID, Attempt: a.Attempt,
 			Why: run.Error{Code: string(f.Code), Message: f.Message, Details: f.Details},
 		})
 	default:

@@ -25,7 +25,7 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *run.Inbound) error {
 	case err != nil:
 		return err
 	case offer == nil && grant.Agents == nil && resells(in):
-		return fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+		return errNoAgent()
 	case offer == nil && accepted != nil:
 		in.Terms = &negotiation.Terms{} // tells the origin that the run is free
 		return nil
