@@ -69,6 +69,11 @@ func (c *Commands) Agent(r storage.Reader, tenantID, agentID string) (*Agent, er
 	return c.agents.Get(r, tenantID, agentID)
 }
 
+// Tool is like Agent, for a tool that the tenant has defined.
+func (c *Commands) Tool(r storage.Reader, tenantID, toolID string) (*Tool, error) {
+	return c.tools.Get(r, tenantID, toolID)
+}
+
 // PutAgent validates an agent and stores it in by's tenant, as part of another package's command.
 func (c *Commands) PutAgent(tx storage.Tx, by tenancy.By, a *Agent) error {
 	if err := a.normalize(); err != nil {

@@ -39,8 +39,9 @@ func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer
 			"Or confirm that it stays with --keep-grant.", o.Organization, g.TenantID, narrow(o)).With("field", "offer.keep_grant")
 	}
 	// The grant may include agents without an offer. What changes for them needs a warning.
-	plain, shared := g.Agents == nil, g.Agents == nil
+	plain := g.Agents == nil
 	journal := o.Journal
+	var others []*agent.Agent
 	for _, agentID := range g.Agents {
 		if agentID == a.ID {
 			continue
@@ -50,19 +51,32 @@ func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer
 			return nil, err
 		}
 		other, err := c.agents.Agent(r, g.LocalTenantID, agentID)
-		if err != nil && !fault.Is(err, fault.NotFound) {
+		if err == nil {
+			others = append(others, other)
+		} else if !fault.Is(err, fault.NotFound) {
 			return nil, err
 		}
 		if offer != nil && offer.Journal == registry.JournalFull {
 			journal = offer.Journal
 		}
-		plain, shared = plain || offer == nil, shared || err == nil && sharesMemory(other)
+		plain = plain || offer == nil
 	}
 	added := missingScopes(g, a)
-	if opens := slices.Contains(added, tenancy.MemoryRead) || slices.Contains(added, tenancy.MemoryWrite); !o.ShareMemory &&
-		(sharesMemory(a) || opens && shared) {
+	shared := sharesMemory(a) || hasMemory(added) && g.Agents == nil
+	switch {
+	case shared || o.ShareMemory:
+	case hasMemory(added):
+		shared, err = c.reachSharedMemory(r, g.LocalTenantID, append(others, a))
+	case hasMemory(g.Scopes):
+		shared, err = c.reachSharedMemory(r, g.LocalTenantID, []*agent.Agent{a})
+	}
+	if err != nil {
+		return nil, err
+	}
+	if shared && !o.ShareMemory {
 		return nil, fault.New(fault.Conflict, "The partner's runs could read and overwrite memory that other runs use. Set memory_owner "+
-			"of the grant's agents to partner, user or run, or confirm it with --share-memory.").With("field", "offer.share_memory")
+			"of the grant's agents, and of those that they call, to partner, user or run, or confirm it with --share-memory.").
+			With("field", "offer.share_memory")
 	}
 	if g.Scopes = append(g.Scopes, added...); plain && len(added) > 0 {
 		warnings = append(warnings, fmt.Sprintf("The grant gains the scopes %v, also for its other agents.", added))
@@ -96,6 +110,39 @@ func missingScopes(g *registry.Grant, a *agent.Agent) []tenancy.Scope {
 func sharesMemory(a *agent.Agent) bool {
 	return (a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory) &&
 		(slices.Contains(a.ToolIDs, tool.KVGet) || slices.Contains(a.ToolIDs, tool.KVPut))
+}
+
+func hasMemory(scopes []tenancy.Scope) bool {
+	return slices.Contains(scopes, tenancy.MemoryRead) || slices.Contains(scopes, tenancy.MemoryWrite)
+}
+
+// reachSharedMemory reports whether one of the agents, or one that they call at any depth, shares
+// its memory. A called agent has the scopes of its caller.
+func (c *Commands) reachSharedMemory(r storage.Reader, tenantID string, agents []*agent.Agent) (bool, error) {
+	seen := make(map[string]bool) // by tool id
+	for ; len(agents) > 0; agents = agents[1:] {
+		if sharesMemory(agents[0]) {
+			return true, nil
+		}
+		for _, toolID := range agents[0].ToolIDs {
+			if seen[toolID] {
+				continue
+			}
+			seen[toolID] = true
+			var called *agent.Agent
+			t, err := c.agents.Tool(r, tenantID, toolID)
+			if err == nil && tool.AgentOf(t) != "" {
+				called, err = c.agents.Agent(r, tenantID, tool.AgentOf(t))
+			}
+			if err != nil && !fault.Is(err, fault.NotFound) {
+				return false, err
+			}
+			if err == nil && called != nil {
+				agents = append(agents, called)
+			}
+		}
+	}
+	return false, nil
 }
 
 // narrow returns the command that restricts the grant of an offer to named agents.

@@ -210,6 +210,12 @@ func offerGrants(t *testing.T, m *market) {
 	if _, own := m.grants(t); own.Agents == nil || len(own.Agents) != 0 {
 		t.Errorf("the grant still allows %v", own.Agents)
 	}
+
+	// The agents that an offered one calls get the grant's scopes too.
+	m.seller.Want(t, 201, "PUT", "/v1/tools/tool.colleague", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, m.seller.Agent))
+	m.seller.Want(t, 201, "PUT", "/v1/agents/agt_front",
+		harness.JSON(`{"agent":{"tool_ids":["tool.kv.get","tool.colleague"],"memory_owner":"partner"}}`))
+	mentions(t, m.add(t, false, "agt_front"), "--share-memory")
 }
 
 func offerTools(t *testing.T, m *market) {
