@@ -1,6 +1,7 @@
 package trace_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/feed/feedtest"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/trace"
 	"github.com/nexixai/agentos/tests/collector"
 )
@@ -62,5 +64,49 @@ func TestExporter_retryAfter(t *testing.T) {
 	busy, ok := errors.AsType[*feed.Busy](err)
 	if !ok || busy.Wait != time.Minute || !strings.Contains(err.Error(), strings.TrimPrefix(c.URL, "http://")+"/v1/traces") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// sampling has the journals of the suite, but the caller of run_unsampled wants no trace.
+type sampling struct{ feedtest.Journals }
+
+func (s sampling) Journal(ctx context.Context, tenantID, runID string, last uint64) (*run.Journal, error) {
+	j, err := s.Journals.Journal(ctx, tenantID, runID, last)
+	if runID == "run_unsampled" {
+		j.Traceparent = strings.TrimSuffix(j.Traceparent, "01") + "00"
+	}
+	return j, err
+}
+
+// TestExporter_runsWithoutSpans checks that a run for which nothing is sent neither proves that the
+// collector works, nor uses up the attempts to find out.
+func TestExporter_runsWithoutSpans(t *testing.T) {
+	const bad, none, gone = feedtest.Poisoned, "run_unsampled", "run_gone"
+	for name, c := range map[string]struct {
+		failFor       string
+		runs          []string
+		done, refused int
+	}{
+		"an outage":          {"run_", []string{"run_a", none, "run_b"}, 0, 0},
+		"after a bad run":    {bad, []string{bad, gone, none, gone, gone, "run_a", gone}, 6, 4},
+		"after many of them": {bad, []string{bad, bad, bad, bad, bad, "run_a", gone, none}, 4, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := collector.New()
+			defer server.Close()
+			server.FailFor(c.failFor)
+			e, err := trace.New(trace.Options{Endpoint: server.URL, Runs: sampling{}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer e.Close()
+			var entries []feed.Entry
+			for _, runID := range c.runs {
+				entries = append(entries, feed.Entry{TenantID: "tnt_a", RunID: runID, Sequence: 4})
+			}
+			if done, refused, err := e.Deliver(t.Context(), entries); done != c.done || refused != c.refused {
+				t.Errorf("%d done and %d refused, want %d and %d; error: %v", done, refused, c.done, c.refused, err)
+			}
+		})
 	}
 }
