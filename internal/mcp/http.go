@@ -131,9 +131,9 @@ func (s *Session) explain(ctx context.Context, err error, what string) error {
 	}](err); ok && timeout.Timeout() {
 		return fault.New(fault.Timeout, "%.200s did not answer in time.", s.host).Because(err)
 	}
-	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-		return fault.New(fault.Unavailable, "%.200s could not be reached%s.", s.host, safehttp.CertificateTrouble(err)).
-			With("service", s.host).Because(err)
+	why := safehttp.CertificateTrouble(err)
+	if dial, ok := errors.AsType[*net.OpError](err); why != "" || ok && dial.Op == "dial" {
+		return fault.New(fault.Unavailable, "%.200s could not be reached%s.", s.host, why).With("service", s.host).Because(err)
 	}
 	return fault.New(fault.Unavailable, "%.200s could not %s: it broke off, or doesn't speak the protocol.", s.host, what).With("service", s.host).Because(err)
 }

@@ -162,3 +162,12 @@ func TestSession_Call_misbehaving(t *testing.T) {
 		}
 	}
 }
+
+func TestConnect_unknownCertificate(t *testing.T) {
+	web := httptest.NewTLSServer(http.NotFoundHandler())
+	defer web.Close()
+	_, err := connect(t, mcp.Options{URL: web.URL})
+	if !fault.Is(err, fault.Unavailable) || !strings.Contains(fault.Of(err).Message, "its certificate") {
+		t.Errorf("got %v", err)
+	}
+}

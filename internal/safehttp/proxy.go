@@ -3,11 +3,16 @@ package safehttp
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/net/idna"
 )
 
 // ProxyMode says how a Client uses the proxy of its Policy. A proxy connects on the Client's behalf,
@@ -36,14 +41,15 @@ func (t *transports) viaProxy(req *http.Request, privately bool) (*http.Response
 	if err != nil || proxy == nil {
 		return nil, err
 	}
-	_, notLiteral := netip.ParseAddr(req.URL.Hostname())
+	host := asciiHost(req.URL)
+	_, notLiteral := netip.ParseAddr(host)
 	chosen := t.o.Private && privately // by the operator
 	if chosen && notLiteral != nil {
 		return t.proxied.RoundTrip(req)
 	}
-	addresses, err := t.o.resolve(req.Context(), req.URL.Hostname())
+	addresses, err := t.o.resolve(req.Context(), host)
 	if err != nil {
-		if t.o.Proxy == ProxyByName && !numeric(req.URL.Hostname()) {
+		if t.o.Proxy == ProxyByName && !numeric(host) {
 			return t.proxied.RoundTrip(req)
 		}
 		return nil, err
@@ -68,7 +74,10 @@ func (t *transports) viaProxy(req *http.Request, privately bool) (*http.Response
 func (t *transports) pinned(req *http.Request, proxy *url.URL, address string) (*http.Response, error) {
 	once := t.proxied.Clone() // a connection belongs to one server name
 	once.Proxy, once.DisableKeepAlives = http.ProxyURL(proxy), true
-	once.TLSClientConfig.ServerName = req.URL.Hostname()
+	if proxy.Scheme == "https" { // otherwise the proxy's certificate would need the server name below
+		once.DialTLSContext = (&tls.Dialer{Config: once.TLSClientConfig.Clone()}).DialContext
+	}
+	once.TLSClientConfig.ServerName = asciiHost(req.URL)
 	out := req.Clone(req.Context())
 	out.Host, out.URL.Host = cmp.Or(req.Host, req.URL.Host), address
 	if out.URL.Scheme == "http" { // otherwise the request line repeats the name
@@ -79,6 +88,18 @@ func (t *transports) pinned(req *http.Request, proxy *url.URL, address string) (
 		resp.Request = req
 	}
 	return resp, err
+}
+
+// asciiHost returns a URL's host as net/http connects to it, so that what is checked is what is asked
+// for: international names in Punycode, and other forms of digits and dots in ASCII.
+func asciiHost(u *url.URL) string {
+	host := u.Hostname()
+	if strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }) {
+		if ascii, err := idna.Lookup.ToASCII(host); err == nil {
+			return ascii
+		}
+	}
+	return host
 }
 
 // resolve returns the addresses of a host, at least one.

@@ -2,6 +2,7 @@ package safehttp_test
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net"
 	"net/http"
@@ -55,6 +56,8 @@ func TestClient_proxy(t *testing.T) {
 		"not a private one":     {safehttp.Options{Proxy: byName, Resolver: private}, "https://shop.example/", nil, true},
 		"nor a private address": {safehttp.Options{Proxy: byName, Resolver: none}, "http://10.0.0.7/", nil, true},
 		"nor one as a number":   {safehttp.Options{Proxy: byName, Resolver: none}, "http://167772167/", nil, false},
+		"nor in wide digits":    {safehttp.Options{Proxy: byName, Resolver: none}, "https://１０.０.０.７/", nil, true},
+		"a name with umlauts":   {safehttp.Options{Proxy: byAddress, Resolver: public}, "https://bücher.example/", []string{"CONNECT 8.8.4.4:443"}, false},
 		"the operator's host":   {safehttp.Options{Proxy: byName, Private: true, Resolver: private}, "https://login.example/", []string{"CONNECT login.example:443"}, false},
 		"a redirect": {
 			safehttp.Options{Proxy: byAddress, Resolver: public},
@@ -77,6 +80,21 @@ func TestClient_proxy(t *testing.T) {
 				t.Errorf("the proxy was asked %q, want %q; error: %v", p.asked, c.want, err)
 			}
 		})
+	}
+}
+
+// TestClient_proxyOverTLS checks that a proxy's certificate needs the proxy's name, not the target's.
+func TestClient_proxyOverTLS(t *testing.T) {
+	server := httptest.NewTLSServer(new(recorder))
+	defer server.Close()
+	o := safehttp.Options{Proxy: safehttp.ProxyByAddress, Resolver: resolving([4]byte{8, 8, 4, 4})}
+	o.Policy.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(server.URL) }
+	o.Policy.RootCAs = x509.NewCertPool()
+	o.Policy.RootCAs.AddCert(server.Certificate())
+	client := safehttp.New(o)
+	defer client.Close()
+	if resp, err := get(t, client, "http://shop.example/"); err != nil || resp.StatusCode != http.StatusOK {
+		t.Errorf("got %v, %v", resp, err)
 	}
 }
 
