@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/internal/signin"
@@ -16,12 +17,13 @@ import (
 // has to get its code right at once, and a refusal has to keep its reason.
 func TestFinish_strictProvider(t *testing.T) {
 	for name, c := range map[string]struct {
-		secret, code, refusal string
-		requests              int
+		secret, code, refusal, method string
+		requests                      int
 	}{
 		"public client":   {code: "good", requests: 1},
 		"refused":         {code: "bad", refusal: "access_denied", requests: 1},
 		"secret in forms": {secret: "s", code: "good", requests: 2},
+		"and it says so":  {secret: "s", code: "good", method: "client_secret_post", requests: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var attempt signin.Attempt
@@ -29,7 +31,8 @@ func TestFinish_strictProvider(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("Content-Type", "application/json")
 				if r.Method == http.MethodGet {
-					fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q}`, "http://"+r.Host)
+					fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q,
+						"token_endpoint_auth_methods_supported":[%q]}`, "http://"+r.Host, c.method)
 					return
 				}
 				claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":4102444800.5,"nonce":%q}`, attempt.Nonce))
@@ -61,6 +64,43 @@ func TestFinish_strictProvider(t *testing.T) {
 				t.Errorf("got %v, want %s", err, c.refusal)
 			case c.refusal == "" && (err != nil || s.Ends.Unix() != 4102444800):
 				t.Errorf("got %+v, %v", s, err)
+			}
+		})
+	}
+}
+
+// TestRenew_refused uses a provider that spends a refresh token at its first use. A client with a secret
+// sends it again only if the provider may not have recognised the client, and keeps the true reason.
+func TestRenew_refused(t *testing.T) {
+	for reason, c := range map[string]struct{ status, requests int }{
+		"temporarily_unavailable": {http.StatusServiceUnavailable, 1},
+		"invalid_scope":           {http.StatusBadRequest, 1},
+		"invalid_client":          {http.StatusUnauthorized, 2},
+	} {
+		t.Run(reason, func(t *testing.T) {
+			requests := 0
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Type", "application/json")
+				if r.Method == http.MethodGet {
+					fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q}`, "http://"+r.Host)
+				} else if requests++; requests == 1 {
+					w.WriteHeader(c.status)
+					fmt.Fprintf(w, `{"error":%q}`, reason)
+				} else {
+					w.WriteHeader(http.StatusBadRequest)
+					fmt.Fprint(w, `{"error":"invalid_grant"}`)
+				}
+			}))
+			defer server.Close()
+			p, err := signin.Discover(t.Context(), signin.Options{
+				Issuer: server.URL, ClientID: "app", ClientSecret: "s", HTTP: server.Client(),
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = p.Renew(t.Context(), &signin.Session{Refresh: "r"})
+			if requests != c.requests || !strings.Contains(fmt.Sprint(err), reason) {
+				t.Errorf("%d requests, want %d; error: %v", requests, c.requests, err)
 			}
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,10 +85,19 @@ func Discover(ctx context.Context, o Options) (*Provider, error) {
 	}
 	// Left to itself, the library repeats every refused request with the other style, by when a code
 	// may be spent.
-	if endpoints.AuthStyle = oauth2.AuthStyleInHeader; o.ClientSecret == "" {
+	if endpoints.AuthStyle = oauth2.AuthStyleInHeader; o.ClientSecret == "" || takesFormOnly(raw) {
 		endpoints.AuthStyle = oauth2.AuthStyleInParams
 	}
 	return &Provider{http: o.HTTP, config: oauth2.Config{ClientID: o.ClientID, ClientSecret: o.ClientSecret, Scopes: o.Scopes, Endpoint: endpoints}}, nil
+}
+
+// takesFormOnly reports whether a discovery document wants secrets in the form, and not in the header.
+func takesFormOnly(raw []byte) bool {
+	var doc struct {
+		Methods []string `json:"token_endpoint_auth_methods_supported"`
+	}
+	return json.Unmarshal(raw, &doc) == nil &&
+		slices.Contains(doc.Methods, "client_secret_post") && !slices.Contains(doc.Methods, "client_secret_basic")
 }
 
 // ParseEndpoints returns the endpoints in an issuer's discovery document. What it says about PKCE is not asked: it is used in any case.
@@ -183,12 +193,24 @@ func (p *Provider) Renew(ctx context.Context, s *Session) (*Session, error) {
 func (p *Provider) request(ask func(oauth2.Config) (*oauth2.Token, error)) (*oauth2.Token, error) {
 	config := p.config
 	token, err := ask(config)
-	refused, ok := errors.AsType[*oauth2.RetrieveError](err)
-	if !ok || config.ClientSecret == "" || refused.ErrorCode == "invalid_grant" || refused.ErrorCode == "access_denied" {
+	if config.Endpoint.AuthStyle == oauth2.AuthStyleInParams || !unknownClient(err) {
 		return token, err
 	}
 	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
-	return ask(config)
+	token, again := ask(config)
+	if refused, ok := errors.AsType[*oauth2.RetrieveError](again); ok && refused.ErrorCode == "invalid_grant" {
+		return nil, err // the first request may have spent the grant
+	}
+	return token, again
+}
+
+// unknownClient reports whether a refusal may mean that the issuer has not found the client's credentials.
+func unknownClient(err error) bool {
+	refused, ok := errors.AsType[*oauth2.RetrieveError](err)
+	if !ok || refused.Response.StatusCode >= 500 || refused.Response.StatusCode == http.StatusTooManyRequests {
+		return false
+	}
+	return slices.Contains([]string{"", "invalid_client", "unauthorized_client", "invalid_request"}, refused.ErrorCode)
 }
 
 func (p *Provider) with(ctx context.Context) context.Context {
