@@ -50,7 +50,7 @@ func (c *call) usageRows(r storage.Reader, from, to time.Time, window string, gr
 		if partner := partnerOf(row.Group["principal"], partners); partner != "" {
 			row.Group[byOrganization] = partner
 		}
-		if seller, ok := strings.CutPrefix(row.Group["model"], "peer/"); ok && row.Group["operation"] == "run" {
+		if seller, ok := strings.CutPrefix(row.Group["model"], "peer/"); ok && row.Group["operation"] == quota.BoughtRun {
 			row.Group[byExecutor] = seller
 		}
 	}

@@ -26,13 +26,9 @@ type slice struct {
 	Unsettled amount `json:"unsettled,omitzero"`
 }
 
-const (
-	// peerOperation is the operation under which a priced run appears in the tenant's usage.
-	peerOperation = "run"
-	// reservationGrace is how long the reservation of a priced run outlives the run's latest possible
-	// deadline. The run's end always settles it, however long the cluster was down.
-	reservationGrace = 30 * 24 * time.Hour
-)
+// reservationGrace is how long the reservation of a priced run outlives the run's latest possible
+// deadline. The run's end always settles it, however long the cluster was down.
+const reservationGrace = 30 * 24 * time.Hour
 
 // reserveSlice reserves what the run may spend at t. The error is fault.RateLimited if other runs'
 // reservations are in the way, and fault.QuotaExceeded if there isn't enough; nothing is written then.
@@ -247,7 +243,7 @@ func (st *state) settleSlice(tx storage.Tx, a *account, lost bool) error {
 		used[cost] = st.ChargeNUSD
 		input := min(max(st.InputTokens, 0), s.Limit[tokens])
 		err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID, Usage: &quota.Usage{
-			PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.runID, Model: r.Model, Operation: peerOperation, Requests: 1,
+			PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.runID, Model: r.Model, Operation: quota.BoughtRun, Requests: 1,
 			InputTokens: input, OutputTokens: min(max(st.OutputTokens, 0), s.Limit[tokens]-input),
 			CostNUSD: st.ChargeNUSD, Estimated: lost,
 		}})

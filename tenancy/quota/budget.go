@@ -88,6 +88,18 @@ type Usage struct {
 	Estimated    bool   `json:"estimated,omitempty"`
 }
 
+// BoughtRun is the operation of a run that was bought from another organisation. Only its cost counts
+// in a budget: the seller reports its tokens, and nothing that the buyer has agreed to bounds them.
+const BoughtRun = "run"
+
+// budgetTokens returns how many of u's tokens count in a budget.
+func (u *Usage) budgetTokens() int64 {
+	if u.Operation == BoughtRun {
+		return 0
+	}
+	return add(u.InputTokens, u.OutputTokens)
+}
+
 // Settlement ends a reservation with the actual usage. A nil Usage releases it unspent.
 type Settlement struct {
 	ReservationID string `json:"reservation_id"`
@@ -188,7 +200,7 @@ func (s *spend) release(h *held) {
 // add adds the usage of a call to the window; nil is none.
 func (s *spend) add(u *Usage) {
 	if u != nil {
-		s.tokens = add(s.tokens, add(u.InputTokens, u.OutputTokens))
+		s.tokens = add(s.tokens, u.budgetTokens())
 		s.cost = add(s.cost, u.CostNUSD)
 	}
 }

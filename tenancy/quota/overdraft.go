@@ -11,7 +11,7 @@ import (
 // notice records in the tenant's audit log that a call has taken a budget beyond its limit. That is possible if an answer is longer than
 // what was reserved for it, so all other calls are spared the look at the tenant. s is the window after the call.
 func (s *spend) notice(tx storage.Tx, tenantID string, h *held, u *Usage) error {
-	tokens := add(u.InputTokens, u.OutputTokens)
+	tokens := u.budgetTokens()
 	if tokens <= h.Tokens && u.CostNUSD <= h.CostNUSD {
 		return nil
 	}

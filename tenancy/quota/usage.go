@@ -126,10 +126,13 @@ func spentSince(r storage.Reader, tenantID string, w window) (tokens, cost int64
 	}
 	var sum tally
 	var failed error
-	err = r.Scan(rows(tenantID, w.start, w.end), func(_ string, value []byte) bool {
+	err = r.Scan(rows(tenantID, w.start, w.end), func(key string, value []byte) bool {
 		var t tally
 		if t, failed = parseTally(value); failed != nil {
 			return false
+		}
+		if strings.HasSuffix(key, "/"+BoughtRun) {
+			t.input, t.output = 0, 0
 		}
 		sum.add(t)
 		return true

@@ -87,6 +87,20 @@ func pricedChildren(t *testing.T, o trio) {
 		}
 	}
 
+	report := acme.Want(t, 200, "GET", "/v1/usage?group_by=organization", nil)
+	var executors []string
+	for _, row := range decoded[struct{ Rows []billedUsage }](t, report, "usage").Rows {
+		executor := row.Group["executor"]
+		executors = append(executors, executor)
+		_, booked := spending(t, acme, "peer/"+executor)
+		if row.Group["organization"] != "acme" || executor != "acme" && nanoDollars(row.CostUSD) != booked {
+			t.Errorf("the usage by organisation has %+v; %d nano-dollars were paid to that executor", row, booked)
+		}
+	}
+	if want := "acme globex initech"; strings.Join(executors, " ") != want {
+		t.Errorf("the usage has the executors %v, want %s", executors, want)
+	}
+
 	// A price that was lowered after the buyer accepted it applies at once.
 	o.initech.sell(t, "agt_of_initech", `{"per_run_usd":0.004,"cap_usd":0.004}`)
 	if r := finished(t, acme, "agt_of_initech", "/tokens 500", ""); r.Status != "completed" || r.Usage.CostUSD != 0.004 {
