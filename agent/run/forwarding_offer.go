@@ -209,16 +209,21 @@ func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 	if err != nil {
 		return err
 	}
-	options, err := c.admissible(tx, &createArgs{
+	args := createArgs{
 		TenantID: st.tenantID, AgentID: st.AgentID, Options: *rec.Options, Given: f.Given, PolicyContext: tenancy.PolicyContext{Region: st.Region},
-	})
+	}
+	options, err := c.admissible(tx, &args)
 	if err != nil {
 		return err
 	}
+	limit := options.limit()
 	if st.Remote.in() { // the origin's time limit is all that it has
 		options.TimeoutMS = min(options.TimeoutMS, st.DeadlineMS-st.CreatedMS)
+		if limit, err = c.agentLimit(tx, args); err != nil { // a peer's limits don't replace the agent's
+			return err
+		}
 	}
-	if err := st.addDefaultLimit(tx, options.limit(), rec.Options.limit()); err != nil {
+	if err := st.addLimit(tx, limit); err != nil {
 		return err
 	}
 	waited := st.WaitedMS // for its turn

@@ -163,7 +163,8 @@ func (st *state) readCounters(r storage.Reader, a *account) ([]*counter, error) 
 	return counters, nil
 }
 
-// addLimit binds the run, which has spent nothing yet, and those below it to a limit.
+// addLimit binds the run, which has spent nothing yet, and those below it to a limit. For a peer's
+// run it is the host's limit; admitLimits has set the others.
 func (st *state) addLimit(tx storage.Tx, limit amount) error {
 	if limit == noLimit() {
 		return nil
@@ -172,26 +173,39 @@ func (st *state) addLimit(tx storage.Tx, limit amount) error {
 	if err != nil {
 		return err
 	}
-	if c != nil {
-		c.Limit = amount{min(c.Limit[tokens], limit[tokens]), min(c.Limit[cost], limit[cost])}
+	exists := c != nil
+	if !exists {
+		c = &counter{Limit: noLimit(), Inbound: st.Remote.in()}
+	}
+	by := byRequest
+	if c.Inbound {
+		by = byHost
+	}
+	c.lower(limit, by)
+	if exists {
 		return jsonkv.Set(tx, st.counter(), c)
 	}
 	a, err := st.readAccount(tx)
 	if err != nil {
 		return err
 	}
-	return st.addCounter(tx, a, &counter{Limit: limit, Inbound: st.Remote.in()})
+	return st.addCounter(tx, a, c)
 }
 
-// addDefaultLimit binds a run that was to be forwarded to the defaults of the local agent: the limits
-// in full that it didn't have.
-func (st *state) addDefaultLimit(tx storage.Tx, full, had amount) error {
-	for u := range had {
-		if had[u] != unlimited {
-			full[u] = unlimited
+// lower applies those parts of limit that are below the counter's.
+func (c *counter) lower(limit amount, by source) {
+	for u := range limit {
+		if limit[u] < c.Limit[u] {
+			c.Limit[u], c.Source[u] = limit[u], by
 		}
 	}
-	return st.addLimit(tx, full)
+}
+
+// agentLimit returns the limits in the defaults of a run's agent, whatever the run's own are.
+func (c *Commands) agentLimit(r storage.Reader, a createArgs) (amount, error) {
+	a.Options.MaxTokens, a.Options.MaxCostUSD = nil, nil
+	defaults, err := c.admissible(r, &a)
+	return defaults.limit(), err
 }
 
 // addCounter stores the run's own counter, and a with a share in it.

@@ -79,13 +79,10 @@ type admission struct {
 func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *RunOptions) (*admission, error) {
 	asked, host := in.Create.Options.limit(), options.limit()
 	if asked != noLimit() { // it has hidden the agent's defaults
-		bare := in.Create
-		bare.Options.MaxTokens, bare.Options.MaxCostUSD = nil, nil
-		defaults, err := c.admissible(tx, &bare)
-		if err != nil {
+		var err error
+		if host, err = c.agentLimit(tx, in.Create); err != nil {
 			return nil, err
 		}
-		host = defaults.limit()
 	}
 	ad := &admission{counter: counter{Limit: asked, Inbound: true}}
 	if granted := in.grantedCost(); granted < asked[cost] {
@@ -101,11 +98,7 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *RunOptions) 
 		}
 		ad.counter.Limit[cost] = unlimited
 	}
-	for u := range host {
-		if host[u] < ad.counter.Limit[u] {
-			ad.counter.Limit[u], ad.counter.Source[u] = host[u], byHost
-		}
-	}
+	ad.counter.lower(host, byHost)
 	limit := ad.counter.Limit
 	if ad.Sale != nil {
 		limit[cost] = ad.Sale.LimitNUSD

@@ -1,12 +1,14 @@
 package run_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
@@ -192,6 +194,76 @@ func TestLimit_PricedRun(t *testing.T) {
 					t.Fatal(err)
 				}
 			})
+		})
+	}
+}
+
+// Only the charge of a priced run counts in the buyer's budget. Its tokens are the seller's claim.
+func TestLimit_BoughtTokens(t *testing.T) {
+	budget := &tenancy.TokenBudget{Window: "month", MaxTokens: new(int64(1000))}
+	for name, quotas := range map[string]tenancy.Quotas{
+		"with a budget":           {Models: tenancy.ModelQuotas{TokenBudget: budget}},
+		"the budget is set later": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				target := globex
+				target.Terms = &negotiation.Terms{Fee: 1, Cap: 1}
+				w := mustWorld(t, quotas, func(o *run.Options) { o.Placer = forwarding{target} })
+				w.endPriced(t, w.mustLease(t, text("hi")), []event.Draft{
+					draft(event.RunStarted, `{}`), draft(event.ModelCompleted, `{"usage":{"output_tokens":5000}}`), done(),
+				}, "")
+				tenant := &tenancy.Tenant{ID: tenantID, Quotas: tenancy.Quotas{Models: tenancy.ModelQuotas{TokenBudget: budget}}}
+				err := w.store.View(t.Context(), storage.Read{}, func(s storage.Snapshot) error {
+					if b, err := quota.Budgets(s, tenant, time.Now()); err != nil || b[0].Spent != 0 {
+						t.Errorf("the budget is %+v, %v", b, err)
+					}
+					rows, err := quota.UsageRows(s, tenantID, time.Now(), time.Now(), "day", nil)
+					if len(rows) != 1 || rows[0].OutputTokens != 5000 || rows[0].CostNUSD != 1 {
+						t.Errorf("the usage is %+v", rows)
+					}
+					return err
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+			})
+		})
+	}
+}
+
+// The agent's own limits bind a peer's run that falls back to this cluster, whatever the peer allows.
+func TestLimit_InboundFallback(t *testing.T) {
+	for name, change := range map[string]func(*run.Arrival){
+		"no limit":       func(*run.Arrival) {},
+		"a higher limit": func(a *run.Arrival) { a.Request.Options.MaxCostUSD = new(5.0) },
+		"a price":        func(a *run.Arrival) { a.Terms = &negotiation.Terms{Fee: 1, Cap: negotiation.Dollar} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newAccepting(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = forwarding{initech, own} })
+			capped := agent.Agent{ID: agentID, RunDefaults: json.RawMessage(`{"max_cost_usd":0.000001}`)}
+			if _, _, _, err := w.catalog.PutAgent(t.Context(), actor(tenantID), capped); err != nil {
+				t.Fatal(err)
+			}
+			w.session.id, w.session.free = w.mustSession(t, stackID, 10), 1
+			a := arrival("run_one", 1)
+			change(a)
+			if taken, err := w.arrive(t, a); err != nil || taken.Refused != nil {
+				t.Fatalf("taken %+v, %v", taken, err)
+			}
+			l := run.Lease{TenantID: tenantID, RunID: a.RunID, SessionID: w.session.id, Epoch: 1}
+			if err := w.runs.Offer(t.Context(), l, 1, "", id.New(id.Event)); err != nil {
+				t.Fatal(err)
+			}
+			l.Epoch++
+			limits, err := w.runs.Limits(t.Context(), l, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			// With a reason, the peer would be told the host's limit, and would owe the fee.
+			if got := limits.Allowances[0]; got.Left != 1000 || fault.Of(got.Exceeded).Details["reason"] != nil {
+				t.Errorf("%d nano-dollars are left, and then: %v", got.Left, got.Exceeded)
+			}
 		})
 	}
 }
