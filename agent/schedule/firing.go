@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -145,6 +147,9 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 		a.skip(at, fault.Of(err).Message)
 		return nil
 	}
+	if err := s.omitUnsupportedLimits(ctx, &req.Options); err != nil {
+		return err
+	}
 	req.IdempotencyKey = fmt.Sprintf("schedule/%s/%s", v.ID, at.UTC().Format(time.RFC3339))
 	r, _, _, err := s.o.Runs.Create(ctx, by, agentID, req, run.Meta{Traceparent: event.NewTraceparent()})
 	switch {
@@ -160,6 +165,21 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 		a.skip(at, fault.Of(err).Message)
 	}
 	return nil
+}
+
+// omitUnsupportedLimits removes the limits from a stored request until the store's version supports
+// them. Put refuses them until then, so an earlier release has stored them, and has ignored them.
+func (s *Service) omitUnsupportedLimits(ctx context.Context, o *run.RunOptions) error {
+	if o.MaxCostUSD == nil && o.MaxTokens == nil && o.MaxHops == nil {
+		return nil
+	}
+	return s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		err := cmp.Or(feature.RunLimits.Require(r), feature.Subcontracting.Require(r))
+		if fault.Is(err, fault.UnsupportedCapability) {
+			o.MaxCostUSD, o.MaxTokens, o.MaxHops, err = nil, nil, nil, nil
+		}
+		return err
+	})
 }
 
 // before does what the schedule says about its last run, if that has not ended. It reports whether the new one has to wait, or is left out.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
@@ -29,6 +30,9 @@ type runs struct {
 	lasts   time.Duration
 	refuse  error
 	allowed error
+	options []run.RunOptions // of each create
+	// setVersion sets the store's version.
+	setVersion func(version string)
 }
 
 func (r *runs) Create(_ context.Context, _ tenancy.Actor, _ string, req run.Request, _ run.Meta) (*run.Run, bool, uint64, error) {
@@ -37,6 +41,7 @@ func (r *runs) Create(_ context.Context, _ tenancy.Actor, _ string, req run.Requ
 	if r.refuse != nil {
 		return nil, false, 0, r.refuse
 	}
+	r.options = append(r.options, req.Options)
 	id := strings.NewReplacer("/", "_", ":", "_").Replace(req.IdempotencyKey)
 	if _, ok := r.ends[id]; !ok {
 		r.at, r.ends[id] = append(r.at, time.Now()), time.Now().Add(r.lasts)
@@ -85,7 +90,15 @@ func begin(t *testing.T, r *runs, v schedule.Schedule) (get func() *schedule.Sch
 	}
 	reg := storage.NewRegistry()
 	tenants, commands := tenancy.Define(reg), schedule.Define(reg)
+	set := storage.Define(reg, "test.version", func(tx storage.Tx, version string) (none struct{}, err error) {
+		tx.Set(feature.VersionKey, []byte(version))
+		return none, nil
+	})
 	store := mem.New(mem.Options{Registry: reg})
+	r.setVersion = func(version string) {
+		_, _, err := set.Do(t.Context(), store, "", version)
+		must(err)
+	}
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
 	s := schedule.New(schedule.Options{Store: store, Commands: commands, Runs: r, Principals: r})
 	store.Start()
@@ -97,7 +110,9 @@ func begin(t *testing.T, r *runs, v schedule.Schedule) (get func() *schedule.Sch
 	_, _, err := directory.EnsureTenant(t.Context(), tenancy.TenantCreate{ID: "tnt_a"})
 	must(err)
 	time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(50 * time.Minute)))
-	v.ID, v.Cron, v.RunRequest = "sch_a", "0 * * * *", json.RawMessage(`{"agent_id":"agt_a","input":{"type":"text","text":"x"}}`)
+	if v.ID, v.Cron = "sch_a", "0 * * * *"; v.RunRequest == nil {
+		v.RunRequest = json.RawMessage(`{"agent_id":"agt_a","input":{"type":"text","text":"x"}}`)
+	}
 	_, _, _, err = s.Put(t.Context(), by, v)
 	must(err)
 	return func() *schedule.Schedule {
@@ -130,6 +145,26 @@ func TestSchedule_Overlap(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Limits that an earlier release has stored and ignored apply once the upgrade is final. Before that, a
+// request with them would be refused.
+func TestSchedule_LimitsDuringUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := new(runs)
+		begin(t, r, schedule.Schedule{RunRequest: json.RawMessage(
+			`{"agent_id":"agt_a","input":{"text":"x"},"run_options":{"max_cost_usd":1,"max_tokens":9,"max_hops":2}}`,
+		)})
+		for i, version := range []string{"5", "6"} {
+			r.setVersion(version)
+			time.Sleep(time.Hour)
+			synctest.Wait()
+			o, want := r.options[i], version == "6"
+			if (o.MaxCostUSD != nil) != want || (o.MaxTokens != nil) != want || (o.MaxHops != nil) != want {
+				t.Errorf("with store version %s, the options are %+v", version, o)
+			}
+		}
+	})
 }
 
 // While runs are refused for a moment, one waits. A principal that has lost its rights pauses its schedules.

@@ -163,6 +163,9 @@ func (s *Service) Trigger(ctx context.Context, by tenancy.Actor, scheduleID, key
 	if err == nil {
 		meta.Constraints, err = req.Detach(&v.Auth)
 	}
+	if err == nil {
+		err = s.omitUnsupportedLimits(ctx, &req.Options)
+	}
 	if err != nil {
 		return nil, index, err
 	}
