@@ -2,8 +2,11 @@ package forward
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -100,6 +103,9 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 		switch {
 		case err == nil:
 			r.log().Info("the outcome of a call was sent to the peer", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
+			if o.Decision != "" && target.MultiHop {
+				r.watchDecision(it, c.ID)
+			}
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
 		case refused && no.permanent():
 			r.log().Warn("a peer doesn't take the outcome of a call, which waits again", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
@@ -110,4 +116,49 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 		}
 		return nil
 	}, func(error) error { return r.ctx.Err() })
+}
+
+// watchDecision reopens a call that needs an approval again at the peer, although the peer has taken a
+// decision for it: the organisation to which it has passed the run on has refused that, and no event
+// says so. It returns once the journal has a decision, or the relay ends.
+func (r *relay) watchDecision(it *run.Forward, callID string) {
+	for tries, pause := 0, longPause; ; tries, pause = tries+1, min(2*pause, refusedPause) {
+		select {
+		case <-time.After(pause):
+		case <-r.ctx.Done():
+			return
+		}
+		now, err := r.f.o.Runs.LoadForward(r.ctx, r.lease)
+		if err != nil {
+			continue
+		}
+		if !slices.ContainsFunc(now.Outcomes, func(c run.Call) bool { return c.ID == callID }) {
+			return
+		}
+		if r.needsApproval(it, callID, tries) && r.f.o.Runs.ReopenCall(r.ctx, r.lease, callID) == nil {
+			r.log().Warn("a decision was refused beyond the peer, and its call waits again",
+				zap.String("organization", it.Target().Organization), zap.String("tool_call_id", callID))
+			return
+		}
+	}
+}
+
+// needsApproval reports whether the peer says that a call of the run waits for an approval.
+func (r *relay) needsApproval(it *run.Forward, callID string, tries int) bool {
+	peer, ok := r.f.node(it.Target(), tries)
+	if !ok || r.valid() != nil {
+		return false
+	}
+	answer, err := r.f.call(r.ctx, it, &peer, http.MethodGet, runPath+it.RunID, nil)
+	var body struct {
+		Run struct {
+			Waiting run.Waiting `json:"waiting"`
+		} `json:"run"`
+	}
+	if err != nil || json.Unmarshal(answer, &body) != nil {
+		return false
+	}
+	return slices.ContainsFunc(body.Run.Waiting.Calls, func(c run.WaitingCall) bool {
+		return c.ID == callID && c.Needs == run.NeedsApproval
+	})
 }

@@ -2,6 +2,8 @@ package forward_test
 
 import (
 	"encoding/json"
+	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,15 +19,18 @@ import (
 )
 
 // ask leaves a question to others and parks the run, in its first attempt; in the next one it finishes.
-func (w *worker) ask() {
+func (w *worker) ask() { w.leave(run.NeedsAnswer) }
+
+// leave is ask for a call that needs something else.
+func (w *worker) leave(needs run.Needs) {
 	if w.lease.Epoch > 1 {
 		w.finish()
 		return
 	}
 	w.add(event.RunStarted, `{"status":"running","stack_id":"stk_globex_1","attempt":1}`)
-	call := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: run.NeedsAnswer, Input: json.RawMessage(`{}`)}
+	call := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: needs, Input: json.RawMessage(`{}`)}
 	_, err := w.c.runs.Append(w.t.Context(), run.Append{Lease: w.lease, After: w.last, Open: []run.OpenCall{call}, Park: true, Events: []event.Draft{{
-		ID: id.New(id.Event), Type: event.RunWaiting, Payload: json.RawMessage(`{"calls":[{"tool_call_id":"` + call.ID + `","tool_id":"tool.ask","needs":"answer"}]}`),
+		ID: id.New(id.Event), Type: event.RunWaiting, Payload: json.RawMessage(`{"calls":[{"tool_call_id":"` + call.ID + `","tool_id":"tool.ask","needs":"` + string(needs) + `"}]}`),
 	}}})
 	if err != nil {
 		w.t.Error(err)
@@ -128,4 +133,30 @@ func TestForwarder_WaitingElsewhere(t *testing.T) {
 	if got := p.ended(t, second.ID); got.Status != run.Canceled || p.globex.get(t, second.ID).Status != run.Canceled {
 		t.Errorf("ended as %s", got.Status)
 	}
+}
+
+// An organisation that passes a run on acknowledges an approval before the next one has it. If that one
+// refuses it, the call waits again at the origin too.
+func TestForwarder_ApprovalRefusedFurtherOn(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, toGlobex{waiting: true, multiHop: true})
+	p.acme.keep(t, &globexPeering)
+	p.execute(t, func(w *worker) { w.leave(run.NeedsApproval) })
+	p.wire.instead = func(c forward.Call) *http.Response {
+		switch runID := path.Base(c.Path); {
+		case strings.HasSuffix(c.Path, ":resolve"): // the call stays open
+			return answer(struct{}{}, nil)
+		case c.Method == http.MethodGet && id.Valid(runID):
+			r, _, err := p.globex.runs.Get(t.Context(), storage.Read{}, tenantID, runID)
+			return answer(map[string]*run.Run{"run": r}, err)
+		}
+		return nil
+	}
+	p.node(t, "stk_acme_1")
+	r := p.create(t, "")
+	callID := p.waits(t, r.ID)
+	if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, run.Resolve{Decision: run.Approve}); err != nil {
+		t.Fatal(err)
+	}
+	until(t, func() bool { return p.acme.get(t, r.ID).Waiting.For == run.ForCall })
 }

@@ -97,6 +97,7 @@ type toGlobex struct {
 	lostAfterMS    int64
 	live, finalAck bool
 	waiting        bool
+	multiHop       bool          // globex may pass runs on, and acme may approve their calls
 	grace          time.Duration // after a run's deadline; 0 means one second
 	others         []run.Target
 }
@@ -104,6 +105,7 @@ type toGlobex struct {
 func (a toGlobex) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 	return &run.Placed{RouteID: "rte_1", Live: a.live, Targets: append([]run.Target{{
 		PeeringID: "prg_1", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_globex_1", TenantID: tenantID, LostAfterMS: a.lostAfterMS, FinalAck: a.finalAck, Waiting: a.waiting,
+		MultiHop: a.multiHop, Approving: a.multiHop,
 	}}, a.others...)}, nil
 }
 
