@@ -24,6 +24,8 @@ func (r *relay) send() error {
 	target := r.it.Target()
 	peer, ok := r.f.node(target, r.tries)
 	switch {
+	case r.lost() && r.outstanding == 0 && len(r.files) > 0: // it takes no run before it has the files
+		return r.withdraw(target.StackID, fault.Unavailable, "It stopped answering while the run's files were sent.", false)
 	case r.lost():
 		return r.giveUp(nil)
 	case r.outstanding > 0 && r.revoked():

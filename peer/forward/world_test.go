@@ -206,6 +206,7 @@ const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 // pair consists of acme, whose runs go to globex, and globex, which has the agent.
 type pair struct {
+	files        forward.Files // of acme's runs; nil means none
 	acme, globex *cell
 	runs         *counted // acme's
 	wire         *wire
@@ -237,7 +238,7 @@ func (p *pair) node(t *testing.T, name string) (stop func()) {
 	})
 	f := forward.New(forward.Options{
 		Runs: p.runs, Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: p.wire, ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
-		CheckOutput: p.acme.runs.CheckOutput,
+		CheckOutput: p.acme.runs.CheckOutput, Files: p.files,
 	})
 	p.acme.asked.at.Store(sessions)
 	sessions.Start()
