@@ -59,7 +59,7 @@ func (a *app) schedulesPutCommand(all *resource[client.Schedule]) *cobra.Command
 	cmd := &cobra.Command{
 		Use: "put SCHEDULE --agent AGENT --text TEXT --cron LINE", Short: "Create a schedule, or replace it", Args: exactly(1, all.id),
 		Long: `Create a schedule, or replace the one with this id. The cron line has five fields: minute, hour, day of the month, month and
-day of the week. The runs belong to you.`,
+day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to you.`,
 		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
 		PreRunE: func(cmd *cobra.Command, args []string) error {
 			for _, flag := range []string{"agent", "text", "cron"} {

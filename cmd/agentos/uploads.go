@@ -36,6 +36,9 @@ func fileRows(t *table, f *client.File) {
 	t.row("file", f.ID)
 	t.row("name", f.Name)
 	t.row("type", f.MediaType)
+	if f.Charset != "" {
+		t.row("charset", f.Charset)
+	}
 	t.row("bytes", f.Bytes)
 	t.row("sha256", f.SHA256)
 	t.row("expires", f.ExpiresAt)
