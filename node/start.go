@@ -180,7 +180,10 @@ func (n *Node) openTenancy(context.Context) error {
 	n.down.close("issuers", w.issuers.Close)
 	w.metrics.total("issuer_fetches_total", "How often this node has read the keys of issuers.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.total("issuer_fetch_failures_total", "How often that has failed.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
-	w.directory = tenancy.New(tenancy.Options{Store: w.store, Commands: w.commands.tenancy, Tokens: w.issuers, Unended: run.Unended, Logger: n.log.Named("tenancy")})
+	w.directory = tenancy.New(tenancy.Options{
+		Store: w.store, Commands: w.commands.tenancy, Tokens: w.issuers, Unended: run.Unended,
+		AuditCopied: n.o.PostgresURLFile != "", Logger: n.log.Named("tenancy"),
+	})
 	n.down.close("tenants", w.directory.Close)
 	sweeper := sweep.New(sweep.Options{Store: w.store, Commands: w.commands.sweep, Logger: n.log.Named("sweep")})
 	n.down.close("sweeper", sweeper.Close)

@@ -38,6 +38,8 @@ type Deletion struct {
 	AuditHead *AuditHead `json:"audit_head"`
 	// WaitsFor are the runs that have not ended, by where they are. It is found out for each reader, and not stored.
 	WaitsFor []UnendedRuns `json:"waits_for,omitempty"`
+	// WaitsForAuditUntil is set while only the copy of its audit log is waited for. It isn't stored either.
+	WaitsForAuditUntil *time.Time `json:"waits_for_audit_until,omitempty"`
 }
 
 // UnendedRuns are runs that a tenant's deletion waits for.
@@ -156,7 +158,7 @@ func evalRemoveEntries(tx storage.Tx, c removeEntries) (struct{}, error) {
 func evalDeleteAgain(tx storage.Tx, all []Deletion) (int, error) {
 	n := 0
 	for _, d := range all {
-		d.WaitsFor = nil
+		d.WaitsFor, d.WaitsForAuditUntil = nil, nil
 		known, err := readDeletion(tx, d.TenantID)
 		if err != nil {
 			return n, err
@@ -260,6 +262,10 @@ func (d *Directory) ListDeletions(ctx context.Context, r storage.Read, cursor st
 		for i := range list {
 			if one := &list[i]; one.Status == DeletionEnding && err == nil {
 				one.WaitsFor, err = d.unended(s, one.TenantID, one.RequestedAt)
+				until := one.RequestedAt.Add(MaxAuditWait)
+				if d.auditCopied && len(one.WaitsFor) == 0 && d.now().Before(until) {
+					one.WaitsForAuditUntil = &until
+				}
 			}
 		}
 		return err

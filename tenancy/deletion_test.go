@@ -30,9 +30,13 @@ func newDeleting(t *testing.T) *deleting {
 	c.do = storage.Define(reg, "test.do", func(tx storage.Tx, f func(storage.Tx) error) (struct{}, error) { return struct{}{}, f(tx) })
 	tenancy.Derived.Declare(reg, "found/{n}/{tenant}/{what}")
 	c.store = mem.New(mem.Options{Registry: reg})
-	c.dir = tenancy.New(tenancy.Options{Store: c.store, Commands: c.cmds})
+	c.dir = tenancy.New(tenancy.Options{
+		Store: c.store, Commands: c.cmds, AuditCopied: true,
+		Unended: func(storage.Reader, string, time.Time) ([]tenancy.UnendedRuns, error) { return nil, nil },
+	})
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store: c.store, Commands: c.cmds,
+		AwaitsAudit: func(tenantID string, _ uint64) bool { return tenantID == uncopiedTenant },
 		EndRuns: func(_ context.Context, tenantID string, _ time.Time) (int, error) {
 			if tenantID == stuckTenant {
 				return 0, fault.New(fault.Internal, "A run is damaged.")
@@ -179,4 +183,27 @@ func TestDirectory_DeleteTenant_Rights(t *testing.T) {
 	h.refused(err, fault.Forbidden)
 	_, _, err = h.dir.DeleteTenant(h.ctx, h.admin, "tnt_a")
 	h.refused(err, fault.Conflict)
+}
+
+// uncopiedTenant has an audit log that is never copied.
+const uncopiedTenant = "tnt_uncopied"
+
+// A deletion says that it waits for the copy of the audit log, and stops waiting at the time it names.
+func TestDeleter_awaitsAudit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newDeleting(t)
+		_, err := c.tenant(uncopiedTenant)
+		c.ok(err)
+		end := time.Now().Add(2 * time.Minute)
+		_, err = c.dir.DeleteAgain(c.ctx, []tenancy.Deletion{{TenantID: uncopiedTenant, RequestedAt: end.Add(-tenancy.MaxAuditWait)}})
+		c.ok(err)
+		time.Sleep(time.Minute)
+		if d := c.deletion(uncopiedTenant); d.WaitsForAuditUntil == nil || !d.WaitsForAuditUntil.Equal(end) {
+			t.Errorf("while it waits, the deletion is %+v", d)
+		}
+		time.Sleep(2 * time.Minute)
+		if d := c.deletion(uncopiedTenant); d.Status != tenancy.DeletionDone || d.WaitsForAuditUntil != nil {
+			t.Errorf("afterwards, the deletion is %+v", d)
+		}
+	})
 }

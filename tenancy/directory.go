@@ -27,6 +27,8 @@ type Options struct {
 	Tokens Tokens
 	// Unended says which runs a tenant's deletion waits for that began at since; nil leaves that out.
 	Unended func(r storage.Reader, tenantID string, since time.Time) ([]UnendedRuns, error)
+	// AuditCopied says that deletions wait for a copy of the audit log; see DeleterOptions.AwaitsAudit.
+	AuditCopied bool
 	// Now is the clock that decides whether keys have expired; nil means time.Now.
 	Now func() time.Time
 }
@@ -39,6 +41,8 @@ type Directory struct {
 	now     func() time.Time
 	tokens  Tokens
 	unended func(r storage.Reader, tenantID string, since time.Time) ([]UnendedRuns, error)
+
+	auditCopied bool
 
 	tenants   Records[Tenant]
 	keys      Records[keyRecord]
@@ -58,7 +62,7 @@ func New(o Options) *Directory {
 	}
 	d := &Directory{
 		store: o.Store, cmds: o.Commands, now: o.Now, tokens: o.Tokens,
-		unended: o.Unended, memory: follow(o.Store, o.Logger),
+		unended: o.Unended, auditCopied: o.AuditCopied, memory: follow(o.Store, o.Logger),
 	}
 	d.tenants = Records[Tenant]{Table: &o.Commands.tenants, Store: o.Store, Log: o.Logger}
 	d.keys = Records[keyRecord]{Table: &o.Commands.keys, Store: o.Store, Log: o.Logger}

@@ -160,6 +160,8 @@ type TenantDeletion struct {
 	AuditHead *AuditHead `json:"audit_head"`
 	// WaitsFor are the runs that have not ended, by where they are.
 	WaitsFor []UnendedRuns `json:"waits_for"`
+	// WaitsForAuditUntil is set while it waits for the copy of its audit log in PostgreSQL.
+	WaitsForAuditUntil *time.Time `json:"waits_for_audit_until,omitempty"`
 }
 
 // UnendedRuns are runs that a tenant's deletion waits for.

@@ -59,6 +59,9 @@ func (a *app) tenantsDeletionsCommand() *cobra.Command {
 			for _, runs := range v.WaitsFor {
 				waits = append(waits, runs.String())
 			}
+			if until := v.WaitsForAuditUntil; until != nil {
+				waits = append(waits, "the copy of its audit log in PostgreSQL, until "+until.Format(time.RFC3339))
+			}
 			t.row(v.TenantID, v.Status, v.RequestedAt.Format(time.RFC3339), deleted, strings.Join(waits, "; "), last)
 		},
 	}

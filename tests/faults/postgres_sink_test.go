@@ -51,6 +51,9 @@ func TestPostgres_conformance(t *testing.T) {
 			if failing {
 				p.query(t, "CREATE TRIGGER fail BEFORE INSERT ON agentos.runs FOR EACH ROW EXECUTE FUNCTION fail()")
 			} else {
+				if admin.Want(t, 200, "GET", "/v1/admin/tenant-deletions", nil).Str("tenant_deletions.0.waits_for_audit_until") == "" {
+					t.Error("the deletion doesn't say what it waits for")
+				}
 				p.query(t, "DROP TRIGGER fail ON agentos.runs")
 			}
 		},

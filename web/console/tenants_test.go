@@ -11,7 +11,7 @@ func TestTenants(t *testing.T) {
 	const blue = `{"tenant_id":"tnt_blue","name":"Blue","status":"disabled","run_retention_ms":2592000000}`
 	api := of(map[string]string{
 		"GET /v1/admin/tenants":          `{"tenants":[` + blue + `,` + red + `],"next_cursor":null}`,
-		"GET /v1/admin/tenant-deletions": `{"tenant_deletions":[{"tenant_id":"tnt_former","status":"ending_runs","requested_at":"2026-12-24T00:00:00Z","waits_for":[{"runs":2,"peer":"globex","until":"2026-12-24T01:00:00Z"}]}],"next_cursor":null}`,
+		"GET /v1/admin/tenant-deletions": `{"tenant_deletions":[{"tenant_id":"tnt_former","status":"ending_runs","requested_at":"2026-12-24T00:00:00Z","waits_for":[{"runs":2,"peer":"globex","until":"2026-12-24T01:00:00Z"}]},{"tenant_id":"tnt_late","status":"ending_runs","waits_for_audit_until":"2026-12-31T00:00:00Z"}],"next_cursor":null}`,
 		"GET /v1/admin/cluster":          `{"cluster":{"run_storage":{"bytes":3145728,"kept_for_ever":[{"tenant_id":"tnt_red","bytes":2097152}]}}}`,
 		"GET /v1/admin/tenants/tnt_red":  `{"tenant":` + red + `}`, "PATCH /v1/admin/tenants/tnt_red": `{"tenant":` + red + `}`, "POST /v1/admin/tenants/tnt_red:disable": `{"tenant":` + red + `}`,
 		"GET /v1/admin/tenants/tnt_red/keys":          `{"keys":[{"key_id":"key_1","principal_id":"usr_ann","roles":["tenant_admin"]}],"next_cursor":null}`,
@@ -19,7 +19,7 @@ func TestTenants(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	list := b.page(base + "/tenants")
-	for _, want := range []string{"Runs take 3.0 MiB", "30 days", "tnt_former", "ending runs", "waits for 2 runs at globex, until 2026-12-24T01:00:00Z", "4 runs at a time · $5.00 a day", "2.0 MiB", "30 d", "for ever", `data-status="disabled"`} {
+	for _, want := range []string{"Runs take 3.0 MiB", "30 days", "tnt_former", "ending runs", "waits for 2 runs at globex, until 2026-12-24T01:00:00Z", "in PostgreSQL, until 2026-12-31", "4 runs at a time · $5.00 a day", "2.0 MiB", "30 d", "for ever", `data-status="disabled"`} {
 		if !strings.Contains(list, want) {
 			t.Errorf("the list lacks %q:\n%s", want, list)
 		}

@@ -6932,6 +6932,10 @@ components:
               runs: {type: integer, minimum: 1}
               peer: {type: string, description: "The organisation that works on them, or has to be told how they ended."}
               until: {type: string, format: date-time, description: When that organisation isn't waited for any more.}
+        waits_for_audit_until:
+          type: string
+          format: date-time
+          description: While `ending_runs` waits only for the copy of the audit log in PostgreSQL, when it stops waiting.
     TenantDeletionAnswer:
       type: object
       required: [tenant_deletion, tenant_id, correlation_id]
