@@ -23,7 +23,9 @@ type certificate struct {
 	certFile, keyFile string
 	loaded            []byte // the content of certFile that current was made from
 	checked           time.Time
-	failing           bool
+	// refused is a content of certFile that could not be loaded, first at refusedAt and last at triedAt.
+	refused            []byte
+	refusedAt, triedAt time.Time
 }
 
 // loadCertificate reads the certificate of the API, if there is one.
@@ -57,7 +59,7 @@ func (n *Node) readPair(certFile, keyFile string) error {
 		return &FieldError{"api-tls-cert-file", err.Error(), "give a PEM certificate chain and its key"}
 	}
 	c := n.certs
-	c.certFile, c.keyFile, c.loaded, c.failing = certFile, keyFile, cert, false
+	c.certFile, c.keyFile, c.loaded, c.refused = certFile, keyFile, cert, nil
 	c.current.Store(&pair)
 	return nil
 }
@@ -74,13 +76,19 @@ func (n *Node) refreshCertificate() {
 		return
 	}
 	c.checked = time.Now()
-	if cert, err := textfile.Read(c.certFile); err != nil || bytes.Equal(cert, c.loaded) {
+	cert, err := textfile.Read(c.certFile)
+	if err != nil || bytes.Equal(cert, c.loaded) {
 		return
 	}
+	again := c.refused != nil && bytes.Equal(cert, c.refused)
+	if again && time.Since(c.refusedAt) > time.Minute && time.Since(c.triedAt) < time.Minute {
+		return // each read of the key is a record in the audit log
+	}
+	c.triedAt = c.checked
 	if err := n.readPair(c.certFile, c.keyFile); err == nil {
 		n.log.Info("API certificate reloaded", zap.String("file", c.certFile))
-	} else if !c.failing {
-		c.failing = true
+	} else if !again {
+		c.refused, c.refusedAt = cert, c.checked
 		n.log.Warn("the changed API certificate can't be loaded; the former one stays in use", zap.Error(err))
 	}
 }
