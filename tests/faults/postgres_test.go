@@ -3,110 +3,13 @@ package faults_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"os/user"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/ports"
 )
-
-// postgres is a PostgreSQL server of the test's own.
-type postgres struct {
-	dir, bin string
-	database string
-	port     int
-	process  *exec.Cmd
-	as       *syscall.SysProcAttr // the server refuses to run as root
-}
-
-func startPostgres(t *testing.T) *postgres {
-	t.Helper()
-	harness.Needs(t, "pg_ctlcluster")
-	bins, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
-	if len(bins) == 0 {
-		harness.NeedsFile(t, "/usr/lib/postgresql/15/bin/postgres")
-	}
-	port, err := ports.Free(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("/tmp", "agentos-postgres") // the suite's own directory is closed to other users
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	p := &postgres{database: "postgres", dir: dir, bin: filepath.Dir(bins[0]), port: port}
-	if os.Geteuid() == 0 {
-		owner, err := user.Lookup("postgres")
-		if err != nil {
-			t.Fatal(err)
-		}
-		uid, _ := strconv.Atoi(owner.Uid)
-		gid, _ := strconv.Atoi(owner.Gid)
-		if err := os.Chown(dir, uid, gid); err != nil {
-			t.Fatal(err)
-		}
-		p.as = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
-	}
-	p.command(t, "initdb", "--auth=trust", "--username=agentos", "--encoding=UTF8", "--locale=C", "--no-sync", "-D", dir+"/data")
-	p.start(t)
-	t.Cleanup(func() { p.kill(t) })
-	return p
-}
-
-func (p *postgres) command(t *testing.T, name string, args ...string) string {
-	t.Helper()
-	cmd := exec.Command(filepath.Join(p.bin, name), args...)
-	cmd.Dir, cmd.SysProcAttr = p.dir, p.as
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", name, err, out)
-	}
-	return strings.TrimSpace(string(out))
-}
-
-func (p *postgres) start(t *testing.T) {
-	t.Helper()
-	p.process = exec.Command(filepath.Join(p.bin, "postgres"), "-D", p.dir+"/data", "-p", strconv.Itoa(p.port), "-c", "listen_addresses=127.0.0.1", "-k", p.dir)
-	p.process.Dir, p.process.SysProcAttr = p.dir, p.as
-	if err := p.process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if !harness.Poll(time.Minute, 50*time.Millisecond, func() bool {
-		return exec.Command(filepath.Join(p.bin, "pg_isready"), "-q", "-h", "127.0.0.1", "-p", strconv.Itoa(p.port)).Run() == nil
-	}) {
-		t.Fatal("PostgreSQL doesn't start")
-	}
-}
-
-// kill ends the server at once, with all that it was doing.
-func (p *postgres) kill(t *testing.T) {
-	t.Helper()
-	_ = p.process.Process.Kill()
-	_ = p.process.Wait()
-}
-
-// query returns the first column of a query's rows, separated by spaces.
-func (p *postgres) query(t *testing.T, format string, args ...any) string {
-	t.Helper()
-	return p.command(t, "psql", "-h", "127.0.0.1", "-p", strconv.Itoa(p.port), "-U", "agentos", "-d", p.database, "-AtR", " ", "-c", fmt.Sprintf(format, args...))
-}
-
-func (p *postgres) urlFile(t *testing.T) string {
-	t.Helper()
-	name := filepath.Join(t.TempDir(), "postgres.url")
-	if err := os.WriteFile(name, fmt.Appendf(nil, "postgres://agentos@127.0.0.1:%d/%s", p.port, p.database), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return name
-}
 
 // The node and the database are killed at random while runs end. In the end the database has every run with every event, the usage, and the whole audit
 // log, each once. A text that PostgreSQL can't have in its own types is copied like any other.
@@ -115,8 +18,8 @@ func (p *postgres) urlFile(t *testing.T) string {
 func TestPostgres_killed(t *testing.T) {
 	t.Parallel()
 	chance := seeded(t)
-	p := startPostgres(t)
-	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE=file:"+p.urlFile(t))
+	p := harness.StartPostgres(t)
+	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE=file:"+p.URLFile(t))
 	tn := harness.NewTenant(t, d.Admin(t), quotas())
 	awaitCopy(t, d, p)
 	var runs []string
@@ -136,7 +39,7 @@ func TestPostgres_killed(t *testing.T) {
 	t.Logf("%d runs with %d events", len(runs), events)
 	got := ""
 	if !harness.Poll(2*time.Minute, 200*time.Millisecond, func() bool {
-		got = p.query(t, `SELECT unnest(ARRAY[(SELECT count(*) FROM agentos.runs WHERE tenant_id = '%[1]s' AND status = 'completed'),
+		got = p.Query(t, `SELECT unnest(ARRAY[(SELECT count(*) FROM agentos.runs WHERE tenant_id = '%[1]s' AND status = 'completed'),
 			(SELECT count(*) FROM agentos.events WHERE tenant_id = '%[1]s'),
 			(SELECT count(*) FROM agentos.audit WHERE tenant_id = '%[1]s' AND action = 'run.create'),
 			(SELECT count(*) FROM agentos.refused)])`, tn.ID)
@@ -144,18 +47,18 @@ func TestPostgres_killed(t *testing.T) {
 	}) {
 		t.Errorf("the database has %s runs, events, records of their creation and refused rows, want %s", got, want)
 	}
-	if gaps := p.query(t, "SELECT count(*) FROM (SELECT max(sequence) - count(*) AS missing FROM agentos.audit GROUP BY cluster_id, tenant_id) a WHERE missing <> 0"); gaps != "0" {
+	if gaps := p.Query(t, "SELECT count(*) FROM (SELECT max(sequence) - count(*) AS missing FROM agentos.audit GROUP BY cluster_id, tenant_id) a WHERE missing <> 0"); gaps != "0" {
 		t.Errorf("%s audit logs have gaps", gaps)
 	}
 }
 
 // awaitCopy waits until the database gets runs: a new cluster copies them once its members have agreed that all know how.
-func awaitCopy(t *testing.T, d *harness.Deployment, p *postgres) {
+func awaitCopy(t *testing.T, d *harness.Deployment, p *harness.Postgres) {
 	t.Helper()
 	first := harness.NewTenant(t, d.Admin(t), quotas())
 	if !harness.Poll(time.Minute, 200*time.Millisecond, func() bool {
 		first.Create(t, "hello", nil)
-		return p.query(t, "SELECT to_regclass('agentos.runs') IS NOT NULL") == "t" && p.query(t, "SELECT count(*) FROM agentos.runs WHERE tenant_id = '%s'", first.ID) != "0"
+		return p.Query(t, "SELECT to_regclass('agentos.runs') IS NOT NULL") == "t" && p.Query(t, "SELECT count(*) FROM agentos.runs WHERE tenant_id = '%s'", first.ID) != "0"
 	}) {
 		t.Fatal("the database gets no runs")
 	}
@@ -179,16 +82,16 @@ func metric(t *testing.T, d *harness.Deployment, name string) float64 {
 }
 
 // strike kills the node, the database, or nothing, and starts it again.
-func strike(t *testing.T, chance *rand.Rand, d *harness.Deployment, p *postgres) {
+func strike(t *testing.T, chance *rand.Rand, d *harness.Deployment, p *harness.Postgres) {
 	t.Helper()
 	switch chance.IntN(3) {
 	case 0:
 		d.Kill(t)
 		d.Up(t)
 	case 1:
-		p.kill(t)
+		p.Kill(t)
 		pause(time.Duration(chance.IntN(500)) * time.Millisecond)
-		p.start(t)
+		p.Start(t)
 	}
 }
 
@@ -197,23 +100,23 @@ func strike(t *testing.T, chance *rand.Rand, d *harness.Deployment, p *postgres)
 // Requirements: Q2.
 func TestPostgres_refuses(t *testing.T) {
 	t.Parallel()
-	p := startPostgres(t)
-	p.command(t, "createdb", "-h", "127.0.0.1", "-p", strconv.Itoa(p.port), "-U", "agentos", "--encoding=LATIN1", "--template=template0", "latin")
-	p.database = "latin"
-	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.urlFile(t))
+	p := harness.StartPostgres(t)
+	p.Command(t, "createdb", "-h", "127.0.0.1", "-p", strconv.Itoa(p.Port), "-U", "agentos", "--encoding=LATIN1", "--template=template0", "latin")
+	p.Database = "latin"
+	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.URLFile(t))
 	awaitCopy(t, d, p)
 	tn := harness.NewTenant(t, d.Admin(t), quotas())
 	tn.Complete(t, "/say 日本", nil)
 	_, events := tn.Complete(t, "/say later", nil)
 	got := ""
 	if !harness.Poll(time.Minute, 200*time.Millisecond, func() bool {
-		got = p.query(t, "SELECT count(*) FROM agentos.runs WHERE tenant_id = '%s'", tn.ID) + " " +
-			p.query(t, "SELECT count(*) || ' ' || min(sqlstate) FROM agentos.refused WHERE row_key LIKE '%s/%%'", tn.ID)
+		got = p.Query(t, "SELECT count(*) FROM agentos.runs WHERE tenant_id = '%s'", tn.ID) + " " +
+			p.Query(t, "SELECT count(*) || ' ' || min(sqlstate) FROM agentos.refused WHERE row_key LIKE '%s/%%'", tn.ID)
 		return got == "2 2 22P05" // the model's answer, and that of the run
 	}) {
 		t.Errorf("runs, refused rows and why: %s", got)
 	}
-	if n := p.query(t, "SELECT count(*) FROM agentos.events WHERE tenant_id = '%s'", tn.ID); n != strconv.Itoa(2*len(events)-2) {
+	if n := p.Query(t, "SELECT count(*) FROM agentos.events WHERE tenant_id = '%s'", tn.ID); n != strconv.Itoa(2*len(events)-2) {
 		t.Errorf("%s events of two runs with %d each are copied", n, len(events))
 	}
 	if !harness.Poll(time.Minute, 100*time.Millisecond, func() bool { return metric(t, d, `agentos_delivery_dropped_total{receiver="postgres"}`) > 0 }) {
@@ -223,12 +126,12 @@ func TestPostgres_refuses(t *testing.T) {
 		for range 2 {
 			another := harness.NewTenant(t, d.Admin(t), quotas())
 			if !harness.Poll(time.Minute, 200*time.Millisecond, func() bool {
-				return p.query(t, "SELECT count(*) FROM agentos.audit WHERE tenant_id = '%s'", another.ID) != "0"
+				return p.Query(t, "SELECT count(*) FROM agentos.audit WHERE tenant_id = '%s'", another.ID) != "0"
 			}) {
 				t.Fatal("the audit log isn't copied any more")
 			}
 		}
-		return p.query(t, "SELECT xmin::text FROM agentos.usage WHERE tenant_id = '%s' ORDER BY 1", tn.ID)
+		return p.Query(t, "SELECT xmin::text FROM agentos.usage WHERE tenant_id = '%s' ORDER BY 1", tn.ID)
 	}
 	if first, again := copied(), copied(); first == "" || first != again {
 		t.Errorf("usage that is the same was written again: by transactions %q, then %q", first, again)
@@ -241,10 +144,10 @@ func TestPostgres_refuses(t *testing.T) {
 // Requirements: Q2.
 func TestPostgres_oneTenantFails(t *testing.T) {
 	t.Parallel()
-	p := startPostgres(t)
-	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.urlFile(t))
+	p := harness.StartPostgres(t)
+	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.URLFile(t))
 	awaitCopy(t, d, p)
-	p.query(t, `CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE insufficient_privilege; END';
+	p.Query(t, `CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE insufficient_privilege; END';
 		CREATE TRIGGER fail BEFORE INSERT ON agentos.audit FOR EACH ROW WHEN (NEW.tenant_id = 'tnt_a') EXECUTE FUNCTION fail()`)
 	for _, id := range []string{"tnt_a", "tnt_z"} {
 		d.Admin(t).Want(t, 201, "POST", "/v1/admin/tenants", map[string]any{"tenant_create": map[string]any{"tenant_id": id, "name": id}})
@@ -253,13 +156,45 @@ func TestPostgres_oneTenantFails(t *testing.T) {
 		t.Helper()
 		got := ""
 		if !harness.Poll(time.Minute, 200*time.Millisecond, func() bool {
-			got = p.query(t, "SELECT DISTINCT tenant_id FROM agentos.audit WHERE tenant_id IN ('tnt_a', 'tnt_z') ORDER BY 1")
+			got = p.Query(t, "SELECT DISTINCT tenant_id FROM agentos.audit WHERE tenant_id IN ('tnt_a', 'tnt_z') ORDER BY 1")
 			return got == want
 		}) {
 			t.Fatalf("the database has audit records of %q, want %q", got, want)
 		}
 	}
 	await("tnt_z")
-	p.query(t, "DROP TRIGGER fail ON agentos.audit")
+	p.Query(t, "DROP TRIGGER fail ON agentos.audit")
 	await("tnt_a tnt_z")
+}
+
+// TestPostgres_deletedTenant checks that a tenant's deletion waits for the copy of its audit log, and
+// that failures of that copy are counted.
+//
+// Requirements: Q2.
+func TestPostgres_deletedTenant(t *testing.T) {
+	t.Parallel()
+	p := harness.StartPostgres(t)
+	d := harness.Up(t, suite.Binary(t), "AGENTOS_POSTGRES_URL_FILE="+p.URLFile(t))
+	awaitCopy(t, d, p)
+	p.Query(t, `CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE insufficient_privilege; END';
+		CREATE TRIGGER fail BEFORE INSERT ON agentos.audit FOR EACH ROW EXECUTE FUNCTION fail()`)
+	admin, tenant := d.Admin(t), harness.NewTenant(t, d.Admin(t), quotas())
+	admin.Want(t, 200, "POST", "/v1/admin/tenants/"+tenant.ID+":disable", nil)
+	admin.Want(t, 202, "DELETE", "/v1/admin/tenants/"+tenant.ID, nil)
+	if !harness.Poll(time.Minute, 100*time.Millisecond, func() bool {
+		return metric(t, d, `agentos_delivery_failures_total{receiver="postgres_records"}`) > 2
+	}) {
+		t.Error("the metrics don't count the failures")
+	}
+	p.Query(t, "DROP TRIGGER fail ON agentos.audit")
+	var last int64
+	if !harness.Poll(2*time.Minute, 100*time.Millisecond, func() bool {
+		last = admin.Want(t, 200, "GET", "/v1/admin/tenant-deletions", nil).Int("tenant_deletions.0.audit_head.sequence")
+		return last > 0
+	}) {
+		t.Fatal("the tenant isn't deleted")
+	}
+	if got := p.Query(t, "SELECT count(*) FROM agentos.audit WHERE tenant_id = '%s'", tenant.ID); got != fmt.Sprint(last) {
+		t.Errorf("the database has %s of %d audit records", got, last)
+	}
 }

@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/model"
-	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/ports"
 )
@@ -49,24 +47,23 @@ func foreignModule(t *testing.T) string {
 	return dir
 }
 
-// linesServer speaks the protocol of the example backend, and answers with the built-in model.
+// linesServer speaks the protocol of the example backend. It calls the tool, and then repeats its result.
 func linesServer(w http.ResponseWriter, r *http.Request) {
 	var body struct {
-		Model   string
-		Request model.ChatRequest
+		Request struct {
+			Messages []struct{ Role, Content string }
+		}
 	}
-	var line struct {
-		Whole *model.ChatResponse `json:"whole"`
-	}
-	err := json.NewDecoder(r.Body).Decode(&body)
-	if err == nil {
-		line.Whole, err = builtin.New().Chat(r.Context(), body.Model, &body.Request, nil)
-	}
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+	if err := json.NewDecoder(r.Body).Decode(&body); err != nil || len(body.Request.Messages) == 0 {
+		http.Error(w, "no chat", http.StatusBadRequest)
 		return
 	}
-	_ = json.NewEncoder(w).Encode(line)
+	if last := body.Request.Messages[len(body.Request.Messages)-1]; last.Role == "tool" {
+		fmt.Fprintf(w, `{"whole":{"FinishReason":"stop","Message":{"role":"assistant","content":%q}}}`, last.Content)
+		return
+	}
+	fmt.Fprint(w, `{"whole":{"FinishReason":"tool_calls","Message":{"role":"assistant",
+		"tool_calls":[{"tool_call_id":"c1","name":"books_read","arguments":{"name":"travel.md"}}]}}}`)
 }
 
 // TestExtension builds the examples in another module, and completes a run with their backend and
@@ -111,7 +108,7 @@ func TestExtension(t *testing.T) {
 			t.Fatalf("%v: %s", step, out.Stderr)
 		}
 	}
-	out := cli("runs", "create", "--agent=agt_reader", "--watch", "--output=json", `--text=/call tool.books.read {"name":"travel.md"}`)
+	out := cli("runs", "create", "--agent=agt_reader", "--watch", "--output=json", "--text=How do I travel?")
 	if out.Code != 0 || !strings.Contains(out.Stdout, "Take the train.") || !strings.Contains(out.Stdout, `"lines"`) {
 		t.Errorf("exit code %d:\n%s%s", out.Code, out.Stdout, out.Stderr)
 	}
