@@ -186,6 +186,11 @@ func TestPostgres_deletedTenant(t *testing.T) {
 	}) {
 		t.Error("the metrics don't count the failures")
 	}
+	if !harness.Poll(time.Minute, 100*time.Millisecond, func() bool {
+		return admin.Want(t, 200, "GET", "/v1/admin/tenant-deletions", nil).Str("tenant_deletions.0.waits_for_audit_until") != ""
+	}) {
+		t.Error("the deletion doesn't say what it waits for")
+	}
 	p.Query(t, "DROP TRIGGER fail ON agentos.audit")
 	var last int64
 	if !harness.Poll(2*time.Minute, 100*time.Millisecond, func() bool {
