@@ -11,6 +11,8 @@ import (
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // newChecker creates what diagnoses peerings, and lets other members use it.
@@ -18,10 +20,19 @@ func (n *Node) newChecker() *check.Checker {
 	about := n.about()
 	checker := check.New(check.Options{
 		Self: about.Info(), Links: n.federation.links, Members: checkedMembers{n}, Peering: n.latestPeering,
-		Nodes: n.federation.peers.ByPeering, Routes: n.w.routes.All, Offer: n.offer,
+		Nodes: n.federation.peers.ByPeering, Routes: n.w.routes.All, Offer: n.offer, LacksTenant: n.lacksTenant,
 	})
 	n.federation.checker.Store(checker)
 	return checker
+}
+
+// lacksTenant reports whether this node's replica has no such tenant.
+func (n *Node) lacksTenant(ctx context.Context, tenantID string) bool {
+	err := n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
+		_, err := tenancy.GetTenant(s, tenantID)
+		return err
+	})
+	return fault.Is(err, fault.NotFound)
 }
 
 // latestPeering returns a peering after this node's replica has caught up, if it can do so soon.

@@ -239,6 +239,8 @@ func (a *app) globals(cmd *cobra.Command) error {
 	}
 	switch {
 	case a.output == "table", a.output == "json", a.output == "csv" && cmd.Name() == "usage":
+	case cmd.Name() == "usage":
+		return usage("--output is %q, and has to be table, json or csv, in lower case", a.output)
 	default:
 		return usage("--output is %q, which is neither table nor json", a.output)
 	}

@@ -35,7 +35,7 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 	if f.maxRunCost != "" {
 		amount, ok := parseDollars(f.maxRunCost)
 		if !ok {
-			return usage("--max-run-cost is %q, which is not an amount in USD such as 0.50", f.maxRunCost)
+			return usage("--max-run-cost is %q, which is not an amount in USD such as 0.50"+amountForm, f.maxRunCost)
 		}
 		g.Quotas.MaxRunCostUSD = &amount
 	}
@@ -47,10 +47,13 @@ func parseBudget(text string) (*client.GrantBudget, error) {
 	number, window, _ := strings.Cut(text, "/")
 	amount, ok := parseDollars(number)
 	if !ok || window != "minute" && window != "hour" && window != "day" && window != "month" {
-		return nil, usage("--budget is %q, which is not USD per minute, hour, day or month, such as 500/month", text)
+		return nil, usage("--budget is %q, which is not USD per minute, hour, day or month, such as 500/month"+amountForm, text)
 	}
 	return &client.GrantBudget{MaxCostUSD: amount, Window: window}, nil
 }
+
+// amountForm ends the message about an amount that can't be parsed.
+const amountForm = "; write it with a decimal point, and without a $ sign or commas"
 
 // parseDollars parses a decimal number without a sign or an exponent.
 func parseDollars(text string) (amount float64, ok bool) {

@@ -2,12 +2,15 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/node/fleet"
 )
 
 const contextsFile = "contexts.json"
@@ -94,6 +97,16 @@ func (a *app) selectedContext() (*namedContext, error) {
 	}
 	found, err := all.get(name)
 	return &found, err
+}
+
+// hintAtContexts names the saved contexts if err says that there is no deployment, and none is current.
+func (a *app) hintAtContexts(err error) error {
+	var all contexts
+	if !errors.Is(err, fleet.ErrNoDeployment) || !a.context.current || a.readConfig(contextsFile, &all) != nil || len(all.Contexts) == 0 {
+		return err
+	}
+	return &codedError{code: exitNotFound, err: err, hint: "no context is current: give --context NAME, or run agentos contexts use NAME; " +
+		"the contexts are " + plain(strings.Join(all.names(), ", "))}
 }
 
 // fill completes what flags have left open, for a command that needs the given role. as is the

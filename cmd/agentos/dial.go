@@ -120,7 +120,7 @@ func (a *app) target(role string) (target, error) {
 	}
 	access, err := fleet.ReadAccess(a.stateDir)
 	if err != nil {
-		return at, err
+		return at, a.hintAtContexts(err)
 	}
 	org, err := access.Organization(a.org)
 	if err != nil {

@@ -17,6 +17,32 @@ func journalExposure(g *client.Grant) string {
 	return "only results, questions and token counts (journal withheld)"
 }
 
+// exportExposure is journalExposure for a grant of ours, with the agents whose offers withhold more.
+func exportExposure(g *client.Grant, offers []client.Offer) string {
+	var withheld []string
+	for _, o := range offers {
+		if o.Granted && offeredUnder(&o, g) && o.Journal == "withheld" {
+			withheld = append(withheld, o.AgentID)
+		}
+	}
+	if g.Journal == "withheld" || len(withheld) == 0 {
+		return journalExposure(g)
+	}
+	text := "of " + strings.Join(withheld, ", ") + ": " + journalExposure(&client.Grant{Journal: "withheld"})
+	if g.Agents == nil || len(g.Agents) > len(withheld) {
+		text += "; of the other agents: " + journalExposure(g)
+	}
+	return text
+}
+
+// importExposure is journalExposure for a partner's grant, which doesn't say what its offers withhold.
+func importExposure(g *client.Grant) string {
+	if g.Journal == "withheld" {
+		return journalExposure(g)
+	}
+	return journalExposure(g) + ", unless the agent's offer withholds it"
+}
+
 // redactionExposure says what another organisation gets by a route with this redact setting.
 func redactionExposure(policyID string) string {
 	if policyID == "" {

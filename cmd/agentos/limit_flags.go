@@ -20,7 +20,7 @@ func (f *limitFlags) add(flags *pflag.FlagSet) {
 	flags.Func("max-cost", "most that the run and all runs below it may cost, in `USD`", func(text string) error {
 		amount, ok := parseDollars(text)
 		if !ok {
-			return errors.New("it is not an amount in USD, such as 0.50")
+			return errors.New("it is not an amount in USD, such as 0.50" + amountForm)
 		}
 		f.maxCostUSD = &amount
 		return nil

@@ -2,11 +2,15 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 )
 
@@ -24,13 +28,20 @@ partners offer to you.`,
 }
 
 func (a *app) offersListCommand() *cobra.Command {
+	empty := true
 	catalog := listing[client.CatalogEntry]{
 		role: roleUser, plural: "entries", from: (*client.Client).Catalog,
 		heads:  []string{"offer", "kind", "state", "price", "description"},
 		narrow: narrow{leave: []string{"kind"}, below: []string{"description", "price"}, lines: 2},
+		end: func() {
+			if empty {
+				a.say("only partners with an active peering are listed, not suspended or revoked ones; --own lists your own offers")
+			}
+		},
 		row: func(t *table, e client.CatalogEntry) {
+			empty = false
 			d := cmp.Or(e.Details, &client.OfferDetails{Description: staleNote(&e, t)})
-			t.row(e.Organization+"/"+e.AgentID, d.Kind, e.State, price(e.Terms), cmp.Or(d.Description, d.Name))
+			t.row(e.Organization+"/"+e.AgentID, d.Kind, e.State, prices(e.Terms, e.Announced), cmp.Or(d.Description, d.Name))
 		},
 	}
 	ours := listing[client.Offer]{
@@ -38,7 +49,7 @@ func (a *app) offersListCommand() *cobra.Command {
 		heads:  []string{"offer", "tenant", "agent", "to", "journal", "granted", "price"},
 		narrow: narrow{leave: []string{"offer", "journal"}, below: []string{"price"}},
 		row: func(t *table, o client.Offer) {
-			t.row(o.ID, o.TenantID, o.AgentID, partner(&o), o.Journal, yes(o.Granted, ""), price(o.Terms))
+			t.row(o.ID, o.TenantID, o.AgentID, partner(&o), o.Journal, yes(o.Granted, ""), prices(o.Terms, o.Announced))
 		},
 	}
 	var p page
@@ -150,6 +161,39 @@ func price(t client.Terms) string {
 		Fee: amount(t.PerRunUSD), Input: amount(t.PerMillionInputUSD), Output: amount(t.PerMillionOutputUSD), Cap: amount(t.CapUSD),
 	}
 	return terms.Price()
+}
+
+// prices describes the current price, and the announced one if there is any.
+func prices(current client.Terms, announced *client.AnnouncedTerms) string {
+	switch {
+	case announced == nil:
+		return price(current)
+	case !time.Now().Before(announced.From):
+		return price(announced.Terms)
+	}
+	return price(current) + "; from " + announced.From.UTC().Format(time.DateOnly) + ": " + price(announced.Terms)
+}
+
+// hintAtOffer points to "offers use" if a run was refused because its agent is an offer that isn't in use.
+func hintAtOffer(ctx context.Context, c *conn, agentID string, err error) error {
+	if !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	const hint = "a tenant administrator accepts the offer once: agentos offers use %s; then run it with --agent %s"
+	if _, bare, named := strings.Cut(agentID, "/"); named {
+		return &codedError{
+			code: exitNotFound, err: fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
+			hint: fmt.Sprintf(hint, quoted(agentID), quoted(bare)),
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, titlesPatience)
+	defer cancel()
+	for e, failed := range c.Catalog().All(ctx) {
+		if failed == nil && e.AgentID == agentID && e.State == "available" {
+			return &codedError{code: exitNotFound, err: err, hint: fmt.Sprintf(hint, quoted(e.Organization+"/"+agentID), quoted(agentID))}
+		}
+	}
+	return err
 }
 
 // staleNote says how old an entry is whose seller did not answer.

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -31,8 +32,9 @@ func (a *app) offersAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
 		Short: "Offer an agent, a tool or a model to a partner",
-		Long: `Offer an agent of --tenant to a tenant of a paired organisation, and grant that tenant what it needs to run it. Other
-grants stay as they are. --tool and --model create an agent that stands for the tool or the model; AGENT then names it.
+		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant that tenant what
+it needs to run it. Other grants stay as they are.
+--tool and --model create an agent that stands for the tool or the model; AGENT then names it.
 Without a price the offer is free. Adding an offer again changes it: a price is replaced as a whole, and everything that
 you leave out stays.`,
 		Example: `  agentos offers add agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
@@ -49,9 +51,15 @@ you leave out stays.`,
 				}
 				o, err := c.AddOffer(cmd.Context(), f.offer)
 				if err != nil {
-					return err
+					return hintAtMissing(err, f.offer.TenantID)
 				}
-				return a.print(c, func(t *table) { offerRows(t, o) })
+				limits := a.offerLimits(cmd.Context(), c, o)
+				return a.print(c, func(t *table) {
+					offerRows(t, o)
+					if terms := budgetTerms(limits); len(terms) > 0 {
+						t.row("grant's limits", strings.Join(terms, " "))
+					}
+				})
 			})
 		},
 	}
@@ -75,22 +83,23 @@ you leave out stays.`,
 // complete fills in f.offer, except for its terms.
 func (f *offerFlags) complete(a *app, cmd *cobra.Command, args []string) error {
 	o := &f.offer
-	if o.TenantID = a.tenant; o.TenantID == "" && a.apiURL == "" {
-		o.TenantID = node.DefaultTenantID
-	}
 	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
 	switch {
 	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":
 		return usage("%s needs one agent id, --tool or --model", cmd.CommandPath())
 	case o.Organization == "":
 		return usage("%s needs --to, the partner as ORGANISATION/TENANT", cmd.CommandPath())
-	case o.TenantID == "":
-		return usage("%s needs --tenant, the tenant of yours that has what is offered", cmd.CommandPath())
 	case len(args) == 1:
 		o.AgentID = args[0]
 	}
+	var err error
+	if o.TenantID, err = a.offeringTenant(cmd.Context()); err != nil {
+		return err
+	}
+	if o.TenantID == "" {
+		return usage("%s needs --tenant, the tenant of yours that has what is offered", cmd.CommandPath())
+	}
 	if f.from != "" {
-		var err error
 		if o.From, err = time.Parse(time.DateOnly, f.from); err != nil {
 			o.From, err = time.Parse(time.RFC3339, f.from)
 		}
@@ -99,11 +108,70 @@ func (f *offerFlags) complete(a *app, cmd *cobra.Command, args []string) error {
 		}
 	}
 	var g client.Grant
-	err := f.budget.apply(&g)
+	err = f.budget.apply(&g)
 	if g.Quotas != nil {
 		o.Budget, o.MaxRunCostUSD = g.Quotas.Budget, g.Quotas.MaxRunCostUSD
 	}
 	return err
+}
+
+// offeringTenant returns the tenant of --tenant, of the context or of the deployment, or "".
+func (a *app) offeringTenant(ctx context.Context) (tenantID string, err error) {
+	named, err := a.selectedContext()
+	switch {
+	case err != nil || a.tenant != "":
+		return a.tenant, err
+	case named == nil && a.apiURL == "":
+		return node.DefaultTenantID, nil
+	case named == nil:
+		return "", nil
+	case named.Tenant != "" || named.KeyFile == "" || a.keyFile != "" || a.as != "":
+		return named.Tenant, nil
+	}
+	err = a.with(roleUser, func(c *conn) error {
+		who, err := c.WhoAmI(ctx)
+		if err == nil && !slices.Contains(who.Auth.Roles, rolePlatformAdmin) {
+			tenantID = who.Auth.TenantID
+		}
+		return err
+	})
+	return tenantID, err
+}
+
+// hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.
+func hintAtMissing(err error, tenantID string) error {
+	e, ok := errors.AsType[*fault.Error](err)
+	if !ok || e.Code != fault.NotFound || e.Details["listener"] != nil {
+		return err
+	}
+	list := "peering list"
+	switch e.Details["field"] {
+	case "offer.tenant_id":
+		list = "tenants list"
+	case "offer.agent_id":
+		list = "agents list --tenant " + quoted(tenantID)
+	case "offer.tool_id":
+		list = "tools list --tenant " + quoted(tenantID)
+	}
+	return &codedError{code: exitNotFound, err: err, hint: "agentos " + list + " shows what there is"}
+}
+
+// offerLimits returns the quotas of an offer's grant, or nil, and warns if its budget is below the cap.
+func (a *app) offerLimits(ctx context.Context, c *conn, o *client.Offer) *client.GrantQuotas {
+	p, err := c.base.GetPeering(ctx, o.PeeringID)
+	if err != nil {
+		return nil // the offer is stored all the same
+	}
+	i := grantOf(p.Exports, o.PartnerTenantID)
+	if i < 0 {
+		return nil
+	}
+	q := p.Exports[i].Quotas
+	if q != nil && q.Budget != nil && o.Terms.CapUSD > q.Budget.MaxCostUSD {
+		a.say("warning: one run may be charged %s USD, more than the grant's whole budget of %s USD per %s; lower --cap or raise --budget",
+			formatDollars(o.Terms.CapUSD), formatDollars(q.Budget.MaxCostUSD), plain(q.Budget.Window))
+	}
+	return q
 }
 
 // terms returns the terms that the flags ask for, or nil if they say nothing about them. What they leave
@@ -141,9 +209,12 @@ func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *conn) (
 		if !flags.Changed(flag.name) {
 			continue
 		}
+		if strings.ContainsAny(flag.text, "$,") {
+			return nil, usage("--%s is %q, which is not an amount in USD such as 0.50"+amountForm, flag.name, flag.text)
+		}
 		amount, err := negotiation.ParseAmount(flag.text)
 		if err != nil {
-			return nil, usage("--%s is %q, but %v", flag.name, flag.text, err)
+			return nil, usage("--%s is %q, but %v, such as 0.50", flag.name, flag.text, err)
 		}
 		*flag.amount = amount.USD()
 	}
@@ -167,13 +238,22 @@ func findOffers(ctx context.Context, c *conn, tenantID, agentID, to string) (fou
 }
 
 func (a *app) offersRemoveCommand() *cobra.Command {
-	var to string
+	var to, toolID, modelRef string
 	cmd := &cobra.Command{
-		Use: "remove AGENT", Short: "Withdraw an offer, and take its agent out of the partner's grant",
+		Use: "remove (AGENT | --tool TOOL | --model MODEL)", Short: "Withdraw an offer, and take its agent out of the partner's grant",
 		Long: `Withdraw an offer, named by its agent or by its id, and take the agent out of the partner's grant. Runs that are being
 executed keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
-		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales", Args: exactly(1, "one agent id or offer id"),
+		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(slices.DeleteFunc(append([]string{toolID, modelRef}, args...), func(s string) bool { return s == "" })) != 1 {
+				return usage("%s needs one agent id or offer id, --tool or --model", cmd.CommandPath())
+			}
+			return nil
+		},
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+			if source := cmp.Or(toolID, modelRef); source != "" {
+				args = []string{offer.DerivedAgentID(source)}
+			}
 			offerID := args[0]
 			if !isOfferID(offerID) {
 				found, err := findOffers(cmd.Context(), c, a.tenant, args[0], to)
@@ -195,5 +275,7 @@ executed keep their terms. If the agent is offered more than once, --to and --te
 		}),
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the partner, ORGANISATION or ORGANISATION/TENANT")
+	cmd.Flags().StringVar(&toolID, "tool", "", "the offered tool, unless its agent was given another id")
+	cmd.Flags().StringVar(&modelRef, "model", "", "the offered model or tier, unless its agent was given another id")
 	return cmd
 }

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -14,9 +17,31 @@ import (
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// peerings returns how peerings are printed, and which keys administer them.
-func peerings() resource[client.Peering] {
-	return resource[client.Peering]{id: "one organisation or peering id", read: rolePlatformAdmin, write: rolePlatformAdmin, print: peeringRows}
+// peeringCall completes a command that makes one call for a peering, and prints the result.
+func (a *app) peeringCall(cmd *cobra.Command, call func(*client.Client, context.Context, string) (*client.Peering, error)) *cobra.Command {
+	cmd.Args = exactly(1, "one organisation or peering id")
+	cmd.RunE = a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		p, err := call(c.Client, cmd.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		return a.showPeering(cmd.Context(), c, p)
+	})
+	return cmd
+}
+
+// showPeering prints a peering, which is c's last response.
+func (a *app) showPeering(ctx context.Context, c *conn, p *client.Peering) error {
+	return a.print(c, func(t *table) {
+		var offers []client.Offer
+		if len(p.Exports) > 0 {
+			var err error
+			if offers, err = peeringOffers(ctx, c, p); err != nil {
+				a.say("warning: offers may withhold more than is shown; they can't be read: %s", a.describe(err))
+			}
+		}
+		peeringRows(t, p, offers)
+	})
 }
 
 func (a *app) peeringCommand() *cobra.Command {
@@ -35,17 +60,17 @@ func (a *app) peeringCommand() *cobra.Command {
 CA. The other organisation may do nothing here until you grant it rights with "peering exports".
 
 PEERING is the other organisation's name, or the peering's id.`,
-			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering exports globex --tenant tnt_demo",
+			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering exports globex --add --tenant tnt_demo",
 		},
 		a.peeringInviteCommand(), a.peeringAcceptCommand(), a.peeringExportsCommand(), a.peeringAddressesCommand(), a.peeringTrustCommand(), a.peeringRevokeCommand(),
 		list.command(a, &cobra.Command{Use: "list", Short: "List peerings and open invitations", Example: "  agentos peering list"}),
-		peerings().get(a, &cobra.Command{
+		a.peeringCall(&cobra.Command{
 			Use: "show PEERING", Short: "Show one peering: fingerprints, and what each may do", Example: "  agentos peering show globex",
 		}, (*client.Client).GetPeering),
-		peerings().change(a, &cobra.Command{
+		a.peeringCall(&cobra.Command{
 			Use: "suspend PEERING", Short: "Suspend a peering: nothing is sent either way until it is resumed", Example: "  agentos peering suspend globex",
 		}, (*client.Client).SuspendPeering),
-		peerings().change(a, &cobra.Command{
+		a.peeringCall(&cobra.Command{
 			Use: "resume PEERING", Short: "Resume a suspended peering", Example: "  agentos peering resume globex",
 		}, (*client.Client).ResumePeering),
 	)
@@ -149,7 +174,7 @@ fingerprints are shown: compare them with the other side over another channel, o
 				a.say("the fingerprint is not verified yet: compare %s with the other organisation's own; if it differs: agentos peering revoke %s --yes-really", p.Fingerprints.Theirs, p.ID)
 			}
 			a.say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares", plain(p.Organization))
-			return peerings().show(a, c, p)
+			return a.showPeering(cmd.Context(), c, p)
 		},
 	}
 	cmd.Flags().StringVar(&file, "token-file", "", "file that holds the invitation; - for standard input")
@@ -165,7 +190,10 @@ func (a *app) invitation(cmd *cobra.Command, file string, args []string) (string
 	}
 	var text string
 	if len(args) == 1 {
-		var err error
+		info, err := os.Stat(args[0])
+		if err == nil && info.Mode().IsRegular() && args[0] != "-" {
+			return "", usage("%s is a file, not an invitation; give it with --token-file", quoted(args[0]))
+		}
 		if text, err = a.readText(args[0]); err != nil {
 			return "", err
 		}
@@ -182,8 +210,8 @@ func (a *app) invitation(cmd *cobra.Command, file string, args []string) (string
 	return text, nil
 }
 
-// peeringRows prints one peering.
-func peeringRows(t *table, p *client.Peering) {
+// peeringRows prints one peering. offers are ours to that partner.
+func peeringRows(t *table, p *client.Peering, offers []client.Offer) {
 	t.row("peering", p.ID)
 	t.row("state", peeringState(p))
 	t.row("organisation", p.Organization)
@@ -196,9 +224,16 @@ func peeringRows(t *table, p *client.Peering) {
 	if p.InvitationExpiresAt != nil {
 		t.row("invitation expires", p.InvitationExpiresAt)
 	}
-	grantRows(t, "they may", "their %[1]s acts as our %[2]s: ", p.Exports)
+	if p.State == "revoked" {
+		t.row("they may", "nothing: the peering is revoked")
+		t.row("we may", "nothing")
+		return
+	}
+	grantRows(t, "they may", "their %[1]s acts as our %[2]s: ", p.Exports, func(g *client.Grant) string {
+		return exportExposure(g, offers)
+	})
 	budgetRows(t, p.Budgets)
-	grantRows(t, "we may", "our %[2]s acts as their %[1]s: ", p.Imports)
+	grantRows(t, "we may", "our %[2]s acts as their %[1]s: ", p.Imports, importExposure)
 }
 
 // peeringState returns the state of a peering, or "expired" if its invitation can't be accepted any more.
@@ -211,13 +246,13 @@ func peeringState(p *client.Peering) string {
 
 // grantRows prints grants. as is a format for the tenant of theirs and the tenant of ours, in this order: in an import, ours is the
 // one that acts.
-func grantRows(t *table, who, as string, grants []client.Grant) {
+func grantRows(t *table, who, as string, grants []client.Grant, exposure func(*client.Grant) string) {
 	if len(grants) == 0 {
 		t.row(who, "nothing")
 	}
 	for i := range grants {
 		t.row(who, fmt.Sprintf(as, grants[i].TenantID, grants[i].LocalTenantID)+grantTerms(&grants[i]))
-		t.row(strings.Replace(who, "may", "see", 1), journalExposure(&grants[i]))
+		t.row(strings.Replace(who, "may", "see", 1), exposure(&grants[i]))
 	}
 }
 
@@ -228,7 +263,7 @@ func grantTerms(g *client.Grant) string {
 		parts[0] = "nothing"
 	}
 	if g.Agents != nil {
-		parts = append(parts, "agents="+strings.Join(g.Agents, ","))
+		parts = append(parts, "agents="+cmp.Or(strings.Join(g.Agents, ","), "(none)"))
 	}
 	if g.Quotas != nil && g.Quotas.MaxConcurrentRuns != nil {
 		parts = append(parts, fmt.Sprintf("max-runs=%d", *g.Quotas.MaxConcurrentRuns))
@@ -259,7 +294,7 @@ there must show a certificate of that organisation, as always.`,
 			if err != nil {
 				return err
 			}
-			return peerings().show(a, c, p)
+			return a.showPeering(cmd.Context(), c, p)
 		}),
 	}
 }

@@ -20,18 +20,22 @@ type grantFlags struct {
 	cost                    budgetFlags
 }
 
+// grantSettings are the flags that each set one part of a grant.
+var grantSettings = []string{"scopes", "agents", "max-runs", "budget", "max-run-cost", "max-class", "journal"}
+
 func (a *app) peeringExportsCommand() *cobra.Command {
 	var f grantFlags
 	cmd := &cobra.Command{
 		Use:   "exports PEERING",
 		Short: "Set what the other organisation may do here",
 		Long: `Set what the other organisation may do here: as each tenant that --tenant names, what --scopes and the other flags allow.
-This replaces all earlier grants and says which, unless you give --add or --remove.
+This replaces all earlier grants and says which, unless you give --add or --remove. With --add, an existing grant
+changes only in the settings that you name. A replacement that would widen a grant with offers is refused.
 A tenant of theirs acts as one of ours: THEIRS=OURS, or one name
 when both have the same name. Grants that differ from each other come from a file, {"exports": [grant, …]}.`,
-		Example: "  agentos peering exports globex --tenant tnt_demo\n" +
-			"  agentos peering exports globex --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
-			"  agentos peering exports globex --add --tenant tnt_support\n" +
+		Example: "  agentos peering exports globex --add --tenant tnt_demo\n" +
+			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
+			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --budget 500/month\n" +
 			"  agentos peering exports globex --none",
 		Args: exactly(1, "one organisation or peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -41,12 +45,13 @@ when both have the same name. Grants that differ from each other come from a fil
 			}
 			return a.with(rolePlatformAdmin, func(c *conn) error {
 				change := grantChange{grants: grants, keep: f.add || len(f.remove) > 0, remove: f.remove, scopes: f.addScopes}
+				change.tenants, change.flags = f.tenants, cmd.Flags()
 				p, err := a.changeGrants(cmd.Context(), c, args[0], change)
 				if err != nil {
 					return err
 				}
 				defer a.warnOfSharedMemory(cmd.Context(), c, p)
-				return peerings().show(a, c, p)
+				return a.showPeering(cmd.Context(), c, p)
 			})
 		},
 	}
@@ -59,7 +64,7 @@ when both have the same name. Grants that differ from each other come from a fil
 	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification that may come: public, internal, confidential or restricted")
 	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
 	flags.StringVar(&f.file, "file", "", "take the grants from this JSON or YAML file; - for standard input")
-	flags.BoolVar(&f.add, "add", false, "keep the grants of their other tenants")
+	flags.BoolVar(&f.add, "add", false, "keep the grants of their other tenants, and change only the named settings of an existing grant")
 	flags.StringArrayVar(&f.remove, "remove", nil, "remove only the grant of this tenant of theirs; may be repeated")
 	flags.StringSliceVar(&f.addScopes, "add-scope", nil, "add this scope to the grant of each --tenant, and change nothing else")
 	flags.BoolVar(&f.none, "none", false, "grant nothing any more")
@@ -85,7 +90,7 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 		return nil, usage("--add-scope goes with --tenant")
 	}
 	if len(f.tenants) == 0 || len(f.addScopes) > 0 {
-		for _, name := range []string{"scopes", "agents", "max-runs", "budget", "max-run-cost", "max-class", "journal"} {
+		for _, name := range grantSettings {
 			if flags.Changed(name) {
 				return nil, usage("--%s goes with --tenant, and not with --add-scope", name)
 			}

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
@@ -18,7 +22,13 @@ type grantChange struct {
 	remove []string
 	// scopes, if set, are added to the existing grants of the tenants in grants, which otherwise stay.
 	scopes []string
+	// tenants are the values of --tenant, one for each grant, or nil if the grants come from a file.
+	tenants []string
+	flags   *pflag.FlagSet
 }
+
+// merges reports whether existing grants change only in the settings that are named.
+func (ch grantChange) merges() bool { return ch.keep && len(ch.tenants) > 0 || len(ch.scopes) > 0 }
 
 func grantOf(grants []client.Grant, theirTenant string) int {
 	return slices.IndexFunc(grants, func(g client.Grant) bool { return g.TenantID == theirTenant })
@@ -32,6 +42,9 @@ func (ch grantChange) apply(before []client.Grant) ([]client.Grant, error) {
 	if !ch.keep {
 		return ch.grants, nil
 	}
+	if ch.merges() {
+		return ch.merge(before), nil
+	}
 	for _, tenant := range ch.remove {
 		if grantOf(before, tenant) < 0 {
 			return nil, fault.New(fault.NotFound, "There is no grant for their tenant %q.", tenant)
@@ -41,6 +54,126 @@ func (ch grantChange) apply(before []client.Grant) ([]client.Grant, error) {
 		return slices.Contains(ch.remove, g.TenantID) || grantOf(ch.grants, g.TenantID) >= 0
 	})
 	return append(kept, ch.grants...), nil
+}
+
+// merge adds the new grants, and sets the named settings in the existing ones.
+func (ch grantChange) merge(before []client.Grant) []client.Grant {
+	after := slices.Clone(before)
+	for n, g := range ch.grants {
+		i := grantOf(before, g.TenantID)
+		if i < 0 {
+			after = append(after, g)
+			continue
+		}
+		old := &after[i]
+		if strings.Contains(ch.tenants[n], "=") {
+			old.LocalTenantID = g.LocalTenantID
+		}
+		if ch.flags.Changed("scopes") {
+			old.Scopes = g.Scopes
+		}
+		if ch.flags.Changed("agents") {
+			old.Agents = g.Agents
+		}
+		if ch.flags.Changed("max-class") {
+			old.MaxDataClassification = g.MaxDataClassification
+		}
+		old.Journal = cmp.Or(g.Journal, old.Journal)
+		if q := g.Quotas; q != nil {
+			kept := cmp.Or(old.Quotas, q)
+			old.Quotas = &client.GrantQuotas{
+				MaxConcurrentRuns: cmp.Or(q.MaxConcurrentRuns, kept.MaxConcurrentRuns),
+				Budget:            cmp.Or(q.Budget, kept.Budget),
+				MaxRunCostUSD:     cmp.Or(q.MaxRunCostUSD, kept.MaxRunCostUSD),
+			}
+		}
+	}
+	return after
+}
+
+// widening describes what g allows beyond old in agents and scopes, or returns "".
+func widening(old, g *client.Grant) string {
+	var gains []string
+	if old.Agents != nil && g.Agents == nil {
+		gains = append(gains, "all agents of "+g.LocalTenantID)
+	}
+	added := slices.DeleteFunc(slices.Clone(g.Scopes), func(s string) bool { return slices.Contains(old.Scopes, s) })
+	if len(added) > 0 {
+		gains = append(gains, "the scopes "+strings.Join(added, ","))
+	}
+	return strings.Join(gains, " and ")
+}
+
+// refuseWidening returns an error if a replacement would widen a grant that has offers.
+func (ch grantChange) refuseWidening(ctx context.Context, c *conn, p *client.Peering) error {
+	if ch.merges() {
+		return nil
+	}
+	for n, g := range ch.grants {
+		i := grantOf(p.Exports, g.TenantID)
+		if i < 0 {
+			continue
+		}
+		gains := widening(&p.Exports[i], &g)
+		if gains == "" {
+			continue
+		}
+		offers, err := peeringOffers(ctx, c, p)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(offers, func(o client.Offer) bool { return offeredUnder(&o, &p.Exports[i]) }) {
+			continue
+		}
+		return &codedError{
+			code: exitConflict,
+			err: fmt.Errorf("the grant for %s has offers, and replacing it would add %s; nothing is changed",
+				plain(g.TenantID), plain(gains)),
+			hint: "change only the settings that you name: " + ch.addCommand(p, n),
+		}
+	}
+	return nil
+}
+
+// addCommand returns the command that merges the change's grants into the existing ones. For a file, it
+// returns the beginning of that for the nth grant.
+func (ch grantChange) addCommand(p *client.Peering, n int) string {
+	text := "agentos peering exports " + quoted(cmp.Or(p.Organization, p.ID)) + " --add"
+	if len(ch.tenants) == 0 {
+		return text + " --tenant " + quoted(ch.grants[n].TenantID) + " SETTINGS"
+	}
+	for _, pair := range ch.tenants {
+		text += " --tenant " + quoted(pair)
+	}
+	for _, name := range grantSettings {
+		if f := ch.flags.Lookup(name); f.Changed {
+			value := f.Value.String()
+			if list, ok := f.Value.(pflag.SliceValue); ok {
+				value = strings.Join(list.GetSlice(), ",")
+			}
+			text += " --" + name + " " + quoted(value)
+		}
+	}
+	return text
+}
+
+// peeringOffers returns this cluster's offers to the partner of p. It leaves c's last response as it is.
+func peeringOffers(ctx context.Context, c *conn, p *client.Peering) (offers []client.Offer, err error) {
+	for o, err := range c.base.Offers().All(ctx) {
+		if fault.Is(err, fault.NotFound) { // the node's release has no offers
+			return nil, nil
+		} else if err != nil {
+			return nil, err
+		}
+		if o.PeeringID == p.ID {
+			offers = append(offers, o)
+		}
+	}
+	return offers, nil
+}
+
+func offeredUnder(o *client.Offer, g *client.Grant) bool {
+	return o.PartnerTenantID == g.TenantID && o.TenantID == g.LocalTenantID
 }
 
 func (ch grantChange) addScopes(before []client.Grant) ([]client.Grant, error) {
@@ -69,6 +202,9 @@ func (a *app) changeGrants(ctx context.Context, c *conn, peering string, ch gran
 		if err != nil {
 			return nil, err
 		}
+		if err := ch.refuseWidening(ctx, c, before); err != nil {
+			return nil, err
+		}
 		call := c.call
 		call.IfMatch = c.answer.Header.Get("ETag")
 		after, err := c.base.With(call).PutExports(ctx, before.ID, grants)
@@ -85,19 +221,28 @@ func (a *app) changeGrants(ctx context.Context, c *conn, peering string, ch gran
 func (a *app) sayLostGrants(before, after []client.Grant, ch grantChange) {
 	removed := false
 	for _, g := range before {
-		verb := "replaced"
+		verb, now := "replaced", ""
+		if ch.merges() {
+			verb = "changed"
+		}
 		if i := grantOf(after, g.TenantID); i < 0 {
 			verb, removed = "removed", true
 		} else if reflect.DeepEqual(g, after[i]) {
 			continue
+		} else {
+			now = fmt.Sprintf("; it is now for %s, with %s journal=%s",
+				grantedAgents(&after[i]), grantTerms(&after[i]), cmp.Or(after[i].Journal, "full"))
 		}
-		agents := "all agents"
-		if g.Agents != nil {
-			agents = "agents [" + strings.Join(g.Agents, ", ") + "]"
-		}
-		a.say("%s the grant %s=%s for %s", verb, plain(g.TenantID), plain(g.LocalTenantID), plain(agents))
+		a.say("%s the grant %s=%s for %s", verb, plain(g.TenantID), plain(g.LocalTenantID), plain(grantedAgents(&g)+now))
 	}
 	if removed && !ch.keep && len(ch.grants) > 0 {
 		a.say("hint: with --add, the grants of other tenants stay")
 	}
+}
+
+func grantedAgents(g *client.Grant) string {
+	if g.Agents == nil {
+		return "all agents"
+	}
+	return "agents [" + strings.Join(g.Agents, ", ") + "]"
 }

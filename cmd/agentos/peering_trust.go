@@ -44,7 +44,7 @@ compare the fingerprint over another channel. Grants and runs stay.`,
 			if fingerprint == "" {
 				a.say("compare %s with the fingerprint that the other organisation tells you; until then, stop the traffic: agentos peering suspend %s", p.Fingerprints.Theirs, p.ID)
 			}
-			return peerings().show(a, c, p)
+			return a.showPeering(cmd.Context(), c, p)
 		},
 	}
 	cmd.Flags().StringVar(&file, "ca", "", "file with the CA certificates; - for standard input")

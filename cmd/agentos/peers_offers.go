@@ -33,11 +33,7 @@ func (a *app) showOffers(ctx context.Context, c *conn, p *client.KnownPeer) erro
 				}
 			}
 		}
-		terms := o.Terms
-		if o.Announced != nil && !time.Now().Before(o.Announced.From) {
-			terms = o.Announced.Terms
-		}
-		t.row(p.Organization+"/"+o.AgentID, cut(titles[[2]string{o.TenantID, o.AgentID}], 60), price(terms), o.TenantID)
+		t.row(p.Organization+"/"+o.AgentID, cut(titles[[2]string{o.TenantID, o.AgentID}], 60), prices(o.Terms, o.Announced), o.TenantID)
 	}
 	return t.flush()
 }

@@ -170,7 +170,7 @@ func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 	if f.dryRun {
 		d, err := c.DryRun(cmd.Context(), f.agent, req)
 		if err != nil {
-			return err
+			return hintAtOffer(cmd.Context(), c, f.agent, err)
 		}
 		return a.printDryRun(c, d)
 	}
@@ -181,7 +181,7 @@ func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 		if len(f.files) > 0 {
 			a.say("the files stay uploaded, for another try; agentos files list shows them")
 		}
-		return err
+		return hintAtOffer(cmd.Context(), c, f.agent, err)
 	}
 	if f.watch {
 		a.say("run %s", r.ID)

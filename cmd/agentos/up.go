@@ -37,6 +37,9 @@ for what the file lacks. Run again when the nodes run, it creates the cluster.`,
 			if node.Mode(mode) == node.Prod {
 				return a.upProduction(cmd, answers)
 			}
+			if m := node.Mode(mode); answers != "" && m != "" && m != node.Demo && m != node.Dev {
+				return usage("--mode is %q, and has to be demo, dev or prod", mode)
+			}
 			if answers != "" {
 				return usage("--answers is for --mode prod")
 			}

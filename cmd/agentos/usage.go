@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,9 @@ what partners have used here, and what was bought from them. "--output csv" prin
   agentos usage --group-by organization --from 2026-12-01 --to 2026-12-31 --output csv`,
 		Args: none,
 		PreRunE: func(*cobra.Command, []string) error {
+			if i := slices.Index(q.GroupBy, "organisation"); i >= 0 {
+				q.GroupBy[i] = "organization"
+			}
 			return errors.Join(timeFlag("--from", from, &q.From), timeFlag("--to", to, &q.To))
 		},
 		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {

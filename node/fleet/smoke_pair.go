@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,23 +66,11 @@ func (s *smoke) peering(ctx context.Context, other planOrg) (string, error) {
 	if here.Fingerprints.Theirs != there.Fingerprints.Ours || here.Fingerprints.Ours != there.Fingerprints.Theirs {
 		return "", fmt.Errorf("%s: the two organisations do not hold the same fingerprints", here.ID)
 	}
-	if grants, ok := demoGranted(there.Exports); !ok { // this makes the next test fail
-		s.checks.remedy(s.f.command("peering exports " + there.ID + grants + " --org " + other.Organization))
+	demo := func(g client.Grant) bool { return g.TenantID == node.DefaultTenantID }
+	if !slices.ContainsFunc(there.Exports, demo) { // this makes the next test fail
+		s.checks.remedy(s.f.command("peering exports " + there.ID + " --add --tenant " + node.DefaultTenantID + " --org " + other.Organization))
 	}
 	return here.ID + " is active at both, by the same fingerprints", nil
-}
-
-// demoGranted reports whether the grants include the default tenant. If not, it returns the options of "peering exports" that add it
-// to the tenants granted so far.
-func demoGranted(exports []client.Grant) (options string, ok bool) {
-	options = " --tenant " + node.DefaultTenantID
-	for _, g := range exports {
-		if g.TenantID == node.DefaultTenantID {
-			return "", true
-		}
-		options += " --tenant " + g.TenantID + "=" + g.LocalTenantID
-	}
-	return options, false
 }
 
 // lastPeering returns the active peering of one organisation with another, or else the newest one.

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,7 +27,7 @@ const (
 
 // agreement compares the peer's capabilities with this cluster's versions, routes and grants. usable
 // reports whether runs can be forwarded at all.
-func (k *check) agreement() (steps []Step, usable bool) {
+func (k *check) agreement(ctx context.Context) (steps []Step, usable bool) {
 	ours := k.o.Offer()
 	theirs := negotiation.Offer{
 		APIVersions: k.info.APIVersions, Contract: k.caps.Contract, Supports: k.caps.Supports, Limits: k.caps.Limits,
@@ -51,7 +52,7 @@ func (k *check) agreement() (steps []Step, usable bool) {
 		features = skipped("there is no common version", featuresStep)[0]
 	}
 	targets := k.targets()
-	steps = slices.Concat([]Step{version, features}, k.routes(targets, agreed.Features), k.grants(), k.terms(targets))
+	steps = slices.Concat([]Step{version, features}, k.routes(targets, agreed.Features), k.grants(ctx), k.terms(targets))
 	return steps, features.Status == OK
 }
 
@@ -126,6 +127,13 @@ func (k *check) routes(targets []routeTarget, features []string) []Step {
 func (k *check) obstacle(t routeTarget, features []string) (reason, remedy string) {
 	tenantID, match := t.route.TenantID, &t.route.Match
 	i := slices.IndexFunc(k.caps.Grants, func(g registry.Grant) bool { return g.TenantID == tenantID })
+	if t.target.Terms != nil && match.AgentID != "" && (i < 0 || !k.caps.Grants[i].Allows(match.AgentID)) {
+		theirs := "TENANT"
+		if i >= 0 {
+			theirs = k.caps.Grants[i].LocalTenantID
+		}
+		return "the offer of " + match.AgentID + " has been withdrawn, or has lost its grant", k.withdrawnRemedy(t, theirs)
+	}
 	if i < 0 {
 		return k.peering.Organization + " grants nothing to this tenant", k.shareRemedy(match.AgentID, "TENANT", tenantID)
 	}
@@ -144,8 +152,8 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
 	case g.MaxDataClassification != "" && class > most:
 		return "the grant takes data up to the class " + g.MaxDataClassification,
-			k.atPeer("grant it again with 'agentos peering exports %s --add' and --max-class %s",
-				k.o.Self.Organization, match.DataClassification)
+			k.atPeer("agentos peering exports %s --add --tenant %s --max-class %s",
+				k.o.Self.Organization, g.TenantID, match.DataClassification)
 	case t.target.StackID != "" && k.caps.Nodes != nil && !slices.Contains(k.caps.Nodes, t.target.StackID):
 		return "it has no node " + t.target.StackID,
 			fmt.Sprintf("name the organisation instead: 'agentos routes put %s' with --to %s", t.route.ID, k.peering.Organization)
@@ -177,14 +185,15 @@ func (k *check) scopeRemedy(g *registry.Grant, scope tenancy.Scope) string {
 	return k.atPeer("%s", addScope(k.o.Self.Organization, g, scope))
 }
 
-// grants finds grants, in both directions, under which agents run but every tool call is denied.
-func (k *check) grants() []Step {
+// grants finds grants, in both directions, under which agents run but every tool call is denied,
+// and offers to tenants that don't exist.
+func (k *check) grants(ctx context.Context) []Step {
 	toolless := func(g *registry.Grant) bool {
 		return g.MissingScope() == "" && !slices.Contains(g.Scopes, tenancy.ToolsInvoke)
 	}
 	const reason = "the grant of %s for %s lacks tools:invoke, so every tool call of its runs is denied"
 	us, them := k.o.Self.Organization, k.peering.Organization
-	var failures []Step
+	failures := k.strayOffers(ctx)
 	for i := range k.caps.Grants {
 		if g := &k.caps.Grants[i]; toolless(g) {
 			failures = append(failures, failed(grantsStep, k.scopeRemedy(g, tenancy.ToolsInvoke), reason, them, us+"/"+g.TenantID))

@@ -84,8 +84,9 @@ func newChecker(g *globex) *check.Checker {
 	version := negotiation.Version{Major: 1, Minor: 2}
 	return check.New(check.Options{
 		Self: registry.Info{StackID: "a1", Organization: "acme", ClusterID: "clu_a"}, Links: g, Members: members{},
-		Peering: func(context.Context, string) (registry.Peering, bool) { return peering, true },
-		Nodes:   func(string) []registry.Peer { return nil },
+		Peering:     func(context.Context, string) (registry.Peering, bool) { return peering, true },
+		Nodes:       func(string) []registry.Peer { return nil },
+		LacksTenant: func(_ context.Context, tenantID string) bool { return tenantID != "tnt_a" },
 		Routes: func() []*placement.Route {
 			match := placement.Match{AgentID: "agt_g"}
 			return []*placement.Route{{ID: "rte_g", TenantID: "tnt_a", Match: match, Targets: []placement.Target{{Organization: "globex"}}}}

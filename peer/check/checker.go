@@ -57,6 +57,8 @@ type Options struct {
 	Nodes func(peeringID string) []registry.Peer
 	// Routes lists the routes of all tenants.
 	Routes func() []*placement.Route
+	// LacksTenant reports whether this cluster is known not to have a tenant.
+	LacksTenant func(ctx context.Context, tenantID string) bool
 	// Offer returns what this node supports.
 	Offer func() negotiation.Offer
 }
@@ -146,7 +148,7 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 	var wayBack []Step
 	var wg sync.WaitGroup
 	wg.Go(func() { wayBack = k.wayBack(ctx) })
-	agreement, usable := k.agreement()
+	agreement, usable := k.agreement(ctx)
 	behavior := skipped("there is no agreement on forwarding runs", k.behaviorSteps()...)
 	if usable {
 		behavior = k.behavior(ctx)

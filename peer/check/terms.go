@@ -1,11 +1,14 @@
 package check
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -40,4 +43,39 @@ func (k *check) terms(targets []routeTarget) []Step {
 		}
 	}
 	return summarize(failures, passed(termsStep, "no price exceeds what a route has accepted"))
+}
+
+// strayOffers finds the peer's offers to tenants that this cluster doesn't have.
+func (k *check) strayOffers(ctx context.Context) (failures []Step) {
+	for _, o := range k.caps.Offers[:min(len(k.caps.Offers), registry.MaxOffers)] {
+		if id.Valid(o.TenantID) && id.Valid(o.AgentID) && k.o.LacksTenant(ctx, o.TenantID) {
+			remedy := k.atPeer("'agentos offers remove %s --to %s/%s', then offer it to the right tenant",
+				o.AgentID, k.o.Self.Organization, o.TenantID)
+			failures = append(failures, failed(grantsStep, remedy, "%s is offered to %s, and this cluster has no such tenant",
+				o.AgentID, o.TenantID))
+		}
+	}
+	return failures
+}
+
+// withdrawnRemedy returns how to give up an offer that is gone, and how the peer's tenant theirs offers
+// it again on the accepted terms.
+func (k *check) withdrawnRemedy(t routeTarget, theirs string) string {
+	giveUp := fmt.Sprintf("as an administrator of %s: agentos routes delete %s", t.route.TenantID, t.route.ID)
+	if len(t.route.Targets) > 1 {
+		giveUp = fmt.Sprintf("take %s out of the route with 'agentos routes put %s'", k.peering.Organization, t.route.ID)
+	}
+	terms, again := t.target.Terms, k.shareRemedy(t.route.Match.AgentID, theirs, t.route.TenantID)
+	for _, flag := range [...]struct {
+		name   string
+		amount negotiation.Amount
+	}{{"per-run", terms.Fee}, {"per-million-in", terms.Input}, {"per-million-out", terms.Output}, {"cap", terms.Cap}} {
+		if flag.amount > 0 {
+			again += " --" + flag.name + " " + strconv.FormatFloat(flag.amount.USD(), 'f', -1, 64)
+		}
+	}
+	if terms.Subcontracts {
+		again += " --subcontracts"
+	}
+	return giveUp + "; or " + again
 }

@@ -2,6 +2,7 @@ package offer
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -67,12 +68,19 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err != nil {
 		return done, err
 	}
-	done.Created = o == nil
+	var announced *registry.AnnouncedTerms
+	if done.Created = o == nil; o != nil && req.Terms != nil {
+		announced = o.At(tx.Now()).Announced
+	}
 	if o, err = req.update(o, &p, tx.Now(), a.By); err != nil {
 		return done, err
 	}
 	if done.Warnings, err = c.extend(tx, &g, o, offered); err != nil {
 		return done, err
+	}
+	if announced != nil && announced.Terms != *req.Terms {
+		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announcement of %s from %s.",
+			announced.Terms.Price(), announced.From.Format(time.RFC3339)))
 	}
 	done.Offer = listed(*o, &registry.Peering{Exports: []registry.Grant{g}}, tx.Now())
 	return done, registry.PutOffer(tx, a.By, &p, o, g)
@@ -151,8 +159,13 @@ func evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 		return none, err
 	}
 	if g, _ := p.Export(o.PartnerTenantID); o.GrantedBy(&p) && g.Agents == nil && o.Restrictive() {
+		command, err := narrow(tx, o)
+		if err != nil {
+			return none, err
+		}
 		return none, fault.New(fault.Conflict, "%s/%s has a grant for all agents, under which %s would stay available without the "+
-			"offer's price and privacy. Narrow the grant first: %s.", p.Organization, g.TenantID, o.AgentID, narrow(o))
+			"offer's price and privacy. Narrow the grant to the agents that stay, then remove the offer: %s.",
+			p.Organization, g.TenantID, o.AgentID, command)
 	}
 	return none, registry.RemoveOffer(tx, a.By, o)
 }

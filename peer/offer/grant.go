@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
@@ -35,8 +36,12 @@ func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
 // extend changes g so that the partner can run the offered agent.
 func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer, a *agent.Agent) (warnings []string, err error) {
 	if g.Agents == nil && !o.KeepGrant {
+		command, err := narrow(r, o, o.AgentID)
+		if err != nil {
+			return nil, err
+		}
 		return nil, fault.New(fault.Conflict, "%s/%s has a grant for all agents, which gives the others away. Narrow it first: %s. "+
-			"Or confirm that it stays with --keep-grant.", o.Organization, g.TenantID, narrow(o)).With("field", "offer.keep_grant")
+			"Or confirm that it stays with --keep-grant.", o.Organization, g.TenantID, command).With("field", "offer.keep_grant")
 	}
 	// The grant may include agents without an offer. What changes for them needs a warning.
 	plain := g.Agents == nil
@@ -145,8 +150,16 @@ func (c *Commands) reachSharedMemory(r storage.Reader, tenantID string, agents [
 	return false, nil
 }
 
-// narrow returns the command that restricts the grant of an offer to named agents.
-func narrow(o *registry.Offer) string {
-	return fmt.Sprintf("'agentos peering exports %s --tenant %s=%s --agents %s'",
-		o.Organization, o.PartnerTenantID, o.TenantID, o.AgentID)
+// narrow returns the command that restricts the grant of o to the agents of its other offers, and to
+// those in also. The grant's other settings stay.
+func narrow(r storage.Reader, o *registry.Offer, also ...string) (string, error) {
+	offers, err := registry.ListOffers(r, o.PeeringID)
+	agents := slices.Clone(also)
+	for _, other := range offers {
+		if other.PartnerTenantID == o.PartnerTenantID && other.TenantID == o.TenantID && other.AgentID != o.AgentID {
+			agents = append(agents, other.AgentID)
+		}
+	}
+	return fmt.Sprintf("'agentos peering exports %s --add --tenant %s=%s --agents=%s'",
+		cmp.Or(o.Organization, o.PeeringID), o.PartnerTenantID, o.TenantID, strings.Join(agents, ",")), err
 }

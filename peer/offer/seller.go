@@ -130,7 +130,9 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 	}
 	args := addArgs{By: by.ForPlatform(), Request: req}
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
-		if _, err := tenancy.GetTenant(r, req.TenantID); err != nil {
+		if _, err := tenancy.GetTenant(r, req.TenantID); fault.Is(err, fault.NotFound) {
+			return fault.New(fault.NotFound, "There is no tenant %s.", req.TenantID).With("field", "offer.tenant_id")
+		} else if err != nil {
 			return err
 		}
 		p, err := registry.FindPeering(r, req.Organization)

@@ -169,6 +169,7 @@ func (d *decision) checkPeering(o *option, p *Peer) {
 		o.check("peering", false, "peering:"+p.Organization, "There is no peering with %s.", p.Organization)
 	case peering.State != registry.PeeringActive:
 		o.check("peering", false, "peering:"+p.Organization, "The peering with %s is %s.", p.Organization, peering.State)
+		o.cause = "The peering is " + string(peering.State)
 	case p.State != registry.PeerAdmitted:
 		o.check("peering", false, "peering:"+p.Organization, "The peer is %s, not admitted.", p.State)
 	case peering.Organization != p.Organization || peering.ClusterID != "" && peering.ClusterID != o.target.ClusterID:

@@ -20,6 +20,8 @@ type Decision struct {
 	agent   bool // the agent exists in this cluster
 	// noHops says why the run may not cross another organisation, if Missing has "hops".
 	noHops string
+	// cause is a sentence without its full stop that explains Missing, or "".
+	cause string
 }
 
 // found reports whether there is a place for the run.
@@ -59,11 +61,24 @@ func Decide(in *Input) *Decision {
 		made.Missing = []string{}
 		for _, o := range d.options {
 			made.Missing = append(made.Missing, o.missing...)
+			made.cause = cmp.Or(made.cause, d.cause(o))
 		}
 		slices.Sort(made.Missing)
 		made.Missing, made.noHops = slices.Compact(made.Missing), noHopsLeft(&in.Asked)
 	}
 	return made
+}
+
+// cause explains why a place to which the rule leads takes no run, or returns "". It names no
+// organisation, because a partner's run may read it.
+func (d *decision) cause(o *option) string {
+	switch {
+	case len(o.missing) == 0:
+		return ""
+	case o.cause == "" && o.pinned != nil && slices.Contains(o.missing, "grant:"+d.tenantID):
+		return "The offer that the route uses has been withdrawn, or has lost its grant; ask its seller, or delete the route"
+	}
+	return o.cause
 }
 
 // decision is the state of one call of Decide.
@@ -219,6 +234,9 @@ func (d *Decision) refusal() error {
 	why := "no place comes into question"
 	if len(d.Missing) > 0 {
 		why = "what is missing: " + strings.Join(d.Missing, ", ")
+	}
+	if d.cause != "" {
+		why += ". " + d.cause
 	}
 	if slices.Contains(d.Missing, "hops") {
 		why += ". " + strings.TrimSuffix(d.noHops, ".")

@@ -21,7 +21,7 @@ func noHopsLeft(a *run.Placing) string {
 	case a.Subcontracted:
 		return "The run is called for another organisation, and no subcontracting from here is allowed. " +
 			"The first caller allows it with max_hops of 2 or more (runs create --max-hops), " +
-			"and for an offer by accepting terms with --subcontracts."
+			"and an offer has to allow it: its seller adds it again with --subcontracts, then the buyer runs 'agentos offers use' again."
 	case len(a.Via) > 0:
 		return "The run may cross no further organisation: max_hops, or an offer without --subcontracts, ends it here."
 	}

@@ -19,6 +19,7 @@ type option struct {
 	run.Candidate
 	ok      bool
 	missing []string // what the place lacks, if the rule leads to it
+	cause   string   // explains missing, if its names don't
 
 	local  bool
 	named  bool // the route or the caller names this node

@@ -111,6 +111,8 @@ func TestOffers(t *testing.T) {
 	c := pairUp(t, 1)
 	t.Run("prices", func(t *testing.T) { offerPrices(t, c.market(t)) })
 	t.Run("grants", func(t *testing.T) { offerGrants(t, c.market(t)) })
+	t.Run("changed grants", func(t *testing.T) { offerGrantChanges(t, c.market(t)) })
+	t.Run("advice", func(t *testing.T) { offerAdvice(t, c.market(t)) })
 	t.Run("tools and models", func(t *testing.T) { offerTools(t, c.market(t)) })
 	t.Run("pinned text", func(t *testing.T) { offerText(t, c.market(t)) })
 	t.Run("resale", func(t *testing.T) { offerResale(t, c.market(t)) })
@@ -352,6 +354,12 @@ func offerEnds(t *testing.T, m *market) {
 	m.proxy.Cut()
 	mentions(t, m.offers(t, true, "list"), "$0.02", "globex doesn't answer; last seen")
 	mentions(t, m.offers(t, false, "use", "globex/agt_x"), "globex doesn't answer")
+	m.buyer.Root.Want(t, 200, "POST", "/v1/federation/peerings/"+m.peering+":suspend", nil)
+	if !harness.Poll(bound, 20*time.Millisecond, func() bool {
+		return strings.Contains(string(m.buyer.Do(t, "POST", "/v1/agents/agt_x/runs", harness.Body("hi", nil)).Body), "The peering is suspended")
+	}) {
+		t.Error("a refused run doesn't say that the peering is suspended")
+	}
 	m.seller.Root.Want(t, 204, "DELETE", "/v1/federation/peerings/"+m.peering, nil)
 	if left := m.seller.Root.Want(t, 200, "GET", "/v1/federation/offers", nil); left.At("offers.0") != nil {
 		t.Errorf("offers outlast their peering: %s", left.Body)
