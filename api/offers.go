@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/offer"
@@ -100,13 +101,21 @@ func (c *call) publishedOffers() error {
 	return c.reply(http.StatusOK, listOf("offers", page), cursorOf(next))
 }
 
-// reportOffers adds the summaries of the offers to the caller's organisation to its capabilities.
+// reportOffers adds the summaries of the offers to the caller's organisation to its capabilities,
+// and the budgets that it has used up.
 func (c *call) reportOffers(read storage.Read, caps *registry.Capabilities) error {
 	all, err := c.s.o.Seller.Published(c.ctx(), read, c.peer.peering, false)
 	for i := range all {
 		caps.Offers = append(caps.Offers, all[i].OfferSummary)
 	}
-	return err
+	budgeted := func(g registry.Grant) bool { return g.Budget() != nil }
+	if err != nil || !slices.ContainsFunc(c.peer.peering.Exports, budgeted) {
+		return err
+	}
+	return c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
+		caps.ExhaustedBudgets, err = c.peer.peering.ExhaustedBudgets(s, caps.Offers, time.Now())
+		return err
+	})
 }
 
 func (c *call) listCatalog() error {

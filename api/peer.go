@@ -149,6 +149,9 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 	if offer.Grants == nil {
 		offer.Grants = []registry.Grant{}
 	}
+	if err := c.reportOffers(read, offer); err != nil {
+		return err
+	}
 	whole := true
 	for i := range offer.Grants {
 		g := &offer.Grants[i]
@@ -166,8 +169,9 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 		if err != nil {
 			return err
 		}
+		showsWork := g.ShowsAnyWork(offer.Offers)
 		for _, m := range more {
-			if g.Withholds() { // routes choose by tier
+			if !showsWork { // routes choose by tier
 				m = model.Info{Tiers: m.Tiers}
 			}
 			infos = append(infos, m)
@@ -189,9 +193,6 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 	slices.SortFunc(offer.Tools, func(a, b registry.ToolOffered) int { return strings.Compare(a.ID, b.ID) })
 	offer.Tools = slices.Compact(offer.Tools)
 	offer.Tools = offer.Tools[:min(len(offer.Tools), maxOffered)]
-	if err := c.reportOffers(read, offer); err != nil {
-		return err
-	}
 	if c.s.o.Federation.Members != nil {
 		offer.Members = slices.Compact(slices.Sorted(slices.Values(c.s.o.Federation.Members()))) // the same list at every node
 	}
@@ -222,8 +223,8 @@ func offered(infos []model.Info) registry.ModelsOffered {
 	return o
 }
 
-// offerAgents adds a tenant's agents and tools; with a grant, only the agents that it allows, and no tools if it
-// withholds the host's work. It reports whether all of the tenant's agents were considered.
+// offerAgents adds a tenant's agents and tools; with a grant, only the agents that it allows, and the tools of
+// those whose work it shows. It reports whether all of the tenant's agents were considered.
 func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Grant, offer *registry.Capabilities) (all bool, err error) {
 	agents, next, index, err := c.s.o.Catalog.ListAgents(c.ctx(), read, tenantID, "", maxOffered)
 	if err != nil {
@@ -232,7 +233,16 @@ func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Gran
 	if offer.Agents == nil {
 		offer.Agents = []registry.AgentOffered{}
 	}
+	allTools, used := by == nil || by.Agents == nil, make(map[string]bool)
 	for i := range agents {
+		if a := &agents[i]; by != nil && by.ShowsWork(a.ID, offer.Offers) {
+			used[a.OnlyTool] = true
+			for _, toolID := range a.ToolIDs {
+				used[toolID] = true
+			}
+		} else if by != nil {
+			allTools = false
+		}
 		if by == nil || by.Allows(agents[i].ID) {
 			offer.Agents = append(offer.Agents, registry.AgentOffered{ID: agents[i].ID, Version: agents[i].Version})
 		}
@@ -248,7 +258,9 @@ func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Gran
 	}
 	tools, _, _, err := c.s.o.Catalog.ListTools(c.ctx(), read, tenantID, "", maxOffered)
 	for i := range tools {
-		offer.Tools = append(offer.Tools, registry.ToolOffered{ID: tools[i].ID})
+		if allTools || used[tools[i].ID] {
+			offer.Tools = append(offer.Tools, registry.ToolOffered{ID: tools[i].ID})
+		}
 	}
 	return all, err
 }

@@ -89,7 +89,8 @@ func (c *call) pingPeer() error {
 }
 
 // shownPeer returns a peer as the caller may see it: without its grants for other tenants and the agents that only those may run,
-// and without agents and tools if no grant is left. own returns this node's capabilities, which are also those of the other members of this cluster.
+// and without tools and backends unless a grant of its own shows the peer's work.
+// own returns this node's capabilities, which are also those of the other members of this cluster.
 func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, error)) (_ registry.Peer, err error) {
 	if p.Source == registry.FromMember {
 		p.Capabilities, err = own()
@@ -102,8 +103,14 @@ func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, er
 	caps.CAs, caps.RoutedAgents = nil, nil
 	caps.Grants = slices.DeleteFunc(slices.Clone(caps.Grants), func(g registry.Grant) bool { return g.TenantID != c.auth.TenantID })
 	caps.Offers = slices.DeleteFunc(slices.Clone(caps.Offers), func(o registry.OfferSummary) bool { return o.TenantID != c.auth.TenantID })
+	caps.ExhaustedBudgets = slices.DeleteFunc(slices.Clone(caps.ExhaustedBudgets), func(b registry.ExhaustedBudget) bool {
+		return b.TenantID != c.auth.TenantID
+	})
 	if len(caps.Grants) == 0 {
-		caps.Agents, caps.Tools = nil, nil
+		caps.Agents = nil
+	}
+	if !slices.ContainsFunc(caps.Grants, func(g registry.Grant) bool { return g.ShowsAnyWork(caps.Offers) }) {
+		caps.Tools, caps.Models = nil, registry.ModelsOffered{Tiers: caps.Models.Tiers, Backends: []string{}}
 	}
 	caps.Agents = slices.DeleteFunc(slices.Clone(caps.Agents), func(a registry.AgentOffered) bool {
 		return !slices.ContainsFunc(caps.Grants, func(g registry.Grant) bool { return g.Allows(a.ID) })

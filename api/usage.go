@@ -53,9 +53,13 @@ func (c *call) usage() error {
 	}
 	var rows []quota.UsageRow
 	var budgets []quota.Budget
+	var sales []quota.Sale
 	err = c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
 		c.index = s.Index()
 		if rows, err = c.usageRows(s, from, to, window, groupBy); err != nil {
+			return err
+		}
+		if sales, err = quota.Sales(s, t.ID, from, to, window, slices.Contains(groupBy, "window")); err != nil {
 			return err
 		}
 		budgets, err = quota.Budgets(s, t, now)
@@ -65,10 +69,11 @@ func (c *call) usage() error {
 		return err
 	}
 	if format == "csv" {
-		return c.replyUsageCSV(groupBy, rows)
+		return c.replyUsageCSV(groupBy, rows, sales)
 	}
 	return c.reply(http.StatusOK, member{"usage", map[string]any{
 		"from": from, "to": to, "window": window, "group_by": groupBy, "rows": orEmpty(rows), "budgets": orEmpty(budgets),
+		"sales": sales,
 	}})
 }
 

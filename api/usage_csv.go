@@ -14,7 +14,7 @@ import (
 )
 
 // replyUsageCSV responds with the rows of a usage report as CSV (RFC 4180).
-func (c *call) replyUsageCSV(groupBy []string, rows []quota.UsageRow) error {
+func (c *call) replyUsageCSV(groupBy []string, rows []quota.UsageRow, sales []quota.Sale) error {
 	records := [][]string{
 		append(slices.Clone(groupBy), "requests", "input_tokens", "output_tokens", "total_tokens", "cost_usd", "estimated"),
 	}
@@ -26,9 +26,10 @@ func (c *call) replyUsageCSV(groupBy []string, rows []quota.UsageRow) error {
 		for _, n := range []int64{row.Requests, row.InputTokens, row.OutputTokens, row.InputTokens + row.OutputTokens} {
 			record = append(record, strconv.FormatInt(n, 10))
 		}
-		const nano = 1_000_000_000
-		cost := fmt.Sprintf("%d.%09d", row.CostNUSD/nano, row.CostNUSD%nano)
-		records = append(records, append(record, cost, strconv.FormatBool(row.Estimated)))
+		records = append(records, append(record, csvUSD(row.CostNUSD), strconv.FormatBool(row.Estimated)))
+	}
+	if slices.Contains(groupBy, byOrganization) {
+		records = c.withSales(records, groupBy, sales)
 	}
 	var body bytes.Buffer
 	w := csv.NewWriter(&body)
@@ -38,6 +39,34 @@ func (c *call) replyUsageCSV(groupBy []string, rows []quota.UsageRow) error {
 	}
 	c.w.Header().Set("Content-Disposition", `attachment; filename="usage.csv"`)
 	return c.replyRaw(http.StatusOK, "text/csv; charset=utf-8", body.Bytes())
+}
+
+// withSales adds the columns of sales to the records of a report, and one record for each sale.
+func (c *call) withSales(records [][]string, groupBy []string, sales []quota.Sale) [][]string {
+	records[0] = append(records[0], "runs_sold", "charged_usd")
+	for i := 1; i < len(records); i++ {
+		records[i] = append(records[i], "0", csvUSD(0))
+	}
+	sold := make([]quota.UsageRow, len(sales))
+	for i, s := range sales {
+		sold[i] = quota.UsageRow{Requests: s.Runs, CostNUSD: s.ChargedNUSD, Group: map[string]string{
+			"window": s.Window, "agent": s.AgentID, byOrganization: s.Organization, byExecutor: c.s.o.About.Organization,
+		}}
+	}
+	for _, row := range regroup(sold, groupBy) {
+		var record []string
+		for _, name := range groupBy {
+			record = append(record, csvText(row.Group[name]))
+		}
+		record = append(record, "0", "0", "0", "0", csvUSD(0), "false")
+		records = append(records, append(record, strconv.FormatInt(row.Requests, 10), csvUSD(row.CostNUSD)))
+	}
+	return records
+}
+
+func csvUSD(nusd int64) string {
+	const nano = 1_000_000_000
+	return fmt.Sprintf("%d.%09d", nusd/nano, nusd%nano)
 }
 
 // csvText returns a cell that spreadsheets show as text. Where a formula could begin, it inserts an

@@ -2,10 +2,13 @@ package loop
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -35,4 +38,34 @@ func (w *worker) prepareChildren(calls []run.OpenCall) error {
 		}
 	}
 	return nil
+}
+
+// withoutConsent begins the refusal of a child that only lacks the origin's consent to subcontracting.
+// It names nobody, and tells the origin what to do.
+const withoutConsent = "No place may or can take this run; what is missing: hops."
+
+// forModel returns what the model reads of a call's outcome. In a withheld run, the error of a called
+// agent is reduced to its code: the message may name a supplier or its price, and the model may
+// repeat it to the partner. The journal keeps the whole error.
+func (s *State) forModel(c *toolCall, body *payload.ToolCallCompleted) string {
+	if !s.plan.Withheld || body.Error == nil {
+		return body.ForModel()
+	}
+	code, fromRun := body.Error.Details["code"].(string) // a misfit of the call's input has none
+	if t := s.allowed(c.ToolID); !fromRun || t != nil && t.Kind != agent.KindAgent {
+		return body.ForModel()
+	}
+	if strings.HasPrefix(string(body.Error.Message), withoutConsent) {
+		return body.ForModel()
+	}
+	if !fault.Code(code).Known() {
+		code = string(fault.Unavailable)
+	}
+	reduced := fault.New(body.Error.Code, "The agent failed with the error %s.", code)
+	if body.Error.Uncertain() {
+		reduced.Unknown().Message += " " + tool.CheckFirst
+	}
+	shown := *body
+	shown.Error = errorOf(reduced)
+	return shown.ForModel()
 }

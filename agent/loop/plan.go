@@ -61,7 +61,7 @@ func (w *worker) plan() (*Plan, error) {
 		MaxSteps:  work.Request.Options.MaxSteps,
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
-		CanPark: work.CanPark, NoQuestions: work.NoQuestions,
+		CanPark: work.CanPark, NoQuestions: work.NoQuestions, Withheld: work.Withheld,
 		Limited:   work.Limited || work.Priced,
 		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval},
 	}

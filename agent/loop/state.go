@@ -46,6 +46,8 @@ type Plan struct {
 	Input          string
 	// OnlyCall is the one call of an agent with only_tool, whose outcome ends the run.
 	OnlyCall *payload.ToolCall
+	// Withheld says that the run works for a partner who may not learn who the suppliers are.
+	Withheld bool
 	// Terms are those of the offer under which a partner's run was accepted, or nil.
 	Terms *negotiation.Terms
 	// Files are the images and files that Input comes with.

@@ -67,7 +67,7 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	if body.Status != StatusOK {
 		c.status = StatusError
 	}
-	c.answer = &model.Message{Role: "tool", ToolCallID: s.turns.callID(body.CallID), Name: string(c.Name), Content: body.ForModel()}
+	c.answer = &model.Message{Role: "tool", ToolCallID: s.turns.callID(body.CallID), Name: string(c.Name), Content: s.forModel(c, body)}
 	if body.Error != nil {
 		s.recordEffect(c, body.Error)
 		s.unreported = s.unreported || body.Error.Uncertain()

@@ -52,6 +52,16 @@ func (v *originView) refresh(r storage.Reader) (withheld bool, err error) {
 	return v.inbound.Withheld || v.grant.Withheld, nil
 }
 
+// withheld reports whether st is, or is below, a peer's run that is withheld from its origin.
+func (s *Service) withheld(r storage.Reader, st *state) (bool, error) {
+	root, in, err := st.inboundRoot(r)
+	if err != nil || in == nil {
+		return false, err
+	}
+	view := originView{s: s, keys: root.keys, inbound: in}
+	return view.refresh(r)
+}
+
 // withholding returns how to reduce the run for its origin, or nil if the origin sees all of it.
 // The result is valid as long as r.
 func (v *originView) withholding(r storage.Reader) (*withholding, error) {

@@ -356,7 +356,7 @@ func (c *counter) exceeded(u unit, what string) *fault.Error {
 	}
 	used := ", of which " + u.text(c.Spent[u]) + " are spent,"
 	hidden := c.Inbound && u == cost
-	if hidden {
+	if hidden || c.Spent[u] == 0 {
 		used = ""
 	}
 	err := fault.New(fault.QuotaExceeded, "%s of %s%s has no room for %s; %s.", whose, u.text(c.Limit[u]), used, what, advice).

@@ -13,9 +13,6 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// runsPerBudget is the part of a grant's budget that one run may cost if nothing else says so.
-const runsPerBudget = 100
-
 // sale is the price of a peer's run. The limit on cost that the peer and the grant set applies to
 // it, not to the host's own cost.
 type sale struct {
@@ -129,7 +126,7 @@ func (in *Inbound) grantedCost() int64 {
 	}
 	budget := quota.NUSD(in.Budget.MaxCostUSD)
 	if in.MaxRunCostUSD == nil && !in.Terms.Priced() {
-		return budget / runsPerBudget
+		return budget / quota.RunsPerBudget
 	}
 	if in.Terms.Priced() { // a budget below the fee is for the budget to refuse
 		budget = max(budget, int64(in.Terms.Fee))
@@ -151,24 +148,41 @@ func (ad *admission) open(tx storage.Tx, st *state) error {
 	return st.addCounter(tx, &ad.account, &ad.counter)
 }
 
-// settleGrant settles the reservation of a peer's run that has ended. own is the run's counter, or nil.
+// settleGrant settles the sale and the reservation of a peer's run that has ended. own is its counter, or nil.
 // What runs below it still have reserved counts as spent until they settle.
 func (st *state) settleGrant(tx storage.Tx, a *account, own *counter) error {
-	if a.Grant == nil {
-		return nil
+	var charge int64
+	var err error
+	if a.Sale != nil {
+		charge, err = st.bookSale(tx, a.Sale)
 	}
-	charge := a.Grant.CostNUSD
-	if s := a.Sale; s != nil {
-		last, err := st.lastEvent(tx)
-		if err != nil {
-			return err
-		}
-		fee := st.feeDue(event.Type(last.Type), last.Payload, strings.HasSuffix(st.CancelBy, "@"+s.Buyer))
-		charge = min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.LimitNUSD)
-	} else if own != nil {
+	switch {
+	case err != nil || a.Grant == nil:
+		return err
+	case a.Sale != nil:
+	case own != nil:
 		charge, own.Grant = own.Spent[cost]+own.Reserved[cost], a.Grant
+	default:
+		charge = a.Grant.CostNUSD
 	}
 	return a.Grant.settle(tx, st.tenantID, a.Grant.CostNUSD, charge)
+}
+
+// bookSale adds the charge of a priced run that has ended to the tenant's sales, and returns it.
+func (st *state) bookSale(tx storage.Tx, s *sale) (int64, error) {
+	last, err := st.lastEvent(tx)
+	if err != nil {
+		return 0, err
+	}
+	fee := st.feeDue(event.Type(last.Type), last.Payload, strings.HasSuffix(st.CancelBy, "@"+s.Buyer))
+	charge := min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.LimitNUSD)
+	in, err := readInbound(tx, st.keys)
+	if err != nil || charge == 0 {
+		return charge, err
+	}
+	return charge, quota.BookSale(tx, st.tenantID, timeOf(st.CreatedMS), quota.Sale{
+		Organization: in.Organization, PartnerTenantID: in.TenantID, AgentID: st.AgentID, Runs: 1, ChargedNUSD: charge,
+	})
 }
 
 // unsettledUsage is the member of a final event that says how much more than its usage a peer's run

@@ -229,6 +229,10 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	if callersLimit {
 		out.Details["reason"] = e.Details["reason"]
 	}
+	if e.Details["reason"] == outputSchema { // the misfit itself would quote the withheld answer
+		out.Details["reason"] = outputSchema
+		out.Message = payload.Text("The answer at " + w.organization + " doesn't fit the run's output_schema, and is withheld.")
+	}
 	for _, name := range []string{"resets_at", "timeout_ms"} {
 		if value, ok := e.Details[name]; ok {
 			out.Details[name] = value

@@ -51,6 +51,8 @@ type Work struct {
 	History History
 	// Terms are those of the offer under which a partner's run was accepted, or nil.
 	Terms *negotiation.Terms
+	// Withheld is set for a partner's run whose work the partner may not see, and for the runs below it.
+	Withheld bool
 	// Turns has what vendors want back of the answers in the journal.
 	Turns []Turn
 	// Reserved is the reservation for the model call that is still open in the journal, or nil if there is none.
@@ -168,6 +170,9 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 				return err
 			}
 			w.Terms = in.Terms
+		}
+		if w.Withheld, err = s.withheld(r, st); err != nil {
+			return err
 		}
 		if err := st.readOutside(r, w); err != nil {
 			return err

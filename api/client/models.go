@@ -273,6 +273,17 @@ type Usage struct {
 		Spent
 	} `json:"rows"`
 	Budgets []Budget `json:"budgets"`
+	Sales   []Sale   `json:"sales"`
+}
+
+// Sale is what a partner's tenant was charged for priced runs of one agent.
+type Sale struct {
+	Window          string  `json:"window,omitempty"` // only in a report by window
+	Organization    string  `json:"organization"`
+	PartnerTenantID string  `json:"partner_tenant_id"`
+	AgentID         string  `json:"agent_id"`
+	Runs            int64   `json:"runs"`
+	ChargedUSD      float64 `json:"charged_usd"`
 }
 
 // Budget is one budget in its current window. Spent doesn't include Reserved.

@@ -107,7 +107,7 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 		}
 	})
 	if err == nil && a.output != "json" && r.Output != nil {
-		_, err = fmt.Fprintln(a.out, "\n"+lines(readableJSON(r.Output.Text)))
+		err = a.printOutput(r)
 	}
 	return err
 }

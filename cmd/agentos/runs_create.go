@@ -209,9 +209,9 @@ func (a *app) printDryRun(c *conn, d *client.DryRun) error {
 		for _, q := range d.Quotas {
 			limit := "unlimited"
 			if q.Limit != nil {
-				limit = fmt.Sprint(*q.Limit)
+				limit = number(*q.Limit)
 			}
-			t.row(q.Name, fmt.Sprintf("%g of %s used, %s", q.Used, limit, map[bool]string{true: "ok", false: "EXHAUSTED"}[q.OK]))
+			t.row(q.Name, fmt.Sprintf("%s of %s used, %s", number(q.Used), limit, map[bool]string{true: "ok", false: "EXHAUSTED"}[q.OK]))
 		}
 	})
 }

@@ -186,9 +186,21 @@ func (a *app) printOutcome(r *client.Run) error {
 	var err error
 	switch {
 	case r.Output != nil:
-		_, err = fmt.Fprintln(a.out, "\n"+lines(readableJSON(r.Output.Text)))
+		err = a.printOutput(r)
 	case r.Error != nil:
 		_, err = fmt.Fprintf(a.out, "\n%s: %s\n", plain(string(r.Error.Code)), plain(inCommands(r.Error.Message)))
+		if r.Placement.Phase != "" && r.Usage.CostUSD > 0 {
+			a.say("the run has failed, but costs $%s", number(r.Usage.CostUSD))
+		}
+	}
+	return err
+}
+
+// printOutput prints a run's output, and says if it is incomplete.
+func (a *app) printOutput(r *client.Run) error {
+	_, err := fmt.Fprintln(a.out, "\n"+lines(readableJSON(r.Output.Text)))
+	if r.Output.Truncated {
+		a.say("the output is truncated: it has reached a limit on tokens, cost or size")
 	}
 	return err
 }

@@ -33,6 +33,7 @@ var exportFiles = [...]struct{ member, file string }{
 	{"offer", "offers.jsonl"},
 	{"key", "keys.jsonl"},
 	{"usage", "usage.jsonl"},
+	{"sale", "sales.jsonl"},
 	{"audit_retention", "audit-retention.jsonl"},
 	{"audit_record", "audit.jsonl"},
 	{"audit_head", "audit-head.jsonl"},

@@ -72,13 +72,30 @@ func (a *app) printUsage(u *client.Usage) error {
 		}
 		t.row(strings.Join(group, "/"), r.Requests, r.InputTokens, r.OutputTokens, r.TotalTokens, fmt.Sprintf("%.6f", r.CostUSD), estimated)
 	}
-	if err := t.flush(); err != nil || t.screen > 0 && len(u.Budgets) == 0 {
+	if err := t.flush(); err != nil {
+		return err
+	}
+	if err := a.printSales(u.Sales); err != nil || t.screen > 0 && len(u.Budgets) == 0 {
 		return err
 	}
 	fmt.Fprintln(a.out)
 	t = newTable(a.out, "budget", "limit", "spent", "reserved", "resets")
 	for _, b := range u.Budgets {
 		t.row(b.Unit+" a "+b.Window, number(b.Limit), number(b.Spent), number(b.Reserved), b.ResetsAt)
+	}
+	return t.flush()
+}
+
+// printSales prints what partners were charged for priced runs, if there were any.
+func (a *app) printSales(sales []client.Sale) error {
+	if len(sales) == 0 {
+		return nil
+	}
+	fmt.Fprintln(a.out)
+	t := newTable(a.out, "sold to", "agent", "runs", "charged usd")
+	for _, s := range sales {
+		buyer := strings.TrimSpace(s.Window + " " + s.Organization + "/" + s.PartnerTenantID)
+		t.row(buyer, s.AgentID, s.Runs, fmt.Sprintf("%.6f", s.ChargedUSD))
 	}
 	return t.flush()
 }

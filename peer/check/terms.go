@@ -15,7 +15,7 @@ import (
 // offersFeature is the negotiated feature of peers that have offers and prices.
 const offersFeature = "offers"
 
-// terms finds routes whose runs the peer refuses because of its price.
+// terms finds routes whose runs the peer refuses because of its price, and exhausted budgets.
 func (k *check) terms(targets []routeTarget) []Step {
 	if !k.caps.Supports[offersFeature] {
 		return skipped("its release has no offers", termsStep)
@@ -40,6 +40,14 @@ func (k *check) terms(targets []routeTarget) []Step {
 		case terms.Exceeds(accepted):
 			failures = append(failures, failed(termsStep, remedy,
 				"%v has accepted %s, and the price is now %s", t, accepted.Price(), terms.Price()))
+		}
+	}
+	for _, b := range k.caps.ExhaustedBudgets[:min(len(k.caps.ExhaustedBudgets), registry.MaxOffers)] {
+		if id.Valid(b.TenantID) {
+			remedy := "wait, or have the budget raised; " + k.atPeer("agentos peering exports %s --add --tenant %s=TENANT --budget AMOUNT/month",
+				k.o.Self.Organization, b.TenantID)
+			failures = append(failures, failed(termsStep, remedy, "the budget of the grant for %s has no room for another run until %s",
+				b.TenantID, b.ResetsAt.UTC().Format(time.RFC3339)))
 		}
 	}
 	return summarize(failures, passed(termsStep, "no price exceeds what a route has accepted"))

@@ -76,6 +76,7 @@ func (d *decision) remote(p *Peer) *option {
 	d.checkAgreement(o, p)
 	d.checkAgent(o, p)
 	d.checkGrant(o, p)
+	d.checkTerms(o, p)
 	d.checkRegion(o, p.Region)
 	d.checkDistance(o)
 	d.checkSubcontracting(o)

@@ -1,6 +1,8 @@
 package placement
 
 import (
+	"time"
+
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -12,6 +14,8 @@ const StickyLabel = "sticky_key"
 type Input struct {
 	// Asked describes the run. Its Auth and Request are required.
 	Asked run.Placing
+	// Now is the time at which prices and budgets are explained.
+	Now time.Time
 	// Routes are those of the tenant.
 	Routes []*Route
 	Here   Here

@@ -2,11 +2,15 @@ package placement
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // usesOffer reports whether t has accepted an offer.
@@ -53,4 +57,36 @@ func (r *Routes) ForAgents(ctx context.Context, tenantID string) (map[string]*Ro
 		}
 	}
 	return found, err
+}
+
+// checkTerms predicts refusals because of a price or a grant's budget. It only explains: a real run
+// is offered anyway, because the peer's last report may be outdated and its refusal is exact.
+func (d *decision) checkTerms(o *option, p *Peer) {
+	if !d.in.Asked.Explain || !o.led || p.Capabilities == nil {
+		return
+	}
+	accepted := o.target.Terms
+	if limit := d.in.Asked.Request.Options.MaxCostUSD; limit != nil && accepted != nil && quota.NUSD(*limit) < int64(accepted.Fee) {
+		o.check("terms", false, "terms", "The run's limit of %s USD has no room for the price of %s.",
+			quota.FormatUSD(quota.NUSD(*limit)), accepted.Price())
+	}
+	offers := p.Capabilities.Offers
+	if i := slices.IndexFunc(offers, func(s registry.OfferSummary) bool { return s.TenantID == d.tenantID && s.AgentID == d.agentID }); i >= 0 {
+		const remedy = " Accept the price with 'agentos offers use %s/%s'."
+		switch terms := offers[i].At(d.in.Now).Terms; {
+		case !terms.Priced():
+		case accepted == nil:
+			o.check("terms", false, "terms", "The agent costs %s, and the route has accepted no price (terms_not_accepted)."+remedy,
+				terms.Price(), o.Organization, d.agentID)
+		case terms.Exceeds(accepted):
+			o.check("terms", false, "terms", "The agent now costs %s; the route has accepted %s (price_changed)."+remedy,
+				terms.Price(), accepted.Price(), o.Organization, d.agentID)
+		}
+	}
+	for _, b := range p.Capabilities.ExhaustedBudgets {
+		if b.TenantID == d.tenantID && d.in.Now.Before(b.ResetsAt) {
+			o.check("terms", false, "terms", "The grant's budget has no room for another run until %s.", b.ResetsAt.UTC().Format(time.RFC3339))
+			return
+		}
+	}
 }

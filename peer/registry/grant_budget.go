@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
@@ -71,4 +72,51 @@ func (p *Peering) ReadBudgets(r storage.Reader, now time.Time) error {
 		p.Budgets = append(p.Budgets, BudgetStatus{TenantID: g.TenantID, Budget: spend.Status(*g.Budget())})
 	}
 	return nil
+}
+
+// ExhaustedBudget says that the grant for a tenant of the caller takes no runs until its budget is
+// reset. It leaves out what was spent, which may be the host's own cost.
+type ExhaustedBudget struct {
+	TenantID string    `json:"tenant_id"`
+	ResetsAt time.Time `json:"resets_at"`
+}
+
+// ExhaustedBudgets returns the exports whose budget has no room for a run of any of their agents.
+// offers are those of the peering.
+func (p *Peering) ExhaustedBudgets(r storage.Reader, offers []OfferSummary, now time.Time) (list []ExhaustedBudget, _ error) {
+	for i := range p.Exports {
+		g := &p.Exports[i]
+		if g.Budget() == nil {
+			continue
+		}
+		spend, err := quota.ReadGrantSpend(r, g.LocalTenantID, p.ID, g.TenantID, now)
+		if err != nil {
+			return nil, err
+		}
+		if fault.Is(spend.Check(*g.Budget(), g.smallestReservation(offers, now)), fault.QuotaExceeded) {
+			list = append(list, ExhaustedBudget{TenantID: g.TenantID, ResetsAt: spend.Status(*g.Budget()).ResetsAt})
+		}
+	}
+	return list, nil
+}
+
+// smallestReservation returns the least that a run without a limit of its own reserves in the
+// grant's budget, in nano-dollars.
+func (g *Grant) smallestReservation(offers []OfferSummary, now time.Time) int64 {
+	most := quota.NUSD(g.Budget().MaxCostUSD)
+	unpriced := most / quota.RunsPerBudget
+	if perRun := g.MaxRunCost(); perRun != nil {
+		most = min(most, quota.NUSD(*perRun))
+		unpriced = most
+	}
+	var reservations []int64
+	for i := range offers {
+		if terms := offers[i].At(now).Terms; offers[i].TenantID == g.TenantID && terms.Priced() {
+			reservations = append(reservations, max(min(most, int64(terms.Cap)), int64(terms.Fee)))
+		}
+	}
+	if g.Agents == nil || len(g.Agents) > len(reservations) || len(reservations) == 0 {
+		reservations = append(reservations, unpriced)
+	}
+	return slices.Min(reservations)
 }

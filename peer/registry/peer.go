@@ -50,6 +50,8 @@ type Capabilities struct {
 	Grants []Grant `json:"grants,omitzero"`
 	// Offers are the offers to the caller's organisation. They are sent to peers only.
 	Offers []OfferSummary `json:"offers,omitempty"`
+	// ExhaustedBudgets are the grants whose budget has no room for another run. They are sent to peers only.
+	ExhaustedBudgets []ExhaustedBudget `json:"exhausted_budgets,omitempty"`
 	// Members are the federation listeners (HOST:PORT) of the cluster's nodes. They are sent to peers only.
 	Members []string `json:"members,omitzero"`
 	// Nodes are the stack ids of the cluster's nodes; nil means that the node doesn't say. They are sent to peers only.

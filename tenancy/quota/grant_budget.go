@@ -16,6 +16,9 @@ const (
 	ReasonGrantBudget = "grant_budget"
 )
 
+// RunsPerBudget is the part of a grant's budget that one run may cost if nothing else says so.
+const RunsPerBudget = 100
+
 // windowNames are the kinds of budget windows.
 var windowNames = [...]string{"minute", "hour", "day", "month"}
 

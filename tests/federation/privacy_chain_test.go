@@ -2,6 +2,7 @@ package federation_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,12 @@ func withheldInTheMiddle(t *testing.T, c *chain) {
 		c.first.Want(t, 200, "POST", resolvePath(runID, calls.Str("calls.0.tool_call_id")),
 			harness.JSON(`{"resolve":{"output":"4711, for zqchain@example.com"}}`))
 		wantAll(t, await(t, c.first.Client, runID, status("completed")).Str("run.output.text"), "4711, for [REDACTED:email]")
+	}
+	c.last.Want(t, 200, "PUT", "/v1/agents/"+c.last.Agent, harness.JSON(`{"agent":{}}`))
+	c.out.put(t, export{TenantID: c.middle.ID, LocalTenantID: c.last.ID, Scopes: allScopes, Journal: "withheld"})
+	failed := await(t, c.first.Client, c.first.Ask(t, c.middle.Agent, supplier("/error invalid_request"), consent), status("completed"))
+	if text := failed.Str("run.output.text"); !strings.Contains(text, "The agent failed with") || strings.Contains(text, c.out.to.name) {
+		t.Errorf("the middle's model has read %s", text)
 	}
 	first, middle := evidence{}.collect(t, c.in.from.Nodes[0], c.first), evidence{}.collect(t, c.in.to.Nodes[0], c.middle)
 	for _, marker := range []string{"zqomitted", "builtin", "stk_" + c.out.to.name, `"` + c.out.to.name + `"`} {

@@ -2268,6 +2268,13 @@ components:
       properties:
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
         version: {type: string}
+    ExhaustedBudget:
+      type: object
+      description: The grant for this tenant of the caller has no room for another run until its budget is reset.
+      required: [tenant_id, resets_at]
+      properties:
+        tenant_id: {type: string}
+        resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
     ToolOffered:
       type: object
       required: [tool_id]
@@ -2290,6 +2297,7 @@ components:
         agents: {type: array, description: "All agents that the caller may run; absent where that isn't told.", items: {$ref: "#/components/schemas/AgentOffered"}}
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
+        exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants:
           type: array
@@ -2337,6 +2345,7 @@ components:
         agents: {type: array, items: {$ref: "#/components/schemas/AgentOffered"}}
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
+        exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
         members: {type: array, items: {type: string}}

@@ -1651,6 +1651,19 @@ components:
             window: {type: string, enum: [day, month]}
             group_by: {type: array, items: {$ref: "#/components/schemas/UsageGroup"}}
             rows: {type: array, description: "Sorted by their groups.", items: {$ref: "#/components/schemas/UsageRow"}}
+            sales:
+              type: array
+              description: What partners were charged for priced runs. It is no part of `rows`.
+              items:
+                type: object
+                required: [organization, partner_tenant_id, agent_id, runs, charged_usd]
+                properties:
+                  window: {type: string, description: "The day or month, in a report by window."}
+                  organization: {type: string}
+                  partner_tenant_id: {type: string}
+                  agent_id: {type: string}
+                  runs: {type: integer, format: int64, minimum: 0}
+                  charged_usd: {type: number, minimum: 0}
             budgets: {type: array, items: {$ref: "#/components/schemas/Budget"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}

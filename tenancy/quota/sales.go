@@ -1,0 +1,97 @@
+package quota
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// The sales records have one row per day, partner and agent. They count against no budget.
+const salesPattern = "usage/sold/{day}/{organization}/{partner tenant}/{agent}"
+
+// Sale is what a partner's tenant was charged for priced runs of one agent.
+type Sale struct {
+	Window          string // the day or month; "" if the report isn't by window
+	Organization    string
+	PartnerTenantID string
+	AgentID         string
+	Runs            int64
+	ChargedNUSD     int64
+}
+
+// MarshalJSON implements json.Marshaler, in the format of the API contract.
+func (s Sale) MarshalJSON() ([]byte, error) {
+	return json.Marshal(struct {
+		Window          string  `json:"window,omitempty"`
+		Organization    string  `json:"organization"`
+		PartnerTenantID string  `json:"partner_tenant_id"`
+		AgentID         string  `json:"agent_id"`
+		Runs            int64   `json:"runs"`
+		ChargedUSD      float64 `json:"charged_usd"`
+	}{s.Window, s.Organization, s.PartnerTenantID, s.AgentID, s.Runs, USD(s.ChargedNUSD)})
+}
+
+func salesPrefix(tenantID string) string { return tenancy.TenantKey(tenantID, "usage", "sold", "") }
+
+// BookSale adds s to the tenant's sales of the day that contains at.
+func BookSale(tx storage.Tx, tenantID string, at time.Time, s Sale) error {
+	key := at.UTC().AppendFormat([]byte(salesPrefix(tenantID)), day)
+	for _, name := range [...]string{s.Organization, s.PartnerTenantID, s.AgentID} {
+		key = appendName(append(key, '/'), name)
+	}
+	var runs, charged int64
+	if _, err := readNumbers(tx, string(key), &runs, &charged); err != nil {
+		return err
+	}
+	writeNumbers(tx, string(key), add(runs, s.Runs), add(charged, s.ChargedNUSD))
+	return nil
+}
+
+func parseSale(parts []string, value []byte) (Sale, error) {
+	if len(parts) != 4 {
+		return Sale{}, fmt.Errorf("quota: %q isn't the key of a sale", parts)
+	}
+	s := Sale{Window: parts[0], Organization: nameOf(parts[1]), PartnerTenantID: nameOf(parts[2]), AgentID: nameOf(parts[3])}
+	err := parseNumbers(value, &s.Runs, &s.ChargedNUSD)
+	return s, err
+}
+
+func exportSale(e tenancy.Entry) (any, error) { return parseSale(e.Parts, e.Value) }
+
+// Sales sums up the tenant's sales over the windows of a report that UsageRows has accepted, by
+// partner and agent, and also by window if byWindow is set.
+func Sales(r storage.Reader, tenantID string, from, to time.Time, window string, byWindow bool) ([]Sale, error) {
+	prefix := salesPrefix(tenantID)
+	days := storage.Range{From: prefix + windowAt(window, from).start.Format(day), To: prefix + windowAt(window, to).end.Format(day)}
+	sums := make(map[string]Sale)
+	var failed error
+	err := r.Scan(days, func(key string, value []byte) bool {
+		var s Sale
+		if s, failed = parseSale(strings.Split(strings.Clone(key[len(prefix):]), "/"), value); failed != nil {
+			return false
+		}
+		if !byWindow {
+			s.Window = ""
+		} else if window == "month" {
+			s.Window = s.Window[:len("2006-01")]
+		}
+		group := strings.Join([]string{s.Window, s.Organization, s.PartnerTenantID, s.AgentID}, "\x00")
+		s.Runs, s.ChargedNUSD = add(s.Runs, sums[group].Runs), add(s.ChargedNUSD, sums[group].ChargedNUSD)
+		sums[group] = s
+		return true
+	})
+	if err == nil {
+		err = failed
+	}
+	sales := make([]Sale, 0, len(sums))
+	for _, group := range slices.Sorted(maps.Keys(sums)) {
+		sales = append(sales, sums[group])
+	}
+	return sales, err
+}
