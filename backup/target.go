@@ -150,7 +150,7 @@ func (s *S3) complete() error {
 		s.Region = defaultRegion
 	}
 	for _, v := range []struct{ name, text string }{{"endpoint", s.Endpoint}, {"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
-		if v.text == "" && (v.name != "access_key_id" || s.Credentials == "") || len(v.text) > maxText {
+		if v.text == "" && v.name != "access_key_id" || len(v.text) > maxText {
 			return fault.Invalid("backup_target.s3."+v.name, "%s has 1 to %d bytes.", v.name, maxText)
 		}
 	}
@@ -168,14 +168,16 @@ func (s *S3) validateOptions() error {
 	switch {
 	case s.Credentials != "" && s.Credentials != FromEnvironment && s.Credentials != FromWebIdentity:
 		return fault.Invalid(at+"credentials", "credentials is environment or web_identity.")
-	case s.Credentials != "" && (s.AccessKeyID != "" || s.SecretKey != nil):
-		return fault.Invalid(at+"credentials", "A target has either credentials or an access key.")
 	case s.SessionToken != nil && (s.SecretKey == nil || *s.SessionToken == "" || len(*s.SessionToken) > maxSecret):
 		return fault.Invalid(at+"session_token", "session_token has 1 to %d bytes, and goes with secret_access_key.", maxSecret)
 	case s.Encryption != "" && s.Encryption != EncryptS3 && s.Encryption != EncryptKMS:
 		return fault.Invalid(at+"encryption", "encryption is AES256 or aws:kms.")
 	case s.KMSKeyID != "" && s.Encryption != EncryptKMS, len(s.KMSKeyID) > maxText, !httpguts.ValidHeaderFieldValue(s.KMSKeyID):
 		return fault.Invalid(at+"kms_key_id", "kms_key_id is one line of up to %d bytes, and goes with the encryption aws:kms.", maxText)
+	case s.Credentials != "" && (s.AccessKeyID != "" || s.SecretKey != nil):
+		return fault.Invalid(at+"credentials", "A target has either credentials or an access key.")
+	case s.Credentials == "" && s.AccessKeyID == "":
+		return fault.Invalid(at+"access_key_id", "A target needs access_key_id, or credentials.")
 	}
 	return nil
 }

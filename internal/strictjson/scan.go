@@ -119,6 +119,9 @@ func (s *scanner) value(t *shape, depth int) error {
 	if t != nil && t.time {
 		return s.time()
 	}
+	if t != nil && t.number != nil {
+		return s.ownNumber(t.number, depth)
+	}
 	c := s.peek()
 	if !t.takes(c) && kindOf(c) != "" {
 		s.mistake(t, kindOf(c))

@@ -16,6 +16,7 @@ type shape struct {
 	elem   *shape            // of the values of an array or a map
 	isMap  bool
 	time   bool         // a time.Time, whose own errors don't name the field
+	number reflect.Type // an integer type that decodes itself, whose errors don't name the field either
 	of     reflect.Type // nil: a type that decodes itself, which may accept any kind of value
 }
 
@@ -135,6 +136,8 @@ func build(t reflect.Type, begun map[reflect.Type]*shape) *shape {
 		begun[t] = s
 		s.addFields(t, begun)
 		return s
+	case own && t.Kind() == reflect.Int64:
+		return &shape{number: t}
 	case own:
 		return nil
 	case t.Kind() == reflect.Slice, t.Kind() == reflect.Array, t.Kind() == reflect.Map:

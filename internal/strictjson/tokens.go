@@ -3,6 +3,7 @@ package strictjson
 import (
 	"bytes"
 	"encoding/json"
+	"reflect"
 	"time"
 )
 
@@ -40,6 +41,19 @@ func (s *scanner) time() error {
 	}
 	if json.Unmarshal(s.b[from:s.i], new(time.Time)) != nil {
 		return wrong
+	}
+	return nil
+}
+
+// ownNumber scans a value, and lets a number type with its own decoder judge it.
+func (s *scanner) ownNumber(t reflect.Type, depth int) error {
+	s.peek()
+	from := s.i
+	if err := s.value(nil, depth); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(s.b[from:s.i], reflect.New(t).Interface()); err != nil {
+		return s.fail("The value is invalid: %v.", err)
 	}
 	return nil
 }

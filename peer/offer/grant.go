@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // grantFor returns a copy of the partner's grant, or a new one without agents, with r's limits on cost.
@@ -27,7 +28,10 @@ func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
 	g.Scopes, g.Agents = slices.Clone(g.Scopes), slices.Clone(g.Agents)
 	if r.Budget != nil || r.MaxRunCostUSD != nil {
 		quotas := *cmp.Or(g.Quotas, &registry.GrantQuotas{})
-		quotas.Budget, quotas.MaxRunCostUSD = cmp.Or(r.Budget, quotas.Budget), cmp.Or(r.MaxRunCostUSD, quotas.MaxRunCostUSD)
+		quotas.MaxRunCostUSD = cmp.Or(r.MaxRunCostUSD, quotas.MaxRunCostUSD)
+		if b := r.Budget; b != nil {
+			quotas.Budget = &quota.GrantBudget{MaxCostUSD: *b.MaxCostUSD, Window: b.Window}
+		}
 		g.Quotas = &quotas
 	}
 	return g, nil

@@ -34,10 +34,34 @@ type Request struct {
 	From    time.Time          `json:"from"`
 	Journal string             `json:"journal"`
 	// Budget and MaxRunCostUSD are set in the grant, unless they are nil.
-	Budget        *quota.GrantBudget `json:"budget"`
-	MaxRunCostUSD *float64           `json:"max_run_cost_usd"`
-	ShareMemory   bool               `json:"share_memory"`
-	KeepGrant     bool               `json:"keep_grant"`
+	Budget        *Budget  `json:"budget"`
+	MaxRunCostUSD *float64 `json:"max_run_cost_usd"`
+	ShareMemory   bool     `json:"share_memory"`
+	KeepGrant     bool     `json:"keep_grant"`
+}
+
+// Budget is a quota.GrantBudget in a request, where a missing amount must not pass for zero.
+type Budget struct {
+	MaxCostUSD *float64 `json:"max_cost_usd"`
+	Window     string   `json:"window"`
+}
+
+// validateCosts checks the limits that r sets in the grant.
+func (r *Request) validateCosts() error {
+	if r.MaxRunCostUSD != nil {
+		if err := quota.ValidateUSD("offer.max_run_cost_usd", *r.MaxRunCostUSD); err != nil {
+			return err
+		}
+	}
+	switch b := r.Budget; {
+	case b == nil:
+		return nil
+	case b.MaxCostUSD == nil:
+		return fault.Invalid("offer.budget.max_cost_usd", "A budget needs an amount.")
+	case !quota.ValidWindow(b.Window):
+		return fault.Invalid("offer.budget.window", "A window must be minute, hour, day or month.")
+	}
+	return quota.ValidateUSD("offer.budget.max_cost_usd", *r.Budget.MaxCostUSD)
 }
 
 // normalize fills in defaults and validates r. Errors name the field.
@@ -63,8 +87,8 @@ func (r *Request) normalize() error {
 			return fault.Invalid("offer."+f[0], "%s must be 1 to %d characters of [A-Za-z0-9._-].", f[0], id.MaxLen)
 		}
 	}
-	if r.Terms == nil {
-		return nil
+	if err := r.validateCosts(); err != nil || r.Terms == nil {
+		return err
 	}
 	t := *r.Terms
 	if t.Cap == 0 && (t.Input > 0 || t.Output > 0) {

@@ -84,6 +84,8 @@ func TestConsole_BehindNginx(t *testing.T) {
 		c.Close()
 	}
 
+	harness.MountMemory(t, "/mnt", "256m") // the browser's socket needs a short path
+	t.Setenv("TMPDIR", "/mnt")
 	b := open(t)
 	b.goTo(base + "/console/sign-in?next=/console/files")
 	b.click(`a[href*="/sign-in/with/work"]`)
