@@ -172,7 +172,7 @@ func seconds(t *testing.T, s string) time.Time {
 // Requirements: Q3.
 func TestDisk_Full(t *testing.T) {
 	t.Parallel()
-	if !harness.InNamespace(t, suite.Binary(t), 4*time.Minute) {
+	if !harness.InNamespace(t, suite.Binary(t), time.Duration(rounds(4, 12))*time.Minute) {
 		return
 	}
 	size, env := "256m", []string{"AGENTOS_DISK_FLOOR=64MiB"}
