@@ -117,6 +117,7 @@ func pricedChildren(t *testing.T, o trio) {
 // releasedExecutor checks that a peer which would ignore a limit gets neither such a run nor its child.
 func releasedExecutor(t *testing.T, c *couple) {
 	const limit = `"run_options":{"max_tokens":1000}`
+	before := len(runsOf(t, c.there.Client))
 	refused := c.here.Want(t, 409, "POST", "/v1/agents/"+c.there.Agent+"/runs", harness.Question("x", limit))
 	explained := c.here.Want(t, 200, "POST", "/v1/federation/routes:explain", harness.JSON(`{"run_request":{"agent_id":%q,%s}}`, c.there.Agent, limit))
 	if !strings.Contains(string(refused.Body), "run_limits") || !strings.Contains(string(explained.Body), "lacks run_limits") {
@@ -125,8 +126,8 @@ func releasedExecutor(t *testing.T, c *couple) {
 	agentTool(t, c.here, "tool.globex", c.there.Agent)
 	c.here.Want(t, 200, "PUT", "/v1/agents/"+c.here.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.globex"]}}`))
 	await(t, c.here.Client, c.here.Ask(t, c.here.Agent, `/call tool.globex {"text":"x"}`, limit), final)
-	if runs := runsOf(t, c.there.Client); len(runs) != 0 {
-		t.Errorf("globex has %v", runs)
+	if runs := runsOf(t, c.there.Client); len(runs) != before {
+		t.Errorf("globex had %d runs, and now has %v", before, runs)
 	}
 }
 
