@@ -53,7 +53,7 @@ type Client struct {
 
 	mu       sync.Mutex
 	keepers  map[string]*keeper // by peering id; nil once the Client is stopping
-	sessions map[*yamux.Session]struct{}
+	sessions map[*muxSession]struct{}
 }
 
 // keeper maintains the tunnel of one peering.
@@ -66,7 +66,7 @@ type keeper struct {
 
 // outbound is a tunnel at the side that dials out.
 type outbound struct {
-	session *yamux.Session
+	session *muxSession
 	control *yamux.Stream
 	evicted chan struct{} // closed when the other end asks for a replacement, or the tunnel ends
 	// leaf and bundle are the certificates with which the tunnel was opened.
@@ -81,7 +81,7 @@ func NewClient(o ClientOptions) *Client {
 	}
 	c := &Client{
 		o: o, warnings: zaplog.NewLimiter(time.Minute),
-		keepers: make(map[string]*keeper), sessions: make(map[*yamux.Session]struct{}),
+		keepers: make(map[string]*keeper), sessions: make(map[*muxSession]struct{}),
 	}
 	o.Peerings.Subscribe(c.update)
 	return c
@@ -294,7 +294,7 @@ func (c *Client) handshake(ctx context.Context, peering *registry.Peering, addre
 }
 
 // serve hands the streams of a tunnel to the federation listener, and returns why the tunnel ended.
-func (c *Client) serve(session *yamux.Session) error {
+func (c *Client) serve(session *muxSession) error {
 	c.mu.Lock()
 	c.sessions[session] = struct{}{}
 	c.mu.Unlock()
@@ -312,6 +312,6 @@ func (c *Client) serve(session *yamux.Session) error {
 		if session.NumStreams() > 2*maxStreams { // the ends count closing streams differently
 			return fmt.Errorf("the peer exceeds the limit of %d streams", maxStreams)
 		}
-		c.o.Admit(&stream{Stream: accepted})
+		c.o.Admit(session.adopt(accepted))
 	}
 }

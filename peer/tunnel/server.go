@@ -70,7 +70,7 @@ type inbound struct {
 	conn                   *tls.Conn
 	// session and control are nil until the tunnel is ready; they are guarded by Server.mu. Nothing is
 	// sent on control: closing it asks the other end to replace the tunnel.
-	session *yamux.Session
+	session *muxSession
 	control *yamux.Stream
 }
 
@@ -226,7 +226,7 @@ func (s *Server) add(t *inbound, h hello) (refused string) {
 }
 
 // ready makes a tunnel usable, and reports whether it is the only usable one of its peering.
-func (s *Server) ready(t *inbound, session *yamux.Session, control *yamux.Stream) (first bool) {
+func (s *Server) ready(t *inbound, session *muxSession, control *yamux.Stream) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first = !slices.ContainsFunc(s.tunnels[t.peeringID], func(other *inbound) bool { return other.session != nil })
@@ -261,13 +261,13 @@ func (s *Server) openLocal(peeringID string) net.Conn {
 			continue
 		}
 		if opened, err := sessions[i].OpenStream(); err == nil { // fails if the tunnel is being drained
-			return &stream{Stream: opened}
+			return sessions[i].adopt(opened)
 		}
 	}
 	return nil
 }
 
-func (s *Server) sessions(peeringID string) (list []*yamux.Session) {
+func (s *Server) sessions(peeringID string) (list []*muxSession) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range s.tunnels[peeringID] {

@@ -28,26 +28,50 @@ const (
 	stopGrace = time.Second
 )
 
+// muxSession is a yamux session that interrupts its streams when it closes.
+type muxSession struct {
+	*yamux.Session
+	streams sync.Map // a set of *stream
+}
+
 // newSession runs yamux on conn; side is yamux.Client or yamux.Server.
-func newSession(conn *tls.Conn, side func(io.ReadWriteCloser, *yamux.Config) (*yamux.Session, error)) (*yamux.Session, error) {
+func newSession(conn *tls.Conn, side func(io.ReadWriteCloser, *yamux.Config) (*yamux.Session, error)) (*muxSession, error) {
 	config := yamux.DefaultConfig()
 	config.AcceptBacklog = maxStreams // also bounds the unconfirmed streams, beyond which opening one blocks
 	config.KeepAliveInterval = pingInterval
 	config.ConnectionWriteTimeout, config.StreamOpenTimeout = silenceTimeout, silenceTimeout
 	config.StreamCloseTimeout = 3 * silenceTimeout
 	config.LogOutput = io.Discard
-	batched := newBatchConn(conn)
-	session, err := side(batched, config)
-	if err != nil {
+	s := new(muxSession)
+	batched := newBatchConn(conn, s.interrupt)
+	var err error
+	if s.Session, err = side(batched, config); err != nil {
 		_ = batched.Close()
+		return nil, err
 	}
-	return session, err
+	return s, nil
+}
+
+// adopt turns a stream of this session into a connection.
+func (s *muxSession) adopt(opened *yamux.Stream) *stream {
+	conn := &stream{Stream: opened, session: s}
+	s.streams.Store(conn, struct{}{})
+	return conn
+}
+
+// interrupt ends all blocked reads and writes. In yamux v0.1.2 they busy-loop while the session
+// closes, and a thousand of them starve the goroutine that closes it.
+func (s *muxSession) interrupt() {
+	for conn := range s.streams.Range {
+		conn.(*stream).interrupt()
+	}
 }
 
 // stream makes a yamux stream behave like a TCP connection.
 type stream struct {
 	*yamux.Stream
-	closed atomic.Bool
+	session *muxSession
+	closed  atomic.Bool
 }
 
 func (s *stream) Read(p []byte) (int, error) {
@@ -55,23 +79,27 @@ func (s *stream) Read(p []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	n, err := s.Stream.Read(p)
-	return n, s.translate(err)
+	return n, s.translate(err, io.EOF)
 }
 
 func (s *stream) Write(p []byte) (int, error) {
 	n, err := s.Stream.Write(p)
-	return n, s.translate(err)
+	return n, s.translate(err, yamux.ErrStreamClosed)
 }
 
-func (s *stream) translate(err error) error {
+// translate maps yamux's errors to those of a connection. An operation that the end of the session
+// has interrupted gets the error interrupted.
+func (s *stream) translate(err, interrupted error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, yamux.ErrConnectionWriteTimeout):
 		// A frame may have been dropped, for which the other end would wait forever.
-		_ = s.Session().Close()
+		_ = s.session.Close()
 	case s.closed.Load():
 		return net.ErrClosed
+	case errors.Is(err, yamux.ErrTimeout) && s.session.IsClosed():
+		return interrupted
 	case errors.Is(err, yamux.ErrTimeout):
 		// TLS survives only temporary errors, and http.Server lets a deadline pass after every request.
 		return os.ErrDeadlineExceeded
@@ -82,15 +110,19 @@ func (s *stream) translate(err error) error {
 // Close also ends a blocked Read or Write, which yamux leaves waiting for the other end.
 func (s *stream) Close() error {
 	s.closed.Store(true)
-	_ = s.SetDeadline(time.Unix(1, 0)) // never fails
+	s.interrupt()
+	s.session.streams.Delete(s)
 	return s.Stream.Close()
 }
+
+func (s *stream) interrupt() { _ = s.SetDeadline(time.Unix(1, 0)) } // never fails
 
 // batchConn combines writes. yamux writes each frame's header and body separately, and every write
 // would cost a TLS record, a WebSocket message and a system call.
 type batchConn struct {
 	*tls.Conn
-	done chan struct{} // closed when flush has returned
+	done    chan struct{} // closed when flush has returned
+	onClose func()        // called first by Close
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -98,8 +130,8 @@ type batchConn struct {
 	err     error
 }
 
-func newBatchConn(conn *tls.Conn) *batchConn {
-	c := &batchConn{Conn: conn, done: make(chan struct{})}
+func newBatchConn(conn *tls.Conn, onClose func()) *batchConn {
+	c := &batchConn{Conn: conn, done: make(chan struct{}), onClose: onClose}
 	c.changed = sync.NewCond(&c.mu)
 	go c.flush()
 	return c
@@ -153,6 +185,7 @@ func (c *batchConn) abort(err error) {
 
 // Close discards the pending bytes.
 func (c *batchConn) Close() error {
+	c.onClose()
 	c.abort(net.ErrClosed)
 	<-c.done
 	return nil

@@ -120,6 +120,9 @@ func TestReplacement(t *testing.T) {
 
 	repairer.set(hub, registry.PeeringActive, m.address(), members[1].address())
 	m.stop()
+	if _, err := streams[0].Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("a read after the end of the tunnel: %v", err)
+	}
 	await(t, "a tunnel at the other member", func() bool { return members[1].Tunnels("repairer") == 1 })
 }
 
