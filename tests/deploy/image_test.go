@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -22,7 +23,8 @@ import (
 )
 
 // TestImage makes the container image, validates what was written, and runs it as the user that it names, until the node is ready. The
-// root file system can't be written, and the volume belongs to root, as Kubernetes provides it.
+// root file system can't be written, and the volume belongs to root, as Kubernetes provides it. With the volumes of
+// the StatefulSet, the container can verify a backup.
 //
 // Requirements: N7, O8.
 func TestImage(t *testing.T) {
@@ -49,6 +51,7 @@ func TestImage(t *testing.T) {
 	if err := os.Chmod(volume, 0o775); err != nil { // runc gives the mode of a mount point to what it mounts there
 		t.Fatal(err)
 	}
+	addBackup(t, filepath.Join(bundle, "rootfs"))
 	port := must(ports.Free(5))
 	adapt(t, filepath.Join(bundle, "config.json"), port)
 	c := runContainer(t, bundle)
@@ -65,10 +68,51 @@ func TestImage(t *testing.T) {
 	if user := c.user(t); user != "65532" {
 		t.Errorf("the node runs as user %q", user)
 	}
+	verify := append(c.runc, "exec", c.id, "/usr/bin/agentos", "backup", "verify", "/acme.backup", "--seal-key-file", "/seal.key")
+	if out := harness.Command(t, bound, "", nil, verify...); out.Code != 0 {
+		t.Errorf("backup verify: exit code %d\n%s", out.Code, out.Stderr)
+	}
 	c.process.Signal(t, syscall.SIGTERM) // which runc passes on
 	if code := c.process.Wait(t, bound); code != 0 {
 		t.Errorf("told to stop, the node ends with exit code %d\n%s", code, c.process.Output())
 	}
+}
+
+// addBackup writes the backup of a new cluster, and its seal key, into a container's root directory.
+func addBackup(t *testing.T, root string) {
+	t.Helper()
+	d := harness.Up(t, suite.Binary(t))
+	backup, key := filepath.Join(root, "acme.backup"), filepath.Join(root, "seal.key")
+	out := harness.Command(t, bound, "", nil, suite.Binary(t), "backup", "--out", backup, "--state-dir", d.StateDir)
+	if out.Code != 0 {
+		t.Fatalf("backup: exit code %d\n%s", out.Code, out.Stderr)
+	}
+	err := os.WriteFile(key, must(os.ReadFile(filepath.Join(d.Node().DataDir, "trust", "seal.key"))), 0o600)
+	if err := errors.Join(err, os.Chown(backup, 65532, 65532), os.Chown(key, 65532, 65532)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// mount is a mount in the configuration of a container.
+type mount struct {
+	Destination string   `json:"destination"`
+	Type        string   `json:"type"`
+	Source      string   `json:"source"`
+	Options     []string `json:"options"`
+}
+
+// emptyDirs returns the emptyDir volumes that the StatefulSet mounts in a node's container.
+func emptyDirs(t *testing.T) (mounts []any) {
+	t.Helper()
+	set := must(newKinds(t).check(documents(t, files+"kubernetes/nodes.yaml")[0]))
+	for _, volume := range harness.At(set, "spec.template.spec.volumes").([]any) {
+		for _, m := range harness.At(set, "spec.template.spec.containers.0.volumeMounts").([]any) {
+			if harness.At(volume, "emptyDir") != nil && harness.At(volume, "name") == harness.At(m, "name") {
+				mounts = append(mounts, mount{harness.At(m, "mountPath").(string), "tmpfs", "tmpfs", []string{"mode=777"}})
+			}
+		}
+	}
+	return mounts
 }
 
 // adapt changes the configuration of a container, which umoci has written: the node listens on free ports, and nothing of this machine is
@@ -91,6 +135,7 @@ func adapt(t *testing.T, name string, port int) {
 		map[string]any{"destination": "/dev", "type": "tmpfs", "source": "tmpfs", "options": []string{"nosuid", "mode=755", "size=64k"}},
 		map[string]any{"destination": "/var/lib/agentos", "type": "tmpfs", "source": "tmpfs", "options": []string{"mode=775", "uid=0", "gid=65532"}},
 	}
+	config["mounts"] = append(config["mounts"].([]any), emptyDirs(t)...)
 	config["linux"] = map[string]any{"namespaces": []any{ // not that of the network, so that the test reaches the node on loopback
 		map[string]any{"type": "mount"}, map[string]any{"type": "pid"}, map[string]any{"type": "ipc"}, map[string]any{"type": "uts"},
 	}}
