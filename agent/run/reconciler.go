@@ -123,12 +123,20 @@ func (r *reconciler) reclaim(ctx context.Context, session string) error {
 	return err
 }
 
+// deadlinesPerTenant limits one tenant's entries in a batch. A run at the size limits costs the
+// store's writer milliseconds, for which the commands of all other tenants wait.
+const deadlinesPerTenant = 8
+
 // enforceDeadlines handles one batch of runs whose entry in the deadline index is due.
 func (r *reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error) {
 	if !r.restored.Load() {
 		r.deadlines.Go("postponed deadlines", func() error { return r.restorePostponed(ctx) })
 	}
-	entries, err := r.deadlines.Due(ctx, batch, nil)
+	taken := map[string]int{}
+	entries, err := r.deadlines.Due(ctx, batch, func(e leader.Entry) bool {
+		taken[e.TenantID]++
+		return taken[e.TenantID] <= deadlinesPerTenant
+	})
 	if len(entries) == 0 {
 		return leader.Idle, err
 	}
