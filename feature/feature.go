@@ -60,6 +60,18 @@ const (
 	ToolConversations Feature = 6 // agent tools that share history or name an organisation
 	Tunnels           Feature = 6
 	WithheldJournals  Feature = 6
+
+	BackendOptions      Feature = 7 // extra headers, a private CA, and keys from a command
+	ContextReports      Feature = 7 // what a model call left out of its input
+	ContextSummaries    Feature = 7
+	EditedApprovals     Feature = 7
+	ModelParameters     Feature = 7 // an agent's temperature, reasoning effort and date
+	ResponsesBackends   Feature = 7
+	ReversibleRedaction Feature = 7
+	SeparateApprover    Feature = 7
+	ToolImages          Feature = 7
+	ToolOAuth           Feature = 7
+	ToolSessions        Feature = 7 // MCP sessions that last as long as their run
 )
 
 // The keys that a gate reads. Package peer/registry writes them.
