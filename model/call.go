@@ -104,7 +104,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m candidate, sink func(
 	}
 	var sent sending.Trace
 	began := c.g.now()
-	resp, err := e.Provider.Chat(sent.Watch(callCtx), m.Model, req, own)
+	resp, err := e.Provider.Chat(WithTenant(sent.Watch(callCtx), c.caller.Tenant.ID), m.Model, req, own)
 	if abandoned(callCtx, err) && !sent.Unsent() {
 		t.abandoned = max(c.g.now().Sub(began), 1)
 	}

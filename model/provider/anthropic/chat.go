@@ -12,7 +12,7 @@ import (
 // Chat implements model.Provider.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	var names turns.Names
-	resp, _, err := p.forms.Send(ctx, p.client, name, func(f quirks.Form) transport.Request {
+	resp, _, err := p.forms.Send(ctx, p.client, name, req, func(f quirks.Form) transport.Request {
 		return transport.Request{Path: "/v1/messages", Body: encode(name, req, (*p.limits.Load())[name], f, &names)}
 	}, func(r *transport.Refusal) string { return errorOf(r).Message })
 	if err != nil {

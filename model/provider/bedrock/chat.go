@@ -14,7 +14,7 @@ import (
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	var names turns.Names
 	streams := func(f quirks.Form) bool { return sink != nil && !f.NoStream }
-	resp, form, err := p.forms.Send(ctx, p.client, name, func(f quirks.Form) transport.Request {
+	resp, form, err := p.forms.Send(ctx, p.client, name, req, func(f quirks.Form) transport.Request {
 		path := "/converse"
 		if streams(f) {
 			path = "/converse-stream"

@@ -21,7 +21,7 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 	if err := p.fit(body); err != nil {
 		return nil, err
 	}
-	resp, err := p.send(ctx, body, think(req.ReasoningEffort))
+	resp, err := p.send(ctx, body, req)
 	if err != nil {
 		return nil, p.shrink(body, err)
 	}
@@ -34,10 +34,10 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 }
 
 // send requests an answer. Models that can't think refuse the request to do so, which is remembered.
-func (p *Provider) send(ctx context.Context, body *request, think any) (*transport.Response, error) {
-	form := p.forms.Of(body.Model)
+func (p *Provider) send(ctx context.Context, body *request, req *model.ChatRequest) (*transport.Response, error) {
+	form := p.forms.Of(ctx, body.Model, req)
 	if !form.NoEffort {
-		body.Think = think
+		body.Think = think(req.ReasoningEffort)
 	}
 	resp, err := p.client.Do(ctx, transport.Request{Path: "/api/chat", Body: body})
 	var refusal *transport.Refusal
@@ -49,7 +49,7 @@ func (p *Provider) send(ctx context.Context, body *request, think any) (*transpo
 	}
 	body.Think = nil
 	if resp, err = p.client.Do(ctx, transport.Request{Path: "/api/chat", Body: body}); err == nil {
-		p.forms.Keep(body.Model, form)
+		p.forms.Keep(ctx, body.Model, req, form)
 	}
 	return resp, err
 }

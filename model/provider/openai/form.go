@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/nexixai/agentos/model/provider/transport"
 )
@@ -26,31 +25,6 @@ type form struct {
 	plainJSON bool
 	// without has the parameters, and members of messages, that the model refuses.
 	without map[string]bool
-}
-
-// forms remembers the forms of models.
-type forms struct {
-	mu     sync.Mutex
-	byName map[string]form
-}
-
-func (f *forms) of(model string) form {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.byName[model]
-}
-
-// maxForms bounds the memory for models whose names callers make up.
-const maxForms = 1000
-
-func (f *forms) set(model string, learned form) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	learned.noBound = false
-	if f.byName == nil || len(f.byName) >= maxForms {
-		f.byName = map[string]form{}
-	}
-	f.byName[model] = learned
 }
 
 // optional are the parameters that may be left out, because they only tune an answer, say what the service also knows otherwise, or can be
@@ -75,9 +49,10 @@ var signs = []struct{ text, dialect string }{
 	{"thought signature", "gemini"},
 	{"reasoning_content` in the thinking mode must be passed back", "deepseek"},
 	{"must be a-z, a-z, 0-9, with a length of 9", "mistral"},
-	{"3280", "mistral"},
-	{"3230", "mistral"},
 }
+
+// mistralCodes are Mistral's error codes for the id of a tool call and for the order of messages.
+var mistralCodes = []string{"3280", "3230"}
 
 // learn returns the form that a refusal asks for, and false if it asks for none.
 func (f form) learn(err error, body *chatRequest) (form, bool) {
@@ -94,6 +69,10 @@ func (f form) learn(err error, body *chatRequest) (form, bool) {
 			f.dialect, _ = dialectOf(sign.dialect, "")
 			return f, true
 		}
+	}
+	if f.dialect == nil && slices.Contains(mistralCodes, said.code) {
+		f.dialect, _ = dialectOf("mistral", "")
+		return f, true
 	}
 	if !said.any(refusing) {
 		return f, false
@@ -127,7 +106,7 @@ func (f form) learnBound(said refused, status int, body *chatRequest) (form, boo
 	switch {
 	case !about || !said.any(exceeding) && status != http.StatusRequestEntityTooLarge:
 		return f, false
-	case status == http.StatusRequestEntityTooLarge || said.any([]string{"context length", "inputs", "in the messages"}):
+	case status == http.StatusRequestEntityTooLarge || said.any([]string{"context length", "input", "prompt", "in the messages"}):
 		f.noBound = true
 	default:
 		f.tooMuch = sent
@@ -136,10 +115,10 @@ func (f form) learnBound(said refused, status int, body *chatRequest) (form, boo
 }
 
 // refused is what a service says about a request.
-type refused struct{ text, param string }
+type refused struct{ text, param, code string }
 
 func newRefused(e *apiError) refused {
-	return refused{strings.ToLower(e.Code + " " + e.Type + " " + e.Message), e.Param}
+	return refused{strings.ToLower(e.Code + " " + e.Type + " " + e.Message), e.Param, e.Code}
 }
 
 func (r refused) any(words []string) bool {

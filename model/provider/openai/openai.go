@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/transport"
 )
 
@@ -26,7 +27,7 @@ type Provider struct {
 	o       Options
 	client  *transport.Client
 	dialect atomic.Pointer[dialect]
-	forms   forms
+	forms   quirks.Cache[form]
 }
 
 var _ model.Provider = (*Provider)(nil)

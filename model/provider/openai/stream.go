@@ -14,7 +14,7 @@ const chatPath = "/chat/completions"
 // Chat implements model.Provider. If the service refuses a parameter by name, the call is repeated in the form that it wants.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	const most = 8 // services name one parameter at a time
-	f := p.forms.of(name)
+	f := p.forms.Of(ctx, name, req)
 	for tries := 1; ; tries++ {
 		d := p.dialectOf(f)
 		body := d.newRequest(name, req, f, sink != nil)
@@ -23,6 +23,10 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 			cut = &stopper{words: req.Stop}
 		}
 		resp, err := p.chat(ctx, d, body, cut, sink)
+		if err == nil && tries > 1 {
+			f.noBound = false
+			p.forms.Keep(ctx, name, req, f)
+		}
 		if err == nil || tries == most {
 			return resp, err
 		}
@@ -31,7 +35,6 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 			return resp, err
 		}
 		f = learned
-		p.forms.set(name, f)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 )
 
 // Form says what a request is sent without. The zero value is the full form.
@@ -34,7 +33,7 @@ type Form struct {
 	Room int64
 }
 
-// Lasting returns the part of a form that holds for all requests to a model.
+// Lasting returns the part of a form that holds for all requests with the same parameters.
 func (f Form) Lasting() Form {
 	f.NoReasoning, f.NotThinking, f.NoGrammar, f.Room = false, false, false, 0
 	return f
@@ -100,30 +99,4 @@ func number(digits string) int64 {
 		return 0
 	}
 	return n
-}
-
-// Memory remembers the forms of a backend's models. The zero value is ready for use; it is safe for concurrent use.
-type Memory struct {
-	mu    sync.Mutex
-	forms map[string]Form
-}
-
-// maxModels limits the size of a Memory.
-const maxModels = 2000
-
-// Of returns the form in which a model wants its requests, as far as that is known.
-func (m *Memory) Of(model string) Form {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.forms[model]
-}
-
-// Keep remembers the form of a request that the model took.
-func (m *Memory) Keep(model string, f Form) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.forms == nil || len(m.forms) >= maxModels {
-		m.forms = map[string]Form{}
-	}
-	m.forms[model] = f.Lasting()
 }

@@ -33,11 +33,3 @@ func TestForm_Learn(t *testing.T) {
 		}
 	}
 }
-
-func TestMemory(t *testing.T) {
-	var m quirks.Memory
-	m.Keep("a", quirks.Form{NoSampling: true, Room: 5, NoReasoning: true})
-	if got := m.Of("a"); got != (quirks.Form{NoSampling: true}) || m.Of("b") != (quirks.Form{}) {
-		t.Errorf("a is remembered as %+v, b as %+v", got, m.Of("b"))
-	}
-}

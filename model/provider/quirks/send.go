@@ -5,20 +5,30 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
 )
 
 // maxForms limits how often one call is repeated in another form.
 const maxForms = 6
 
-// Send sends a request in the form that a model wants, and returns that form. If it isn't known, the service's refusals tell: reason returns
+// Memory remembers the forms of a backend's requests. The zero value is ready for use.
+type Memory struct{ Cache[Form] }
+
+// Send sends req in the form that a model wants, and returns that form. If it isn't known, the service's refusals tell: reason returns
 // the message of one.
-func (m *Memory) Send(ctx context.Context, c *transport.Client, model string, request func(Form) transport.Request, reason func(*transport.Refusal) string) (*transport.Response, Form, error) {
-	form := m.Of(model)
+func (m *Memory) Send(
+	ctx context.Context, c *transport.Client, name string, req *model.ChatRequest,
+	request func(Form) transport.Request, reason func(*transport.Refusal) string,
+) (*transport.Response, Form, error) {
+	known := m.Of(ctx, name, req)
+	form := known
 	for range maxForms {
 		resp, err := c.Do(ctx, request(form))
 		if err == nil {
-			m.Keep(model, form)
+			if lasting := form.Lasting(); lasting != known {
+				m.Keep(ctx, name, req, lasting)
+			}
 			return resp, form, nil
 		}
 		var refusal *transport.Refusal
