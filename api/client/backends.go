@@ -42,6 +42,8 @@ type ModelSettings struct {
 	Capabilities        []string `json:"capabilities,omitempty"`
 	ContextWindowTokens int64    `json:"context_window_tokens,omitempty"`
 	MaxOutputTokens     int64    `json:"max_output_tokens,omitempty"`
+	// API is "chat" or "responses" for a model that must be called through this one of OpenAI's APIs.
+	API string `json:"api,omitempty"`
 }
 
 // BackendTest is the result of a test of a backend.

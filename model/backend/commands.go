@@ -68,6 +68,9 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 		return done, err
 	}
 	r := a.Record
+	if err := r.requireAPIs(tx); err != nil {
+		return done, err
+	}
 	if done.New, err = c.table.Put(tx, a.By, &r, map[string]any{"kind": r.Kind, "url": r.URL}); err != nil {
 		return done, err
 	}

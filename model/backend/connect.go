@@ -49,6 +49,9 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		if err := feature.ConnectedBackends.Require(s); err != nil {
 			return err
 		}
+		if err := rec.requireAPIs(s); err != nil {
+			return err
+		}
 		if warnings, err = narrow(s, tenants); err != nil {
 			return err
 		}

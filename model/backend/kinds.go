@@ -52,7 +52,7 @@ func Kinds() []string { return slices.Sorted(maps.Keys(kinds())) }
 func DefaultURL(name string) string { return kinds()[name].url }
 
 func openAI(o transport.Options, r *Record) (model.Provider, error) {
-	with := openai.Options{Options: o}
+	with := openai.Options{Options: o, APIs: r.apis()}
 	if r.Kind != "openai" { // which may be anybody's server; the adapter finds out
 		with.Dialect = r.Kind
 	}

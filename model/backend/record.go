@@ -45,6 +45,8 @@ type Settings struct {
 	Capabilities        []string `json:"capabilities,omitempty"`
 	ContextWindowTokens int64    `json:"context_window_tokens,omitempty"`
 	MaxOutputTokens     int64    `json:"max_output_tokens,omitempty"`
+	// API is "chat" or "responses" for a model that must be called through this one of OpenAI's APIs.
+	API string `json:"api,omitempty"`
 }
 
 // Request is what an operator says of a backend.
@@ -108,6 +110,9 @@ func (r *Request) record(name string) (*Record, error) {
 	}
 	if r.Key != nil && *r.Key != "" && r.KeyFile != "" {
 		return nil, fault.Invalid("backend.key_file", "Give the key itself or a key file, not both.")
+	}
+	if err := rec.validAPIs(); err != nil {
+		return nil, err
 	}
 	return rec, validSettings(r.Models)
 }

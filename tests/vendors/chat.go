@@ -19,6 +19,9 @@ func readChat(r *request) *refusal {
 	if bad := checkParameters(r); bad != nil {
 		return bad
 	}
+	if bad := checkChatModel(r); bad != nil {
+		return bad
+	}
 	r.stream = r.body["stream"] == true
 	r.usage = at(r.body, "stream_options", "include_usage") == true
 	if _, set := r.body["stream_options"]; set && !r.stream {

@@ -218,6 +218,10 @@ func (s *Server) routes(method, path string) handler {
 		}
 	case "openai POST /chat/completions":
 		return s.chat(readChat, s.writeChat)
+	case "openai POST /responses":
+		if s.service.Responses {
+			return s.chat(readResponses, s.writeResponses)
+		}
 	case "openai POST /embeddings":
 		return s.embed
 	case "anthropic POST /v1/messages":

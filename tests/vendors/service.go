@@ -25,6 +25,8 @@ type Service struct {
 	MessageFields []string
 	// Structured lists the values of response_format's type that it has.
 	Structured []string
+	// Responses means that the service has the Responses API too.
+	Responses bool
 	// Rules are checked for every chat, in order.
 	Rules []rule
 
@@ -77,6 +79,10 @@ type Model struct {
 	Refuses map[string]string
 	// Blind means that the model takes no images.
 	Blind bool
+	// Efforts lists the values of the reasoning effort that the model takes; nil means all.
+	Efforts []string
+	// Responses says which calls need the Responses API: "" for none, ForTools or Always.
+	Responses string
 }
 
 // Error is how a service reports a class of failures.

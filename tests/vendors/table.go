@@ -9,7 +9,7 @@ var openaiOnly = []string{"seed", "stream_options", "parallel_tool_calls", "reas
 func Services() []Service {
 	return []Service{
 		{
-			Name: "openai", Kind: "openai", Dialect: "openai", Path: "/v1", Keys: []string{"bearer"},
+			Name: "openai", Kind: "openai", Dialect: "openai", Path: "/v1", Keys: []string{"bearer"}, Responses: true,
 			Models: []Model{
 				{ID: "gpt-4o", Context: 128_000, Output: 16_384},
 				{ID: "gpt-5.1", Context: 400_000, Output: 128_000, Thinks: true, Refuses: map[string]string{"max_tokens": "max_completion_tokens", "temperature": "", "top_p": "", "stop": ""}},
@@ -27,7 +27,7 @@ func Services() []Service {
 			Form: wrapped, ID: withPrefix("call_"), Usage: detailed, List: plainModel,
 		},
 		{
-			Name: "azure", Kind: "openai", Dialect: "azure", Path: "/openai/v1", Keys: []string{"api-key", "bearer"},
+			Name: "azure", Kind: "openai", Dialect: "azure", Path: "/openai/v1", Keys: []string{"api-key", "bearer"}, Responses: true,
 			Models: []Model{
 				{ID: "our-gpt-4o", Context: 128_000, Output: 16_384},
 				{ID: "our-embeddings", Context: 8_192, Embeds: true},

@@ -7399,6 +7399,7 @@ components:
         capabilities: {type: array, items: {type: string, enum: [chat, embed]}}
         context_window_tokens: {type: integer, format: int64, minimum: 0}
         max_output_tokens: {type: integer, format: int64, minimum: 0}
+        api: {type: string, enum: [chat, responses], description: "Which of OpenAI's APIs the model is called through; chosen automatically when it is left out."}
     BackendPut:
       type: object
       required: [backend]

@@ -3,7 +3,8 @@
 //
 // A conversation is sent as the service wants it, also if other vendors' models took part (history.go). What a service sends beside the
 // usual members of a message is kept whole and returned to it (state.go). If it refuses a parameter by name, the call is repeated without
-// it or under its other name, and that is remembered for the model (form.go).
+// it or under its other name, and the form that succeeded is remembered for the same tenant and parameter values (form.go). Models that need
+// the Responses API are called through package responses (responses.go).
 //
-// It imports model, model/provider/transport and internal/….
+// It imports model, other packages under model/provider, and internal/….
 package openai

@@ -1,13 +1,13 @@
 package openai
 
 import (
-	"errors"
+	"context"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/model"
 )
 
 // form is how a model wants its requests where that differs from its service's dialect. It is learned from refusals.
@@ -25,6 +25,37 @@ type form struct {
 	plainJSON bool
 	// without has the parameters, and members of messages, that the model refuses.
 	without map[string]bool
+	// api is the API that serves the request, "" if no refusal has shown that.
+	api string
+	// effortNone turns reasoning off, which Chat Completions requires of some models if they get tools.
+	effortNone bool
+	// leastBound is the smallest bound that the API takes, if a smaller one was refused.
+	leastBound int64
+	// noReasoning leaves out earlier reasoning that the server can't decrypt. It isn't remembered.
+	noReasoning bool
+	// learned means that this call has changed the form.
+	learned bool
+}
+
+// remember keeps the form of a call that has succeeded, without what concerns only its conversation.
+func (p *Provider) remember(ctx context.Context, name string, req *model.ChatRequest, f form) {
+	if f.learned {
+		f.noBound, f.noReasoning, f.learned = false, false, false
+		p.forms.Keep(ctx, name, req, f)
+	}
+}
+
+// omit returns the form without a parameter, and false if it was left out already.
+func (f form) omit(param string) (form, bool) {
+	known, without := f.without[param], map[string]bool{param: true}
+	maps.Copy(without, f.without) // which other calls share
+	f.without = without
+	return f, !known
+}
+
+// mayLearn reports whether a refusal with this status can be about the form of a request.
+func mayLearn(status int) bool {
+	return status >= 400 && status < 500 && status != http.StatusUnauthorized && status != http.StatusTooManyRequests
 }
 
 // optional are the parameters that may be left out, because they only tune an answer, say what the service also knows otherwise, or can be
@@ -56,12 +87,11 @@ var mistralCodes = []string{"3280", "3230"}
 
 // learn returns the form that a refusal asks for, and false if it asks for none.
 func (f form) learn(err error, body *chatRequest) (form, bool) {
-	var refusal *transport.Refusal
-	if !errors.As(err, &refusal) || refusal.Status < 400 || refusal.Status >= 500 || refusal.Status == 401 || refusal.Status == 429 {
+	status, said := refusalOf(err)
+	if !mayLearn(status) {
 		return f, false
 	}
-	said := newRefused(parseError(refusal.Body))
-	if next, ok := f.learnBound(said, refusal.Status, body); ok {
+	if next, ok := f.learnBound(said, status, body); ok {
 		return next, true
 	}
 	for _, sign := range signs {
@@ -81,12 +111,13 @@ func (f form) learn(err error, body *chatRequest) (form, bool) {
 		f.plainJSON = true
 		return f, true
 	}
+	if len(body.Tools) > 0 && body.ReasoningEffort == "" && said.names("reasoning_effort") && !f.effortNone {
+		f.effortNone = true // it is the model's default effort that is refused
+		return f, true
+	}
 	for _, param := range optional {
 		if said.names(param) && !f.without[param] {
-			without := map[string]bool{param: true}
-			maps.Copy(without, f.without)
-			f.without = without
-			return f, true
+			return f.omit(param)
 		}
 	}
 	return f, false
@@ -103,8 +134,16 @@ func (f form) learnBound(said refused, status int, body *chatRequest) (form, boo
 		return f, true
 	}
 	about := said.names("max_tokens") || said.names("max_completion_tokens") || said.any([]string{"max_new_tokens", "completion", "tokens per minute"})
+	if !about {
+		return f, false
+	}
+	return f.learnTooLarge(said, status, sent)
+}
+
+// learnTooLarge learns from a refusal that may say that the bound sent is too large.
+func (f form) learnTooLarge(said refused, status int, sent int64) (form, bool) {
 	switch {
-	case !about || !said.any(exceeding) && status != http.StatusRequestEntityTooLarge:
+	case !said.any(exceeding) && status != http.StatusRequestEntityTooLarge:
 		return f, false
 	case status == http.StatusRequestEntityTooLarge || said.any([]string{"context length", "input", "prompt", "in the messages"}):
 		f.noBound = true

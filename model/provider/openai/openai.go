@@ -20,6 +20,8 @@ type Options struct {
 	Dialect string
 	// Models describes the models of a server that can't do so itself; if it is nil, the server is asked.
 	Models []model.Info
+	// APIs sets the API of models by their names: ChatAPI or ResponsesAPI. For others it is chosen automatically.
+	APIs map[string]string
 }
 
 // Provider calls one server. It is safe for concurrent use.
@@ -44,7 +46,7 @@ func New(o Options) (*Provider, error) {
 	p := &Provider{o: o}
 	p.dialect.Store(d)
 	o.BaseURL = strings.TrimSuffix(strings.TrimRight(o.BaseURL, "/"), chatPath) // as people copy it from examples
-	o.Explain = func(r *transport.Refusal) transport.Failure { return p.dialect.Load().explain(r) }
+	o.Explain = p.explain
 	if o.Authorize == nil {
 		o.Authorize = d.authorize
 	}

@@ -11,30 +11,50 @@ import (
 
 const chatPath = "/chat/completions"
 
-// Chat implements model.Provider. If the service refuses a parameter by name, the call is repeated in the form that it wants.
+// maxTries limits the forms in which one call is sent to an API. Services name one parameter at a time.
+const maxTries = 8
+
+// Chat implements model.Provider. If the service refuses a parameter by name, the call is repeated in the form that it wants, which
+// may be through the Responses API.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
-	const most = 8 // services name one parameter at a time
 	f := p.forms.Of(ctx, name, req)
+	api, forced := p.apiOf(name, req, f)
+	if api == ResponsesAPI {
+		resp, err := p.respond(ctx, name, req, f, sink)
+		if forced || resp != nil || !lacksResponses(err) {
+			return resp, err
+		}
+		f = form{api: ChatAPI, learned: true}
+	}
 	for tries := 1; ; tries++ {
 		d := p.dialectOf(f)
 		body := d.newRequest(name, req, f, sink != nil)
+		if f.effortNone {
+			body.ReasoningEffort = "none"
+		}
 		var cut *stopper
 		if body.Stop == nil && len(req.Stop) > 0 {
 			cut = &stopper{words: req.Stop}
 		}
 		resp, err := p.chat(ctx, d, body, cut, sink)
-		if err == nil && tries > 1 {
-			f.noBound = false
-			p.forms.Keep(ctx, name, req, f)
+		if err == nil {
+			p.remember(ctx, name, req, f)
 		}
-		if err == nil || tries == most {
+		if err == nil || resp != nil || tries == maxTries {
 			return resp, err
 		}
-		learned, ok := f.learn(err, body)
-		if !ok {
-			return resp, err
+		if !forced && f.api == "" && needsResponses(err, body) {
+			resp, err := p.respond(ctx, name, req, form{api: ResponsesAPI, learned: true}, sink)
+			if resp != nil || !lacksResponses(err) {
+				return resp, err
+			}
+			f.api = ChatAPI
 		}
-		f = learned
+		var ok bool
+		if f, ok = f.learn(err, body); !ok {
+			return nil, err
+		}
+		f.learned = true
 	}
 }
 

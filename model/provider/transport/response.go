@@ -97,11 +97,18 @@ func (r *Response) JSON(answer any) error {
 	return r.client.Decode(raw, answer)
 }
 
+// AllowLargeEvents lets one event be as large as a whole answer. It has to be called before Event.
+func (r *Response) AllowLargeEvents() { r.events = r.eventReader(maxAnswer) }
+
+func (r *Response) eventReader(most int) *sse.Reader {
+	return sse.NewReader(io.MultiReader(r, strings.NewReader("\n\n")), most)
+}
+
 // Event returns the next server-sent event that has data, valid until the next call, and io.EOF after the last one. The end of the stream
 // also ends an event.
 func (r *Response) Event() (sse.Frame, error) {
 	if r.events == nil {
-		r.events = sse.NewReader(io.MultiReader(r, strings.NewReader("\n\n")), maxPiece)
+		r.events = r.eventReader(maxPiece)
 	}
 	frame, err := r.events.Next()
 	if errors.Is(err, sse.ErrTooLong) {

@@ -1,0 +1,210 @@
+package responses
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/turns"
+)
+
+// Limits on one answer.
+const (
+	maxItems = 512
+	maxCalls = 128
+)
+
+// builder assembles an answer and passes its pieces to the sink. Unlike turns.Answer, it allows
+// the pieces of several items to be interleaved.
+type builder struct {
+	adapter Adapter
+	names   *turns.Names
+	sink    func(model.Delta) error
+
+	items   []*item
+	calls   int
+	begun   bool // the sink has received something
+	refused bool
+	finish  string // "" until the response has ended
+	usage   *model.Usage
+}
+
+// item is an output item as far as it has arrived.
+type item struct {
+	index int // the server's output_index, or -1
+	kept  keptItem
+	text  strings.Builder      // of a message, of reasoning, or the arguments of a call
+	call  *model.ToolCallDelta // the first fragment of a call
+}
+
+func (b *builder) odd(what string) error { return b.adapter.Client.Odd(what) }
+
+// item returns the item that an event is about, and adds it if it is new. The index decides if
+// there is one, because some proxies give every event a new id; other servers send only ids.
+func (b *builder) item(kind string, index *int, itemID string) (*item, error) {
+	for _, it := range slices.Backward(b.items) {
+		same := itemID == "" || it.kept.ID == "" || it.kept.ID == itemID
+		if index != nil {
+			same = it.index == *index
+		}
+		if same && it.kept.Type == kind {
+			return it, nil
+		}
+	}
+	return b.add(kind, index, itemID)
+}
+
+func (b *builder) add(kind string, index *int, itemID string) (*item, error) {
+	if len(b.items) == maxItems {
+		return nil, b.odd("an answer of too many pieces")
+	}
+	it := &item{index: *cmp.Or(index, new(-1)), kept: keptItem{Type: kind, ID: itemID}}
+	b.items = append(b.items, it)
+	return it, nil
+}
+
+// itemOf is like item for an event that has the item itself. Calls differ by their call ids, also
+// at servers that number or name all items alike.
+func (b *builder) itemOf(index *int, out *outputItem) (*item, error) {
+	if out.Type == callType && out.CallID != "" {
+		if i := slices.IndexFunc(b.items, func(it *item) bool {
+			return it.call != nil && it.call.ID == out.CallID && (index == nil || it.index == *index)
+		}); i >= 0 {
+			return b.items[i], nil
+		}
+		return b.add(out.Type, index, out.ID)
+	}
+	return b.item(out.Type, index, out.ID)
+}
+
+func (b *builder) push(d model.Delta) error {
+	if b.sink == nil {
+		return nil
+	}
+	b.begun = true
+	return b.sink(d)
+}
+
+// begin announces a call. Other items need no announcement.
+func (b *builder) begin(it *item, out *outputItem) error {
+	switch {
+	case out.Type != callType || it.call != nil:
+		return nil
+	case out.Name == "":
+		return b.odd("a tool call without a name")
+	case b.calls == maxCalls:
+		return b.odd("an answer with too many tool calls")
+	}
+	it.call = &model.ToolCallDelta{Index: b.calls, ID: out.CallID, Name: b.names.Original(out.Name)}
+	if it.call.ID == "" {
+		it.call.ID = id.New(id.ToolCall)
+	}
+	b.calls++
+	return b.push(model.Delta{ToolCall: new(*it.call)})
+}
+
+// write adds a piece of an item's text.
+func (b *builder) write(it *item, piece string) error {
+	var d model.Delta
+	switch {
+	case piece == "":
+		return nil
+	case it.kept.Type == messageType:
+		d.Text = piece
+	case it.kept.Type == reasoningType:
+		d.Reasoning = piece
+	case it.call != nil:
+		d.ToolCall = &model.ToolCallDelta{Index: it.call.Index, Arguments: piece}
+	default: // of an unknown item, or of a call that was not announced and arrives whole later
+		return nil
+	}
+	it.text.WriteString(piece)
+	return b.push(d)
+}
+
+// complete takes an item in its final form, and adds the text that no delta has brought.
+func (b *builder) complete(it *item, out *outputItem) error {
+	if err := b.begin(it, out); err != nil {
+		return err
+	}
+	it.kept.ID, it.kept.Phase = cmp.Or(out.ID, it.kept.ID), cmp.Or(out.Phase, it.kept.Phase)
+	text := out.Arguments
+	switch out.Type {
+	case reasoningType:
+		if !it.kept.replayable() {
+			it.kept.Encrypted, it.kept.Summary, it.kept.Content = out.Encrypted, texts(out.Summary), texts(out.Content)
+		}
+		text = strings.Join(texts(slices.Concat(out.Content, out.Summary)), "")
+	case messageType:
+		b.refused = b.refused || slices.ContainsFunc(out.Content, func(p outputPart) bool { return p.Refusal != "" })
+		text = strings.Join(texts(out.Content), "")
+	}
+	if rest, ok := strings.CutPrefix(text, it.text.String()); ok {
+		return b.write(it, rest)
+	}
+	return nil
+}
+
+func texts(parts []outputPart) (list []string) {
+	for _, p := range parts {
+		if text := p.Text + p.Refusal; text != "" {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+// completeAll takes the output of the final response. The nth item of a type there is the nth of
+// that type in the stream, which may lack some items or their ends.
+func (b *builder) completeAll(output []outputItem) (err error) {
+	streamed := slices.Clone(b.items)
+	for i := range output {
+		out := &output[i]
+		var it *item
+		if at := slices.IndexFunc(streamed, func(it *item) bool { return it.kept.Type == out.Type }); at >= 0 {
+			it = streamed[at]
+			streamed = slices.Delete(streamed, at, at+1)
+		} else if it, err = b.add(out.Type, nil, out.ID); err != nil {
+			return err
+		}
+		if err := b.complete(it, out); err != nil {
+			return err
+		}
+	}
+	for _, it := range b.items {
+		if it.call != nil && it.text.Len() == 0 {
+			if err := b.write(it, "{}"); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// response returns the answer so far.
+func (b *builder) response() *model.ChatResponse {
+	m := model.Message{Role: "assistant", Vendor: state(b.items)}
+	var text, reasoning strings.Builder
+	if b.calls > 0 {
+		m.ToolCalls = make([]model.ToolCall, b.calls)
+	}
+	for _, it := range b.items {
+		switch c := it.call; {
+		case c != nil:
+			m.ToolCalls[c.Index] = model.ToolCall{ID: c.ID, Name: c.Name, Arguments: json.RawMessage(it.text.String())}
+		case it.kept.Type == reasoningType:
+			reasoning.WriteString(it.text.String())
+		default:
+			text.WriteString(it.text.String())
+		}
+	}
+	m.Content, m.Reasoning = text.String(), reasoning.String()
+	resp := &model.ChatResponse{Message: m, Usage: b.usage}
+	if b.finish != "" {
+		resp.FinishReason = turns.FinishReason(b.finish, b.calls > 0)
+	}
+	return resp
+}

@@ -1,0 +1,208 @@
+package responses
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/transport"
+)
+
+// response is a response object: the body of a call, or the content of a stream's last event.
+type response struct {
+	Status     string          `json:"status"`
+	Output     []outputItem    `json:"output"`
+	Usage      json.RawMessage `json:"usage"`
+	Error      json.RawMessage `json:"error"`
+	Incomplete struct {
+		Reason string `json:"reason"`
+	} `json:"incomplete_details"`
+}
+
+// outputItem is a message, a reasoning item or a function call.
+type outputItem struct {
+	Type      string       `json:"type"`
+	ID        string       `json:"id"`
+	Phase     string       `json:"phase"`
+	Content   []outputPart `json:"content"`
+	Summary   []outputPart `json:"summary"`
+	Encrypted string       `json:"encrypted_content"`
+	CallID    string       `json:"call_id"`
+	Name      string       `json:"name"`
+	Arguments string       `json:"arguments"`
+}
+
+type outputPart struct {
+	Text    string `json:"text"`
+	Refusal string `json:"refusal"`
+}
+
+// event is an event of a stream. Members whose type depends on the event's are decoded later.
+type event struct {
+	Type     string          `json:"type"`
+	Index    *int            `json:"output_index"`
+	ItemID   string          `json:"item_id"`
+	Item     outputItem      `json:"item"`
+	Delta    json.RawMessage `json:"delta"`
+	Response json.RawMessage `json:"response"`
+	Error    json.RawMessage `json:"error"`
+}
+
+func (b *builder) readWhole(resp *transport.Response) error {
+	var r response
+	if err := resp.JSON(&r); err != nil {
+		return err
+	}
+	if r.Status == "" && r.Output != nil {
+		r.Status = "completed"
+	}
+	return b.end(&r)
+}
+
+func (b *builder) readStream(resp *transport.Response) error {
+	resp.AllowLargeEvents() // the first and the last event repeat the tools, the last one the output too
+	for b.finish == "" {
+		frame, err := resp.Event()
+		if errors.Is(err, io.EOF) || err == nil && string(frame.Data) == "[DONE]" {
+			return b.odd("an answer that broke off")
+		}
+		if err != nil {
+			return err
+		}
+		var e event
+		if err := b.adapter.Client.Decode(frame.Data, &e); err != nil {
+			return err
+		}
+		if e.Type == "error" || present(e.Error) {
+			return b.failure(frame.Data, e.Error)
+		}
+		if err := b.apply(&e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply adds an event to the answer. Unknown events are ignored.
+func (b *builder) apply(e *event) error {
+	switch kind := strings.TrimPrefix(e.Type, "response."); kind {
+	case "output_item.added", "output_item.done":
+		it, err := b.itemOf(e.Index, &e.Item)
+		if err != nil {
+			return err
+		}
+		if kind == "output_item.added" { // its encrypted content may be incomplete
+			return b.begin(it, &e.Item)
+		}
+		return b.complete(it, &e.Item)
+	case "output_text.delta":
+		return b.delta(messageType, e)
+	case "refusal.delta":
+		b.refused = true
+		return b.delta(messageType, e)
+	case "reasoning_text.delta", "reasoning_summary_text.delta":
+		return b.delta(reasoningType, e)
+	case "function_call_arguments.delta":
+		return b.delta(callType, e)
+	case "completed", "incomplete", "failed":
+		var r response
+		if err := b.adapter.Client.Decode(e.Response, &r); err != nil {
+			return err
+		}
+		r.Status = cmp.Or(r.Status, kind)
+		return b.end(&r)
+	}
+	return nil
+}
+
+func (b *builder) delta(kind string, e *event) error {
+	var piece string
+	if err := b.adapter.Client.Decode(e.Delta, &piece); err != nil {
+		return err
+	}
+	it, err := b.item(kind, e.Index, e.ItemID)
+	if err != nil {
+		return err
+	}
+	return b.write(it, piece)
+}
+
+// end takes the final response object.
+func (b *builder) end(r *response) error {
+	b.usage = usageOf(r.Usage)
+	switch {
+	case present(r.Error):
+		return b.failure(nil, r.Error)
+	case r.Status == "":
+		return b.odd("an answer without output")
+	case r.Status != "completed" && r.Status != "incomplete":
+		return b.adapter.Client.Error(transport.Failure{Reason: "its answer has the status " + r.Status})
+	}
+	if err := b.completeAll(r.Output); err != nil {
+		return err
+	}
+	switch {
+	case r.Status == "completed":
+		b.finish = "stop"
+	case r.Incomplete.Reason == "content_filter":
+		b.finish = "content_filter"
+	default:
+		b.finish = "length"
+	}
+	return nil
+}
+
+func present(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "null" }
+
+// failure returns the error for a failure inside a response with status 200. Its members are in
+// nested, or else in the event itself.
+func (b *builder) failure(event, nested json.RawMessage) error {
+	body := event
+	if present(nested) {
+		body = nested
+	}
+	var e struct{ Code, Type string }
+	_ = json.Unmarshal(body, &e) // without a code, the server is taken to have failed
+	refusal := &transport.Refusal{Status: http.StatusServiceUnavailable, Body: body}
+	filtered := strings.Contains(e.Code, "policy") || e.Code == "invalid_prompt"
+	if filtered || strings.HasPrefix(e.Code, "invalid_") || strings.Contains(e.Code, "image") ||
+		strings.HasPrefix(e.Type, "invalid_request") {
+		refusal.Status = http.StatusBadRequest
+	}
+	f := b.adapter.Explain(refusal)
+	if f.Cause = refusal; filtered {
+		f.Kind = transport.Filtered
+	}
+	return b.adapter.Client.Error(f)
+}
+
+// usageOf returns the usage of a response, or nil if it has none that can be read: the gateway
+// then counts the tokens itself.
+func usageOf(raw json.RawMessage) *model.Usage {
+	var u struct {
+		Input        float64 `json:"input_tokens"`
+		Output       float64 `json:"output_tokens"`
+		InputDetails struct {
+			Cached  float64 `json:"cached_tokens"`
+			Written float64 `json:"cache_write_tokens"`
+		} `json:"input_tokens_details"`
+		OutputDetails struct {
+			Reasoning float64 `json:"reasoning_tokens"`
+		} `json:"output_tokens_details"`
+	}
+	const most = 1 << 32
+	if json.Unmarshal(raw, &u) != nil || u.Input <= 0 || u.Output < 0 || max(u.Input, u.Output) > most {
+		return nil
+	}
+	within := func(n, total float64) float64 { return min(max(n, 0), total) }
+	cached := within(u.InputDetails.Cached, u.Input)
+	return &model.Usage{
+		InputTokens: int64(u.Input), OutputTokens: int64(u.Output), TotalTokens: int64(u.Input) + int64(u.Output),
+		CachedInputTokens: int64(cached), CacheWriteTokens: int64(within(u.InputDetails.Written, u.Input-cached)),
+		ReasoningTokens: int64(within(u.OutputDetails.Reasoning, u.Output)),
+	}
+}
