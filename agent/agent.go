@@ -28,6 +28,11 @@ type Agent struct {
 	OnlyTool string `json:"only_tool,omitempty"`
 	// OutputSchema is the JSON Schema of the answers of its runs; nil means any text.
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+	// Temperature and ReasoningEffort are sent with its model calls; nil and "" leave them to the model.
+	Temperature     *float64 `json:"temperature,omitempty"`
+	ReasoningEffort string   `json:"reasoning_effort,omitempty"`
+	// Timezone, if set, is the IANA time zone in which the model is told the date.
+	Timezone string `json:"timezone,omitempty"`
 	// MemoryOwner says whose memory the built-in tools of the agent's runs use; "" stands for the tenant's.
 	MemoryOwner string `json:"memory_owner,omitempty"`
 	// RunRetentionMS is how long its runs are kept after they have ended, in milliseconds; nil means as long as the tenant's.

@@ -124,6 +124,9 @@ func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absen
 	if err := c.executable(ctx, a.MemoryOwner == PartnerMemory, feature.PartnerMemory); err != nil {
 		return nil, false, 0, err
 	}
+	if err := c.executable(ctx, a.hasParameters(), feature.ModelParameters); err != nil {
+		return nil, false, 0, err
+	}
 	if err := c.executable(ctx, a.limitsHops(), feature.Subcontracting); err != nil {
 		return nil, false, 0, err
 	}

@@ -97,6 +97,9 @@ func (a *Agent) normalize() error {
 			return fault.Invalid(text.field, "The text has to be UTF-8 of at most %d bytes.", text.most)
 		}
 	}
+	if err := a.validateParameters(); err != nil {
+		return err
+	}
 	if a.RunRetentionMS != nil {
 		if err := tenancy.CheckRunRetention("agent.run_retention_ms", *a.RunRetentionMS); err != nil {
 			return err

@@ -101,6 +101,9 @@ func (w *worker) plan() (*Plan, error) {
 		p.omitUnsupported()
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		p.Terms = work.Terms
+		if p.Parameters, err = parametersOf(a); err != nil {
+			return err
+		}
 		return w.planInput(p, a)
 	})
 	return p, err

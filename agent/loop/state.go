@@ -38,6 +38,7 @@ type Plan struct {
 	Span         string
 	ModelRef     string
 	Instructions string
+	Parameters   Parameters
 	// AgentRevision is the revision of the agent that Instructions and the like are from.
 	AgentRevision int64
 	// History has the messages before Input, which is the last of the user's, and HistoryDropped how many of its oldest runs are left out.
@@ -131,6 +132,7 @@ type State struct {
 	fatal         *payload.Error
 	cancel        *payload.CancelRequested
 	final         bool
+	latest        time.Time // of the last event
 
 	// State of this worker.
 	inherited   bool // the open model call was started by another worker
@@ -207,6 +209,7 @@ func (s *State) Running() bool {
 }
 
 func (s *State) fold(e *Entry) {
+	s.latest = e.At
 	switch body := e.Body.(type) {
 	case *payload.RunStarted:
 		s.attempt, s.parked = body.Attempt, false

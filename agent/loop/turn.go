@@ -45,6 +45,7 @@ func (s *State) prepare() Action {
 			request.Tools[i] = model.Tool{ID: t.ID, Name: tool.NameOf(t), Description: t.Description, InputSchema: t.InputSchema}
 		}
 	}
+	s.applyParameters(request)
 	s.askForSchema(request)
 	return Action{Kind: PrepareModel, Request: request}
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"strconv"
+
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
@@ -45,6 +47,15 @@ func agentRows(t *table, v *client.Agent) {
 	}
 	t.row("status", v.Status)
 	t.row("model", v.ModelRef)
+	if v.Temperature != nil {
+		t.row("temperature", strconv.FormatFloat(*v.Temperature, 'f', -1, 64))
+	}
+	if v.ReasoningEffort != "" {
+		t.row("reasoning effort", v.ReasoningEffort)
+	}
+	if v.Timezone != "" {
+		t.row("time zone", v.Timezone)
+	}
 	t.row("tools", v.ToolIDs)
 	if v.MemoryOwner != "" {
 		t.row("memory of the", v.MemoryOwner)

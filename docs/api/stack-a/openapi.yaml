@@ -6085,6 +6085,9 @@ components:
               nullable: true
               additionalProperties: true
               description: JSON Schema that the answers of its runs have to fit, at most 64 KiB.
+            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: The temperature of its model calls; the model's default when it is left out.}
+            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: How long its model thinks; the model's default when it is left out.}
+            timezone: {type: string, description: "An IANA time zone, such as Europe/Berlin. If it is set, the model is told the date in this zone."}
             memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
@@ -6125,6 +6128,9 @@ components:
         input_schema: {type: object, additionalProperties: true}
         only_tool: {type: string}
         output_schema: {type: object, additionalProperties: true}
+        temperature: {type: number, minimum: 0, maximum: 2}
+        reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max]}
+        timezone: {type: string, description: The time zone in which its model is told the date.}
         memory_owner: {type: string, enum: [run, user, agent, partner], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
