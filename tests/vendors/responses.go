@@ -81,7 +81,7 @@ type responsesItem struct {
 	Role      string          `json:"role,omitempty"`
 	Status    string          `json:"status,omitempty"`
 	Phase     string          `json:"phase,omitempty"`
-	Content   []responsesPart `json:"content,omitzero"`
+	Content   responsesParts  `json:"content,omitzero"`
 	Summary   []responsesPart `json:"summary,omitzero"`
 	Encrypted string          `json:"encrypted_content,omitempty"`
 	CallID    string          `json:"call_id,omitempty"`
@@ -89,6 +89,21 @@ type responsesItem struct {
 	Arguments *string         `json:"arguments,omitempty"`
 	Output    *string         `json:"output,omitempty"`
 }
+
+// responsesParts is the content of a message. A string stands for one text.
+type responsesParts []responsesPart
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (p *responsesParts) UnmarshalJSON(raw []byte) error {
+	if raw[0] == '"' {
+		*p = responsesParts{{Type: plainText}}
+		return json.Unmarshal(raw, &(*p)[0].Text)
+	}
+	return json.Unmarshal(raw, (*[]responsesPart)(p))
+}
+
+// plainText is the type of the part that stands for a string.
+const plainText = "(string)"
 
 type responsesPart struct {
 	Type        string `json:"type"`
@@ -206,7 +221,7 @@ func (r *request) readPart(t *turn, p responsesPart) *refusal {
 	head, encoded, _ := strings.Cut(p.ImageURL+p.FileData, ";base64,")
 	mediaType := strings.TrimPrefix(head, "data:")
 	switch {
-	case p.Type == "output_text" && t.role == "assistant", p.Type == "input_text" && t.role != "assistant":
+	case p.Type == plainText, p.Type == "output_text" && t.role == "assistant", p.Type == "input_text" && t.role != "assistant":
 		t.text += p.Text
 		return nil
 	case p.Type == "input_image" && p.Detail != "" && strings.HasPrefix(p.ImageURL, "data:image/"),

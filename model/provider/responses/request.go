@@ -41,8 +41,8 @@ type inputItem struct {
 	Role      string  `json:"role,omitempty"`
 	Status    string  `json:"status,omitempty"`
 	Phase     string  `json:"phase,omitempty"`
-	Content   []part  `json:"content,omitempty"`
-	Summary   []part  `json:"summary,omitzero"` // required in a reasoning item, even if empty
+	Content   any     `json:"content,omitempty"` // a string or a list of parts
+	Summary   []part  `json:"summary,omitzero"`  // required in a reasoning item, even if empty
 	Encrypted string  `json:"encrypted_content,omitempty"`
 	CallID    string  `json:"call_id,omitempty"`
 	Name      string  `json:"name,omitempty"`
@@ -171,8 +171,8 @@ func (r *request) addAssistant(parts []turns.Part, names *turns.Names, noReasoni
 			}
 			r.Input = append(r.Input, reasoning...)
 		}
-		if item.ID != "" && item.Type == messageType {
-			item.Status = "completed"
+		if item.ID != "" && item.Type == messageType { // with an id, it needs the full form of an output message
+			item.Status, item.Content = "completed", []part{{Type: "output_text", Text: p.Text, Annotations: []struct{}{}}}
 		}
 		r.Input, reasoning, label = append(r.Input, item), nil, keptItem{}
 	}
@@ -183,8 +183,7 @@ func assistantItem(p turns.Part, names *turns.Names) inputItem {
 		arguments := string(turns.Arguments(c.Arguments))
 		return inputItem{Type: callType, CallID: c.ID, Name: names.Sent(c.Name), Arguments: arguments}
 	}
-	text := part{Type: "output_text", Text: p.Text, Annotations: []struct{}{}}
-	return inputItem{Type: messageType, Role: "assistant", Content: []part{text}}
+	return inputItem{Type: messageType, Role: "assistant", Content: p.Text}
 }
 
 func (r *request) addTools(req *model.ChatRequest, names *turns.Names) {

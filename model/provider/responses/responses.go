@@ -46,5 +46,8 @@ func (a Adapter) Chat(
 	if err != nil && (sink == nil || !b.begun) {
 		return nil, err // the caller has seen nothing, and may ask another backend
 	}
+	if limit := req.MaxOutputTokens; b.finish == "stop" && limit != nil && b.usage != nil && b.usage.OutputTokens == *limit {
+		b.finish = "length" // llama.cpp reports such an answer as completed
+	}
 	return b.response(), err
 }

@@ -158,6 +158,18 @@ func TestFailuresInStreams(t *testing.T) {
 	}
 }
 
+// A caller has to learn that an answer was cut off, also from a server that calls it completed.
+func TestCompletedAtTheLimit(t *testing.T) {
+	s := &script{status: 200, body: `{"status":"completed","output":[` + messageAB + `],"usage":{"input_tokens":1,"output_tokens":2}}`}
+	for limit, want := range map[int64]string{2: "length", 3: "stop"} {
+		req := modeltest.Say("x")
+		req.MaxOutputTokens = &limit
+		if resp, err := s.provider(t).Chat(t.Context(), "echo-1", req, nil); err != nil || resp.FinishReason != want {
+			t.Errorf("limit %d: %+v, %v", limit, resp, err)
+		}
+	}
+}
+
 // The server refuses reasoning that it would have to look up, or that lacks its following item.
 func TestReplay(t *testing.T) {
 	const (
@@ -165,7 +177,7 @@ func TestReplay(t *testing.T) {
 		message = `{"type":"message","id":"msg","phase":"commentary","content":[{"text":"a"}]}`
 		call    = `{"type":"function_call","id":"fc","call_id":"c","name":"f","arguments":"{}"}`
 		content = `"phase":"commentary","content":[{"type":"output_text","text":"a","annotations":[]}]}`
-		bare    = `{"type":"message","role":"assistant",` + content
+		bare    = `{"type":"message","role":"assistant","phase":"commentary","content":"a"}`
 	)
 	for output, want := range map[string]string{
 		sealed + "," + message + "," + call: `{"type":"reasoning","id":"rs","summary":[],"encrypted_content":"e"},` +

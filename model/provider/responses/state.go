@@ -36,10 +36,11 @@ func readKept(raw json.RawMessage) (kept keptItem) {
 func (k *keptItem) replayable() bool { return k.Encrypted != "" || len(k.Content) > 0 }
 
 func (k *keptItem) reasoning() inputItem {
-	return inputItem{
-		Type: reasoningType, ID: k.ID, Encrypted: k.Encrypted,
-		Summary: textParts("summary_text", k.Summary), Content: textParts("reasoning_text", k.Content),
+	it := inputItem{Type: reasoningType, ID: k.ID, Encrypted: k.Encrypted, Summary: textParts("summary_text", k.Summary)}
+	if len(k.Content) > 0 {
+		it.Content = textParts("reasoning_text", k.Content)
 	}
+	return it
 }
 
 func textParts(kind string, texts []string) []part {
