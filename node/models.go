@@ -8,7 +8,6 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/feature"
-	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/known"
@@ -103,7 +102,12 @@ func (n *Node) backendNames() (names []string) {
 
 // connectedBackends returns the backends in the store, and the one from the settings.
 func (n *Node) connectedBackends() (*backend.Backends, error) {
+	commands, err := n.o.keyCommands()
+	if err != nil {
+		return nil, err
+	}
 	o := backend.Options{
+		KeyCommands: commands, RootCAs: n.w.outbound.RootCAs,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
 		Wrap: n.w.metrics.count, Known: known.Info, Logger: n.log.Named("model"),
 	}
@@ -118,7 +122,7 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 				return nil, err
 			}
 			if own.KeyFile = source.String(); source.Path == "" {
-				o.Keys = map[string]transport.Key{own.Name: transport.CachedKey(func() (string, error) { return secret.ReadKey(n.o.OpenAIKeyFile) })}
+				o.Keys = map[string]transport.Key{own.Name: n.commandKey(source)}
 			}
 		}
 		o.Own = []backend.Record{own}

@@ -74,12 +74,14 @@ type Options struct {
 	OpenAIBaseURL  string
 	OpenAIKeyFile  string
 	BuiltinBackend string
+	// ModelKeyCommandsFile defines the commands that print short-lived keys for model backends.
+	ModelKeyCommandsFile string
 
 	// ToolNetworks are private networks, with optional ports, that tenants' tools and webhooks may reach.
 	ToolNetworks []string
 	// ToolProxy is off, address or name: whether tools and webhooks use the machine's proxy, and how.
 	ToolProxy string
-	// OutboundCAFile holds further authorities for issuers, S3, collectors, webhooks and tools.
+	// OutboundCAFile holds further authorities for model backends, issuers, S3, collectors, webhooks and tools.
 	OutboundCAFile string
 	// TrustedProxies are the addresses and networks of reverse proxies in front of the API.
 	TrustedProxies []string

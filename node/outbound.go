@@ -9,7 +9,7 @@ import (
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// loadOutbound reads the policy for requests to issuers, S3, collectors, webhooks and tools.
+// loadOutbound reads the policy for requests to model backends, issuers, S3, collectors, webhooks and tools.
 func (n *Node) loadOutbound() error {
 	if n.o.OutboundCAFile == "" {
 		return nil

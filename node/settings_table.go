@@ -72,7 +72,7 @@ var sections = []struct {
 		{Name: "api-tls-key-file", Reload: true, Doc: "Private key of this certificate, PEM. It is read again with the certificate."},
 		{
 			Name: "outbound-ca-file",
-			Doc:  "CA certificates, PEM, that are trusted beside the system's for issuers, S3, collectors, webhooks and tools.",
+			Doc:  "CA certificates, PEM, that are trusted beside the system's for model backends, issuers, S3, collectors, webhooks and tools.",
 		},
 		{
 			Name: "federation-web-ca-file",
@@ -92,6 +92,11 @@ var sections = []struct {
 		{Name: "builtin-backend", Default: "auto", oneOf: "auto, on, off", Doc: "auto, on or off: the built-in model, which works offline, for first steps and tests. auto is on in demo and dev, off in prod."},
 		{Name: "openai-base-url", Doc: "Base URL of a server that speaks the OpenAI API, such as https://api.openai.com/v1; it becomes the backend openai."},
 		{Name: "openai-key-file", Doc: "File that holds the key for this server; it is read again when it changes. A command is run again when the server refuses the key. Only the node's user should be able to read it, which is not checked."},
+		{
+			Name: "model-key-commands-file",
+			Doc: "YAML file with commands that print short-lived keys, and the URLs that may receive each key. A model backend " +
+				"names one as key_command. All nodes of a cluster need the same. None when left out.",
+		},
 	}},
 	{"Tools", []Setting{
 		{

@@ -13,8 +13,14 @@ type ConnectedBackend struct {
 	URL     string `json:"url"`
 	Region  string `json:"region,omitempty"`
 	Source  string `json:"source"` // connected or settings
-	Key     string `json:"key"`    // sealed, file or none
+	Key     string `json:"key"`    // sealed, file, command or none
 	KeyFile string `json:"key_file,omitempty"`
+	// KeyCommand is the name of the nodes' command that prints the key.
+	KeyCommand string `json:"key_command,omitempty"`
+	// HeaderNames are the names of the extra headers. Their values are never returned.
+	HeaderNames []string `json:"header_names,omitempty"`
+	// CAPEM holds the certificates of the backend's private CA.
+	CAPEM string `json:"ca_pem,omitempty"`
 	// IdleTimeoutMS is how long the server may be silent during a call; 0 means 10 minutes.
 	IdleTimeoutMS int64                    `json:"idle_timeout_ms,omitempty"`
 	ModelSettings map[string]ModelSettings `json:"model_settings"`
@@ -35,6 +41,12 @@ type BackendPut struct {
 	KeyFile       string                   `json:"key_file,omitempty"`
 	IdleTimeoutMS int64                    `json:"idle_timeout_ms,omitempty"`
 	ModelSettings map[string]ModelSettings `json:"model_settings,omitempty"`
+	// KeyCommand, in the place of Key, names a command that the nodes' settings define.
+	KeyCommand string `json:"key_command,omitempty"`
+	// Headers are sent with every request, and stored encrypted. Nil keeps the previous ones; an empty map removes them.
+	Headers map[string]string `json:"headers,omitzero"`
+	// CAPEM holds certificates of a private CA. Nil keeps the previous ones; "" removes them.
+	CAPEM *string `json:"ca_pem,omitempty"`
 }
 
 // ModelSettings is what an operator says about a model. A zero field says nothing.

@@ -47,6 +47,7 @@ func (a *app) modelsConnectCommand() *cobra.Command {
 	var b client.BackendPut
 	var file, keyFile, onNodes string
 	var tenants []string
+	var credentials credentialFlags
 	cmd := &cobra.Command{
 		Use:   "connect NAME",
 		Short: "Connect a model server, or change how it is reached",
@@ -77,6 +78,9 @@ AGENTOS_KEY_FILE, or from the deployment. Kinds: ` + strings.Join(backend.Kinds(
 			if onNodes != "" {
 				b.KeyFile = onNodes
 			}
+			if err := credentials.apply(&b); err != nil {
+				return err
+			}
 			if a.tenant != "" {
 				tenants = strings.Split(a.tenant, ",")
 			}
@@ -104,6 +108,7 @@ AGENTOS_KEY_FILE, or from the deployment. Kinds: ` + strings.Join(backend.Kinds(
 	f.StringVar(&keyFile, "key-file", "", "file that holds the key of the model server; it is sent to the node and encrypted there; - reads standard input")
 	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
 	f.StringVar(&b.Region, "region", "", "region of the service, where it has some")
+	credentials.define(cmd)
 	fileFlag(cmd, &file, "JSON or YAML file with members of the backend, such as model_settings")
 	return cmd
 }
@@ -147,11 +152,7 @@ func backendRows(t *table, b *client.ConnectedBackend) {
 	if b.Region != "" {
 		t.row("region", b.Region)
 	}
-	key := b.Key
-	if b.Key == "file" {
-		key = "in " + b.KeyFile + " on each node"
-	}
-	t.row("key", key)
+	credentialRows(t, b)
 	if b.Source == "settings" {
 		t.row("source", "settings of the node")
 	}

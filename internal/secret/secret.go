@@ -62,6 +62,9 @@ func Parse(text string) (Source, error) {
 	return Source{Explicit: true, Path: filepath.Join(dir, rest)}, nil
 }
 
+// Command returns the source that is the output of a shell command.
+func Command(command string) Source { return Source{Explicit: true, command: command} }
+
 // String returns a description for logs. It leaves out a command, which may contain a password.
 func (s Source) String() string {
 	if s.command != "" {
@@ -95,8 +98,8 @@ func (s Source) Exposed() error {
 	}
 }
 
-// bytes returns the text as it is. It reads a file by opening it once, so that a file which is replaced meanwhile gives the old or the new secret.
-func (s Source) bytes() ([]byte, error) {
+// Bytes returns the text as it is. It reads a file by opening it once, so that a file which is replaced meanwhile gives the old or the new secret.
+func (s Source) Bytes(ctx context.Context) ([]byte, error) {
 	if s.Path != "" {
 		f, err := os.Open(s.Path)
 		if err != nil {
@@ -105,7 +108,7 @@ func (s Source) bytes() ([]byte, error) {
 		defer f.Close()
 		return s.limited(f)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-c", s.command)
 	cmd.WaitDelay = time.Second
@@ -158,7 +161,7 @@ func (s Source) limited(r io.Reader) ([]byte, error) {
 
 // Read returns the text of a secret such as a private key, decoded like that of every file (textfile.Read). It blocks for up to 30 seconds.
 func (s Source) Read() ([]byte, error) {
-	text, err := s.bytes()
+	text, err := s.Bytes(context.Background())
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +174,7 @@ func ReadKey(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	raw, err := s.bytes()
+	raw, err := s.Bytes(context.Background())
 	if err != nil {
 		return "", err
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -36,6 +37,10 @@ type Options struct {
 	Taken []string
 	// Keys are the keys of backends in Own that aren't in files, by the backends' names.
 	Keys map[string]transport.Key
+	// KeyCommands are the commands that backends may name as the source of their key.
+	KeyCommands map[string]KeyCommand
+	// RootCAs are the authorities that are trusted for all backends; nil means those of the system.
+	RootCAs *x509.CertPool
 	// Own are the backends from this node's settings. They win over connected ones of the same name.
 	Own []Record
 	// Known says what public lists know about models; nil knows nothing.
@@ -51,6 +56,8 @@ type Backends struct {
 	o       Options
 	current atomic.Pointer[model.Connected]
 	cache   *cache.Cache[cache.Records]
+	// commandKeys are the cached keys of Options.KeyCommands. Backends with the same command share one.
+	commandKeys map[string]*transport.ExpiringKey
 
 	mu   sync.Mutex
 	open map[string]*opened
@@ -72,7 +79,10 @@ func New(o Options) (*Backends, error) {
 	if o.Wrap == nil {
 		o.Wrap = func(p model.Provider) model.Provider { return p }
 	}
-	b := &Backends{o: o, open: make(map[string]*opened)}
+	b := &Backends{o: o, open: make(map[string]*opened), commandKeys: make(map[string]*transport.ExpiringKey)}
+	for name, command := range o.KeyCommands {
+		b.commandKeys[name] = transport.NewExpiringKey(command.fetch)
+	}
 	for _, r := range o.Own {
 		own, err := b.start(r, nil)
 		if err != nil {
@@ -88,6 +98,9 @@ func New(o Options) (*Backends, error) {
 // Close stops following the store, and closes idle connections.
 func (b *Backends) Close() {
 	b.cache.Close()
+	for _, key := range b.commandKeys {
+		key.Close()
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range b.open {
@@ -100,7 +113,7 @@ func (b *Backends) Connected() *model.Connected { return b.current.Load() }
 
 // start makes a backend usable. raw is its record as stored.
 func (b *Backends) start(r Record, raw []byte) (*opened, error) {
-	p, err := r.provider(b.key(r))
+	p, err := b.provider(&r)
 	if err != nil {
 		return nil, fault.Invalid("backend.url", "The backend %q can't be used: %s.", r.Name, err)
 	}
@@ -116,27 +129,6 @@ func (b *Backends) start(r Record, raw []byte) (*opened, error) {
 func (b *Backends) completer(r *Record) func([]model.Info) []model.Info {
 	return func(listed []model.Info) []model.Info { return r.complete(listed, b.o.Known) }
 }
-
-// key returns the source of a backend's key.
-func (b *Backends) key(r Record) transport.Key {
-	if key := b.o.Keys[r.Name]; key != nil && r.CreatedAt.IsZero() { // it is one of Own
-		return key
-	}
-	if r.Key == nil {
-		return transport.KeyFile(r.KeyFile)
-	}
-	open := sync.OnceValues(func() (string, error) {
-		if b.o.Seal == nil {
-			return "", fault.New(fault.Unavailable, "This node has no seal key, so it can't open the key of %q: give it --seal-key-file.", r.Name)
-		}
-		plain, err := b.o.Seal.Open(sealed(r.Name), r.Key)
-		return string(plain), err
-	})
-	return func(bool) (string, error) { return open() }
-}
-
-// sealed is the purpose for which a backend's key is encrypted.
-func sealed(name string) string { return "the key of the model backend " + name }
 
 // use puts the stored backends and tiers in force. Those that have not changed stay open.
 func (b *Backends) use(stored cache.Records) {

@@ -71,7 +71,14 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 	if err := r.requireAPIs(tx); err != nil {
 		return done, err
 	}
-	if done.New, err = c.table.Put(tx, a.By, &r, map[string]any{"kind": r.Kind, "url": r.URL}); err != nil {
+	details := map[string]any{"kind": r.Kind, "url": r.URL}
+	if r.hasOptions() {
+		if err := feature.BackendOptions.Require(tx); err != nil {
+			return done, err
+		}
+		details["key_command"], details["header_names"], details["private_ca"] = r.KeyCommand, r.HeaderNames, r.CAPEM != ""
+	}
+	if done.New, err = c.table.Put(tx, a.By, &r, details); err != nil {
 		return done, err
 	}
 	for _, t := range a.Tenants {

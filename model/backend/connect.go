@@ -61,7 +61,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := b.giveKey(rec, &r, old); err != nil {
+	if err := b.giveCredentials(ctx, rec, &r, old); err != nil {
 		return nil, 0, err
 	}
 	models, said, err := b.ask(ctx, rec)
@@ -88,6 +88,28 @@ func (b *Backends) free(name string) error {
 	return nil
 }
 
+// giveCredentials puts the headers, the CA and the key of a request into the record, and checks them.
+func (b *Backends) giveCredentials(ctx context.Context, rec *Record, r *Request, old *Record) error {
+	if err := b.giveHeaders(rec, r, old); err != nil {
+		return err
+	}
+	if err := giveCA(rec, r, old); err != nil {
+		return err
+	}
+	if err := b.giveKey(rec, r, old); err != nil {
+		return err
+	}
+	if err := rec.checkKeyHeader(); err != nil {
+		return err
+	}
+	if rec.hasOptions() {
+		if err := feature.BackendOptions.Check(ctx, b.o.Store, storage.Read{}); err != nil {
+			return err
+		}
+	}
+	return b.tryKeyCommand(ctx, rec)
+}
+
 // giveKey puts the key of a request into the record, or that of the record before it.
 func (b *Backends) giveKey(rec *Record, r *Request, old *Record) error {
 	switch {
@@ -96,7 +118,7 @@ func (b *Backends) giveKey(rec *Record, r *Request, old *Record) error {
 			return err
 		}
 		if b.o.Seal == nil {
-			return fault.New(fault.Unavailable, "This node has no seal key, so it can't store a key: ask another node, or give this one --seal-key-file.").With("service", "seal")
+			return errNoSealKey("a key")
 		}
 		sealedKey, err := b.o.Seal.Seal(sealed(rec.Name), []byte(*r.Key))
 		rec.Key = sealedKey
@@ -108,9 +130,11 @@ func (b *Backends) giveKey(rec *Record, r *Request, old *Record) error {
 		if _, err := os.Stat(r.KeyFile); err != nil {
 			return fault.Invalid("backend.key_file", "This node can't read the file %.256q; it has to be there on every node.", r.KeyFile).Because(err)
 		}
+	case r.KeyCommand != "":
+		rec.KeyCommand = r.KeyCommand
 	case r.Key == nil && old != nil && sameServer(old.URL, rec.URL):
-		rec.Key, rec.KeyFile = old.Key, old.KeyFile
-	case strings.HasPrefix(DefaultURL(rec.Kind), "https://") && sameServer(DefaultURL(rec.Kind), rec.URL):
+		rec.Key, rec.KeyFile, rec.KeyCommand = old.Key, old.KeyFile, old.KeyCommand
+	case rec.Headers == nil && strings.HasPrefix(DefaultURL(rec.Kind), "https://") && sameServer(DefaultURL(rec.Kind), rec.URL):
 		return fault.Invalid("backend.key", "%s takes no call without a key; send it as key, or name a file with key_file.", rec.Kind)
 	}
 	return nil
@@ -143,7 +167,7 @@ func (b *Backends) ask(ctx context.Context, rec *Record) (models []model.Info, w
 }
 
 func (b *Backends) list(ctx context.Context, rec *Record) ([]model.Info, error) {
-	p, err := rec.provider(b.key(*rec))
+	p, err := b.provider(rec)
 	if err != nil {
 		return nil, fault.Invalid("backend.url", "%s.", strings.TrimRight(err.Error(), "."))
 	}
@@ -178,7 +202,7 @@ func explain(rec *Record, err error) error {
 		return fault.Invalid("backend.url", "The server at %s speaks http, not https: begin the URL with http://. Nothing was stored.", rec.URL).Because(err)
 	case refused && r.Status == http.StatusBadRequest && strings.HasPrefix(rec.URL, "http://") && strings.Contains(reason, "HTTPS"):
 		return fault.Invalid("backend.url", "The server at %s speaks https, not http: begin the URL with https://. Nothing was stored.", rec.URL).Because(err)
-	case refused && r.Status == http.StatusUnauthorized && rec.Key == nil && rec.KeyFile == "":
+	case refused && r.Status == http.StatusUnauthorized && !rec.hasKey():
 		return fault.Invalid("backend.key", "%s takes no call without a key%s; send it as key, or name a file with key_file. Nothing was stored.", rec.URL, reason).Because(err)
 	case refused && (r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden || r.Status == http.StatusBadRequest):
 		return fault.Invalid("backend.key", "%s doesn't take the key%s. Nothing was stored.", rec.URL, reason).Because(err)
@@ -188,7 +212,7 @@ func explain(rec *Record, err error) error {
 		return fault.New(fault.Timeout, "%s didn't list its models within %v. Nothing was stored.", rec.URL, askTimeout).With("service", rec.Name).Because(err)
 	}
 	if _, invalid := errors.AsType[*tls.CertificateVerificationError](err); invalid {
-		return fault.New(fault.Unavailable, "The certificate of %s isn't valid at this node%s. Add its authority to those that the machines of the nodes trust. Nothing was stored.", rec.URL, reason).
+		return fault.New(fault.Unavailable, "The certificate of %s isn't valid at this node%s. Name its authority in ca_pem (--server-ca-file). Nothing was stored.", rec.URL, reason).
 			With("service", rec.Name).Because(err)
 	}
 	return fault.New(fault.Unavailable, "%s can't be asked for its models%s. Is the server running, and can this node reach it? Nothing was stored.", rec.URL, reason).
@@ -228,7 +252,7 @@ func warningsOf(rec *Record, all []model.Info) (list []string) {
 	if rec.Kind == "openai" && slices.ContainsFunc(all, func(m model.Info) bool { return strings.HasPrefix(m.Model, "claude-") }) {
 		list = append(list, "The models look like those of Anthropic, whose servers speak a format of their own: if a test fails, connect it as kind anthropic.")
 	}
-	if u, err := url.Parse(rec.URL); err == nil && u.Scheme == "http" && (rec.Key != nil || rec.KeyFile != "") && !loopback(u.Hostname()) {
+	if u, err := url.Parse(rec.URL); err == nil && u.Scheme == "http" && (rec.hasKey() || rec.Headers != nil) && !loopback(u.Hostname()) {
 		list = append(list, "The key and all texts are sent without encryption; use https if the server has it.")
 	}
 	return list

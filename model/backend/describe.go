@@ -23,9 +23,12 @@ type Description struct {
 	Region string `json:"region,omitempty"`
 	// Source is "connected" or, for a backend from this node's settings, "settings".
 	Source string `json:"source"`
-	// Key says where the key is: "sealed" in the store, in a "file" on each node, or "none".
+	// Key says where the key is: "sealed" in the store, in a "file" on each node, from a "command", or "none".
 	Key           string              `json:"key"`
 	KeyFile       string              `json:"key_file,omitempty"`
+	KeyCommand    string              `json:"key_command,omitempty"`
+	HeaderNames   []string            `json:"header_names,omitempty"`
+	CAPEM         string              `json:"ca_pem,omitempty"`
 	IdleTimeoutMS int64               `json:"idle_timeout_ms,omitempty"`
 	Settings      map[string]Settings `json:"model_settings"`
 	// Models are the models that it serves. Only the gateway knows them.
@@ -38,12 +41,15 @@ func describe(r *Record) *Description {
 	d := &Description{
 		Name: r.Name, Kind: r.Kind, URL: r.URL, Region: r.Region, Source: "connected", Key: "none", KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS,
 		Settings: r.Models, Models: []model.Info{}, CreatedAt: &r.CreatedAt, UpdatedAt: &r.UpdatedAt,
+		KeyCommand: r.KeyCommand, HeaderNames: r.HeaderNames, CAPEM: r.CAPEM,
 	}
 	switch {
 	case r.Key != nil:
 		d.Key = "sealed"
 	case r.KeyFile != "":
 		d.Key = "file"
+	case r.KeyCommand != "":
+		d.Key = "command"
 	}
 	if r.CreatedAt.IsZero() {
 		d.Source, d.CreatedAt, d.UpdatedAt = "settings", nil, nil

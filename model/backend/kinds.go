@@ -3,7 +3,6 @@ package backend
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/anthropic"
@@ -63,7 +62,7 @@ func openAI(o transport.Options, r *Record) (model.Provider, error) {
 }
 
 func anthropicMessages(o transport.Options, r *Record) (model.Provider, error) {
-	return anthropic.New(anthropic.Options{Options: o, Models: r.models()})
+	return anthropic.New(anthropic.Options{Options: o, Models: r.models(), AccessTokens: r.KeyCommand != ""})
 }
 
 func converse(o transport.Options, r *Record) (model.Provider, error) {
@@ -83,10 +82,4 @@ func (r *Record) models() []model.Info {
 		list = append(list, m)
 	}
 	return list
-}
-
-// provider returns a provider for the backend. It calls nobody.
-func (r *Record) provider(key transport.Key) (model.Provider, error) {
-	o := transport.Options{Name: r.Name, BaseURL: r.URL, Key: key, IdleTimeout: time.Duration(r.IdleTimeoutMS) * time.Millisecond}
-	return kinds()[r.Kind].build(o, r)
 }

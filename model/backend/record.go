@@ -24,6 +24,13 @@ type Record struct {
 	// Key is the key, encrypted with the cluster's seal key. KeyFile is the path of a file with the key, on every node.
 	Key     []byte `json:"key_sealed,omitempty"`
 	KeyFile string `json:"key_file,omitempty"`
+	// KeyCommand is the name of a command that prints the key, as each node defines it.
+	KeyCommand string `json:"key_command,omitempty"`
+	// Headers are the extra headers, encrypted like the key. HeaderNames are their names.
+	Headers     []byte   `json:"headers_sealed,omitempty"`
+	HeaderNames []string `json:"header_names,omitempty"`
+	// CAPEM holds certificates of further authorities that are trusted for this backend.
+	CAPEM string `json:"ca_pem,omitempty"`
 	// IdleTimeoutMS is how long the server may be silent during a call; 0 means the provider's default.
 	IdleTimeoutMS int64 `json:"idle_timeout_ms,omitempty"`
 	// Models is what the operator says about models, by their names at the backend. It wins over what anybody else says.
@@ -56,11 +63,15 @@ type Request struct {
 	// URL is the server's base URL; "" means that of the service.
 	URL    string `json:"url"`
 	Region string `json:"region"`
-	// Key is the API key. If neither Key nor KeyFile is set, the stored key is kept, unless it would be sent to another server.
+	// Key is the API key. If none of Key, KeyFile and KeyCommand is set, the stored key is kept, unless it would be sent to another server.
 	Key           *string             `json:"key"`
 	KeyFile       string              `json:"key_file"`
+	KeyCommand    string              `json:"key_command"`
 	IdleTimeoutMS int64               `json:"idle_timeout_ms"`
 	Models        map[string]Settings `json:"model_settings"`
+	// Headers and CAPEM are kept like the key if they are nil, and removed if they are empty.
+	Headers map[string]string `json:"headers"`
+	CAPEM   *string           `json:"ca_pem"`
 }
 
 const (
@@ -113,6 +124,9 @@ func (r *Request) record(name string) (*Record, error) {
 	}
 	if err := rec.validAPIs(); err != nil {
 		return nil, err
+	}
+	if r.KeyCommand != "" && (r.Key != nil && *r.Key != "" || r.KeyFile != "") {
+		return nil, fault.Invalid("backend.key_command", "Give one of key, key_file and key_command.")
 	}
 	return rec, validSettings(r.Models)
 }

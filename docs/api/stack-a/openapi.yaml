@@ -7380,8 +7380,11 @@ components:
         url: {type: string}
         region: {type: string}
         source: {type: string, enum: [connected, settings], description: "`settings`: from the settings of this node, which alone has it."}
-        key: {type: string, enum: [sealed, file, none], description: "Where the key is: encrypted in the store, in a file on each node, or nowhere. The key itself is never shown."}
+        key: {type: string, enum: [sealed, file, command, none], description: "Where the key is: encrypted in the store, in a file on each node, printed by a command of each node, or nowhere. The key itself is never shown."}
         key_file: {type: string}
+        key_command: {type: string, description: The name of the command that prints the key.}
+        header_names: {type: array, items: {type: string}, description: The names of the extra headers. Their values are never shown.}
+        ca_pem: {type: string, description: The certificates of the backend's private CA.}
         idle_timeout_ms: {type: integer, format: int64, minimum: 1}
         model_settings: {type: object, additionalProperties: {$ref: "#/components/schemas/ModelSettings"}}
         models: {type: array, items: {$ref: "#/components/schemas/BackendModel"}}
@@ -7418,6 +7421,13 @@ components:
             region: {type: string}
             key: {type: string, nullable: true, description: "Is encrypted and never shown. Left out: the key before it, if the server is the same; an empty text removes it."}
             key_file: {type: string, description: "In the place of `key`: the absolute path of a file with the key, on every node."}
+            key_command: {type: string, description: "In the place of `key`: the name of a command in the nodes' `model-key-commands-file`, which also lists the URLs that may receive its key."}
+            headers:
+              type: object
+              maxProperties: 32
+              additionalProperties: {type: string}
+              description: "Sent with every request. The values are encrypted and never shown. Left out: the headers before it, if the server is the same; an empty object removes them."
+            ca_pem: {type: string, nullable: true, description: "Certificates of authorities that are trusted for this backend beside the node's. Left out: those before it, if the server is the same; an empty text removes them."}
             idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
             model_settings:
               type: object

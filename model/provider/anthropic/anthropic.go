@@ -31,6 +31,8 @@ type Options struct {
 	transport.Options
 	// Models says more about models than the server does, or something else. A model that the server doesn't list is added.
 	Models []model.Info
+	// AccessTokens means that the key may be an OAuth access token, which is sent as a bearer token.
+	AccessTokens bool
 }
 
 // Provider calls one server. It is safe for concurrent use.
@@ -54,7 +56,7 @@ func New(o Options) (*Provider, error) {
 	for _, end := range []string{"/", "/messages", "/v1"} { // people copy any of these
 		o.BaseURL = strings.TrimSuffix(o.BaseURL, end)
 	}
-	o.Explain, o.Authorize = explain, authorize
+	o.Explain, o.Authorize = explain, o.authorize
 	client, err := transport.New(o.Options)
 	if err != nil {
 		return nil, fmt.Errorf("anthropic: %w", err)
@@ -64,9 +66,12 @@ func New(o Options) (*Provider, error) {
 	return p, nil
 }
 
-func authorize(req *http.Request, _ []byte, key string) error {
+func (o *Options) authorize(req *http.Request, _ []byte, key string) error {
 	req.Header.Set("Anthropic-Version", version)
-	if key != "" {
+	switch {
+	case o.AccessTokens && (strings.HasPrefix(key, "sk-ant-oat") || strings.HasPrefix(key, "eyJ")): // Anthropic's, or a JWT
+		req.Header.Set("Authorization", "Bearer "+key)
+	case key != "":
 		req.Header.Set("X-Api-Key", key)
 	}
 	return nil

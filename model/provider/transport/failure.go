@@ -59,8 +59,7 @@ type Failure struct {
 // Error converts a failure into the error that the gateway expects, with its code, its scope and a message that names the backend.
 func (c *Client) Error(f Failure) error {
 	if f.Reason != "" {
-		key, _ := c.o.Key(false) // without a key, nothing can be quoted of it
-		f.Reason = clip(withoutKey(f.Reason, key))
+		f.Reason = clip(c.withoutSecrets(f.Reason))
 		f.Cause = fmt.Errorf("%w: %s", orUnknown(f.Cause), f.Reason)
 	}
 	name := c.o.Name
@@ -173,11 +172,6 @@ type Refusal struct {
 
 // Error implements error.
 func (r *Refusal) Error() string { return "status " + strconv.Itoa(r.Status) }
-
-// mayBeKey reports whether a refusal can be about the key; some vendors answer 400 or 403 to a bad one.
-func (r *Refusal) mayBeKey() bool {
-	return r.Status == http.StatusBadRequest || r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden
-}
 
 // Failure returns what the status alone says. Adapters refine it by the body.
 func (r *Refusal) Failure() Failure {

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -11,12 +12,21 @@ import (
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// Key returns a backend's key, "" if it needs none. It is called for every request, and with again once more if the server refuses the
-// key: what was cached must then be read anew. It is called concurrently.
-type Key func(again bool) (string, error)
+// Key returns a backend's key, "" if it needs none. It is called concurrently: for every request,
+// and once more with refused set if the server refuses the key.
+type Key func(ctx context.Context, refused *RefusedKey) (string, error)
+
+// RefusedKey is a key that a server has refused.
+type RefusedKey struct {
+	Key string
+	// Again means that the last renewal didn't help: the server has refused its result too.
+	Again bool
+}
 
 // FixedKey returns a Key that never changes.
-func FixedKey(key string) Key { return func(bool) (string, error) { return key, nil } }
+func FixedKey(key string) Key {
+	return func(context.Context, *RefusedKey) (string, error) { return key, nil }
+}
 
 // KeyFile returns a Key that is read from a file, and again when the file changes; the path "" means no key.
 func KeyFile(path string) Key {
@@ -24,29 +34,6 @@ func KeyFile(path string) Key {
 		return FixedKey("")
 	}
 	return (&keyFile{path: path}).read
-}
-
-// keyAge is the least age of a key that is read anew because a server refuses it. Otherwise each call to such a server would read it.
-const keyAge = 10 * time.Second
-
-// CachedKey returns a Key that read provides. It calls read for the first request, and again when a server refuses the key.
-func CachedKey(read func() (string, error)) Key {
-	var mu sync.Mutex
-	var key string
-	var at time.Time
-	return func(again bool) (string, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if key != "" && (!again || time.Since(at) < keyAge) {
-			return key, nil
-		}
-		fresh, err := read()
-		if err != nil {
-			return "", fmt.Errorf("key: %w", err)
-		}
-		key, at = fresh, time.Now()
-		return key, nil
-	}
 }
 
 type keyFile struct {
@@ -58,14 +45,14 @@ type keyFile struct {
 	mod  time.Time
 }
 
-func (f *keyFile) read(again bool) (string, error) {
+func (f *keyFile) read(_ context.Context, refused *RefusedKey) (string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	info, err := os.Stat(f.path)
 	if err != nil {
 		return "", fmt.Errorf("key file: %w", err)
 	}
-	if !again && f.key != "" && info.Size() == f.size && info.ModTime().Equal(f.mod) {
+	if refused == nil && f.key != "" && info.Size() == f.size && info.ModTime().Equal(f.mod) {
 		return f.key, nil
 	}
 	key, err := textfile.ReadKey(f.path)

@@ -3,6 +3,8 @@ package transport
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -29,8 +31,10 @@ type Options struct {
 	Key Key
 	// Authorize puts the key into a request whose body is complete; nil sends it as a bearer token.
 	Authorize func(req *http.Request, body []byte, key string) error
-	// Header is sent with every request.
+	// Header is sent with every request. Its values are treated as secrets: errors don't quote them.
 	Header http.Header
+	// RootCAs are the trusted certificate authorities; nil means those of the system.
+	RootCAs *x509.CertPool
 	// IdleTimeout is how long the server may be silent, before its answer and within it; 0 means DefaultIdleTimeout.
 	IdleTimeout time.Duration
 	// Explain says what a refusal means; nil judges by the status alone (Refusal.Failure).
@@ -61,6 +65,7 @@ type Client struct {
 	o    Options
 	base *url.URL
 	http *http.Client
+	sent sentKeys
 }
 
 // New returns a Client. It doesn't call the server.
@@ -84,6 +89,7 @@ func New(o Options) (*Client, error) {
 		o.Transport = &http.Transport{
 			Proxy:                  http.ProxyFromEnvironment,
 			DialContext:            (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
+			TLSClientConfig:        &tls.Config{RootCAs: o.RootCAs, MinVersion: tls.VersionTLS12},
 			TLSHandshakeTimeout:    10 * time.Second,
 			MaxResponseHeaderBytes: 256 << 10,
 			MaxIdleConnsPerHost:    64,
@@ -146,22 +152,31 @@ func (c *Client) Do(ctx context.Context, r Request) (*Response, error) {
 	if r.Patience <= 0 {
 		r.Patience = c.o.IdleTimeout
 	}
-	key, err := c.o.Key(false)
-	for again := false; ; again = true {
-		if err != nil {
-			return nil, c.Error(Failure{Kind: KeyUnreadable, Cause: err})
-		}
-		resp, refusal, failure := c.once(ctx, r, body, key)
+	key, err := c.o.Key(ctx, nil)
+	if err != nil && ctx.Err() != nil {
+		return nil, ctx.Err()
+	} else if err != nil {
+		return nil, c.Error(Failure{Kind: KeyUnreadable, Cause: err})
+	}
+	for renewed := false; ; renewed = true {
+		c.sent.add(key)
+		resp, refusal, err := c.once(ctx, r, body, key)
 		if refusal == nil {
-			return resp, failure
-		}
-		if !again && refusal.mayBeKey() {
-			if next, err := c.o.Key(true); err == nil && next != key {
-				key = next
-				continue
+			if err == nil {
+				c.sent.setRejected("")
 			}
+			return resp, err
 		}
 		f := c.o.Explain(refusal)
+		if f.Kind == KeyRefused || refusal.Status == http.StatusUnauthorized {
+			if !renewed {
+				if next, err := c.o.Key(ctx, c.sent.refused(key)); err == nil && next != key {
+					key = next
+					continue
+				}
+			}
+			c.sent.setRejected(key)
+		}
 		if f.Cause == nil {
 			f.Cause = refusal
 		}

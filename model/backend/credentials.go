@@ -1,0 +1,106 @@
+package backend
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/transport"
+)
+
+// maxCA limits the size of a backend's CA certificates, in bytes.
+const maxCA = 64 << 10
+
+// provider returns a provider for a backend. It calls nobody. If this node can't get the backend's
+// credentials, every call of the provider fails with the reason, and nothing is sent.
+func (b *Backends) provider(r *Record) (model.Provider, error) {
+	o := transport.Options{
+		Name: r.Name, BaseURL: r.URL, RootCAs: b.roots(r),
+		IdleTimeout: time.Duration(r.IdleTimeoutMS) * time.Millisecond,
+	}
+	var err error
+	if o.Key, err = b.key(r); err == nil {
+		o.Header, err = b.openHeaders(r)
+	}
+	if err != nil {
+		o.Key = func(context.Context, *transport.RefusedKey) (string, error) { return "", err }
+	}
+	return kinds()[r.Kind].build(o, r)
+}
+
+// key returns the source of a backend's key.
+func (b *Backends) key(r *Record) (transport.Key, error) {
+	switch own := b.o.Keys[r.Name]; {
+	case own != nil && r.CreatedAt.IsZero(): // it is one of Own
+		return own, nil
+	case r.KeyCommand != "":
+		return b.commandKey(r)
+	case r.Key == nil:
+		return transport.KeyFile(r.KeyFile), nil
+	}
+	plain, err := b.unseal(sealed(r.Name), r.Key)
+	return transport.FixedKey(string(plain)), err
+}
+
+func (r *Record) hasKey() bool { return r.Key != nil || r.KeyFile != "" || r.KeyCommand != "" }
+
+// sealed is the purpose for which a backend's key is encrypted.
+func sealed(name string) string { return "the key of the model backend " + name }
+
+func (b *Backends) unseal(purpose string, value []byte) ([]byte, error) {
+	if b.o.Seal == nil {
+		return nil, fault.New(fault.Unavailable, "This node has no seal key, so it can't open %s: give it --seal-key-file.", purpose)
+	}
+	return b.o.Seal.Open(purpose, value)
+}
+
+func errNoSealKey(what string) error {
+	return fault.New(fault.Unavailable, "This node has no seal key, so it can't store %s: ask another node, or give this one --seal-key-file.", what).
+		With("service", "seal")
+}
+
+// giveCA puts the CA certificates of a request into the record. If the request has none, those of
+// the previous record are kept for the same server.
+func giveCA(rec *Record, r *Request, old *Record) error {
+	const field = "backend.ca_pem"
+	switch {
+	case r.CAPEM == nil && old != nil && sameServer(old.URL, rec.URL):
+		rec.CAPEM = old.CAPEM
+		return nil
+	case r.CAPEM == nil || *r.CAPEM == "":
+		return nil
+	case len(*r.CAPEM) > maxCA:
+		return fault.Invalid(field, "ca_pem has at most %d bytes.", maxCA)
+	}
+	for block, rest := pem.Decode([]byte(*r.CAPEM)); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
+			return fault.Invalid(field, "ca_pem must hold only valid certificates, and no private key.")
+		}
+		rec.CAPEM += string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
+	}
+	if rec.CAPEM == "" {
+		return fault.Invalid(field, "ca_pem holds no certificate in PEM form, which begins with -----BEGIN CERTIFICATE-----.")
+	}
+	return nil
+}
+
+// roots returns the authorities that are trusted for a backend: its own and the node's.
+func (b *Backends) roots(r *Record) *x509.CertPool {
+	if r.CAPEM == "" {
+		return b.o.RootCAs
+	}
+	pool := x509.NewCertPool()
+	if b.o.RootCAs != nil {
+		pool = b.o.RootCAs.Clone()
+	} else if system, err := x509.SystemCertPool(); err == nil {
+		pool = system
+	}
+	pool.AppendCertsFromPEM([]byte(r.CAPEM))
+	return pool
+}
+
+// hasOptions reports whether the record has fields that need feature.BackendOptions.
+func (r *Record) hasOptions() bool { return r.KeyCommand != "" || r.Headers != nil || r.CAPEM != "" }
