@@ -43,7 +43,7 @@ var detectors = [...]struct {
 	// ordinary says whether a match is something else of the same form; nil if there is nothing like it.
 	ordinary func(w *window, i, n int) judgement
 }{
-	{kSecret, Secret, (*window).secret, nil},
+	{kSecret, Secret, (*window).secret, (*window).ordinarySecret},
 	{kEmail, Email, (*window).email, (*window).ordinaryEmail},
 	{kIBAN, IBAN, (*window).iban, nil},
 	{kCard, Card, (*window).card, (*window).ordinaryCard},

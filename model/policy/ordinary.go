@@ -286,7 +286,7 @@ func (w *window) ordinaryPhone(i, n int) judgement {
 	if len(text) > 2 && !is(text[2], cDigit) {
 		return w.surrounded(i, end, 2)
 	}
-	return personal
+	return w.quantity(i, end, words)
 }
 
 // decimal reports whether s is a signed decimal number, such as a coordinate. A phone number that is written with one point has more

@@ -1,0 +1,130 @@
+package policy
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file tells quantities from phone numbers, and identifiers from keys. Both are common in
+// source code and logs.
+
+// identifier matches two or more words, joined by hyphens, underscores or capital letters. The
+// random part of a key has long runs, or mixes digits and letters.
+var identifier = regexp.MustCompile(
+	`^[-_]*[A-Za-z][a-z]{0,14}\d{0,2}([-_]+([A-Za-z][a-z]{0,14}\d{0,2}|\d{1,2})|[A-Z][a-z]{2,14})+([-_]+\d{1,4})?[-_]*$`)
+
+// ordinarySecret: a name that begins like a key, such as the CSS class sk-estimator-doc-link.
+func (w *window) ordinarySecret(i, n int) judgement {
+	const longest = 96
+	for _, s := range shapesBy[w.buf[i]] {
+		body, ok := strings.CutPrefix(w.buf[i:i+n], s.prefix)
+		switch {
+		case !ok || s.plain || s.exact || n > longest:
+		case i+n == len(w.buf) && !w.final:
+			return unsure
+		default:
+			return judge(identifier.MatchString(body))
+		}
+	}
+	return personal
+}
+
+// phoneNames are words that announce a phone number somewhere before it.
+var phoneNames = []string{
+	"appeler", "appelez", "call", "called", "caller", "cell", "contact", "dial", "fax", "handy", "hotline", "mobil",
+	"mobile", "msisdn", "number", "phone", "phones", "reach", "ring", "rufnummer", "sms", "tel", "telefon", "telefono",
+	"telephone", "teléfono", "téléphone", "text", "whatsapp",
+}
+
+// sizeNames are words that announce a list of sizes.
+var sizeNames = []string{
+	"batch", "channels", "cols", "columns", "counts", "dim", "dimensions", "dims", "features", "heights", "hidden", "layer",
+	"layers", "lengths", "resolution", "rows", "shape", "sizes", "stride", "strides", "units", "viewbox", "widths",
+}
+
+// units are words that follow a quantity.
+var units = []string{
+	"additions", "bits", "bytes", "characters", "chars", "cycles", "deletions", "entries", "eur", "files", "gb",
+	"insertions", "items", "kb", "lines", "mb", "ms", "ns", "parameters", "params", "pixels", "points", "px", "records",
+	"requests", "rows", "samples", "seconds", "tokens", "usd", "words",
+}
+
+// shortNumbers are the calling codes of places whose numbers have fewer than ten digits with it.
+var shortNumbers = []string{
+	"247", "290", "298", "299", "352", "376", "500", "508", "597", "672", "676", "677", "678", "681", "682", "683", "685",
+	"686", "687", "688", "690",
+}
+
+// quantity reports whether what has the form of a phone number between i and end is a signed number
+// or a list of sizes. names are the words that directly precede it.
+func (w *window) quantity(i, end int, names []string) judgement {
+	text := w.buf[i:end]
+	groups := strings.Split(text, " ")
+	signed := text[0] == '+'
+	// Quantities have no leading zeros.
+	listed := len(text) == len("768 512 4096") && len(groups) == 3 && text[0] != '(' && text[0] != '0' &&
+		!strings.Contains(text, " 0")
+	switch {
+	case !signed && !listed, w.announcesPhone(i):
+		return personal
+	case signed && tooShort(text[1:]), !signed && (anyOf(names, sizeNames) || round(groups)):
+		return ordinary
+	}
+	next, decided := w.wordAfter(end)
+	if !decided {
+		return unsure
+	}
+	inRow := !signed && i >= 2 && w.edge != i-1 && w.buf[i-1] == ' ' && is(w.buf[i-2], cDigit) &&
+		next != "" && is(next[0], cDigit)
+	return judge(inRow || slices.Contains(units, strings.ToLower(next)))
+}
+
+// announcesPhone reports whether one of phoneNames stands shortly before i.
+func (w *window) announcesPhone(i int) bool {
+	from := max(0, i-lookBehind)
+	before := w.buf[from:i]
+	if from == 0 && i < lookBehind {
+		before = w.label + " " + before
+	}
+	for word := range strings.FieldsFuncSeq(before, func(r rune) bool { return r < 0x80 && !alnum(byte(r)) }) {
+		if anyOf(nameParts(word), phoneNames) {
+			return true
+		}
+	}
+	return false
+}
+
+// tooShort reports whether digits are ungrouped, and too few for a number with their calling code.
+func tooShort(digits string) bool {
+	switch {
+	case strings.Trim(digits, "0123456789") != "":
+		return false
+	case digits[0] == '1' || digits[0] == '7':
+		return len(digits) < 11
+	}
+	return len(digits) < 10 && !slices.Contains(shortNumbers, digits[:3])
+}
+
+// round reports whether all numbers are multiples of 8 or of 50, as sizes are.
+func round(numbers []string) bool {
+	return !slices.ContainsFunc(numbers, func(s string) bool {
+		n, err := strconv.Atoi(s)
+		return err != nil || n%8 != 0 && n%50 != 0
+	})
+}
+
+// wordAfter returns the beginning of the word that follows a space at i, or "".
+func (w *window) wordAfter(i int) (word string, decided bool) {
+	const longest = 16
+	if i < len(w.buf) && w.buf[i] != ' ' {
+		return "", true
+	}
+	from := min(i+1, len(w.buf))
+	end := from
+	for end < len(w.buf) && end-from < longest && alnum(w.buf[end]) {
+		end++
+	}
+	return w.buf[from:end], end < len(w.buf) || w.final
+}
