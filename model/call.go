@@ -213,6 +213,7 @@ func (c *chatCall) finish(t *try, m candidate, sink func(Delta) error, result *C
 	c.charge(result, m.Info, c.usage(m, t.resp))
 	message, outcome, err := c.rules.Answer(t.resp.Message)
 	c.g.o.Observer.Governed(outcome)
+	c.logMarkedCall(outcome)
 	result.PolicyOutcome = merge(result.PolicyOutcome, outcome)
 	if err != nil {
 		return err

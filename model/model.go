@@ -22,6 +22,8 @@ type Message struct {
 	Vendor *VendorState `json:"vendor_state,omitempty"`
 	// Files are what the message has beside its text. Models get them before the text.
 	Files []File `json:"files,omitempty"`
+	// Restored lists the values that policy has restored in Content.
+	Restored []Restored `json:"-"`
 }
 
 // VendorState is what the vendor of an assistant message wants back, unchanged, when the conversation continues: its own ids of tool
@@ -38,6 +40,8 @@ type ToolCall struct {
 	ToolID    string          `json:"tool_id,omitempty"` // "" if the model named a tool that was not offered
 	Name      string          `json:"name"`              // as models see it
 	Arguments json.RawMessage `json:"arguments"`         // a JSON object
+	// Restored lists the values that policy has restored in Arguments.
+	Restored []Restored `json:"-"`
 }
 
 // Tool is a tool offered to a model.

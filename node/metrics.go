@@ -38,6 +38,7 @@ type metrics struct {
 	routes      *prometheus.CounterVec
 	blocks      prometheus.Counter
 	redactions  prometheus.Counter
+	markedCalls prometheus.Counter
 	requests    *prometheus.CounterVec
 	requestTime *prometheus.HistogramVec
 	refusals    *prometheus.CounterVec
@@ -73,6 +74,7 @@ func newMetrics(build Build) *metrics {
 	m.routes = m.counter("model_routes_total", "route_distribution", "Calls by the backend and model that were asked.", "backend", "model")
 	m.blocks = m.counter("policy_blocks_total", "", "Inputs and answers of models that policy has blocked.").WithLabelValues()
 	m.redactions = m.counter("policy_redactions_total", "", "Places that policy has redacted in inputs and answers of models.").WithLabelValues()
+	m.markedCalls = m.counter("policy_marked_tool_calls_total", "", "Answers with a tool call that contains a redaction mark instead of a value.").WithLabelValues()
 	m.requests = m.counter("http_requests_total", "http_request_count", "Requests, by route template and class of status.", "method", "route", "class")
 	m.requestTime = m.duration("http_request_duration_seconds", "http_request_latency_ms", "Duration of a request; of an event stream, until it began.", "route")
 	m.refusals = m.counter("auth_failures_total", "auth_failure_count", "Requests refused as unauthorized or forbidden.", "code")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -43,6 +44,9 @@ func (m *metrics) count(p model.Provider) model.Provider {
 func (m *metrics) Governed(o model.PolicyOutcome) {
 	if o.Decision == model.Blocked {
 		m.blocks.Inc()
+	}
+	if slices.Contains(o.Reasons, model.ReasonMarkedCall) {
+		m.markedCalls.Inc()
 	}
 	m.redactions.Add(float64(len(o.Redactions)))
 }

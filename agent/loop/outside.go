@@ -108,7 +108,7 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 		}
 	case agentID != "":
 		open.Needs, open.Child = run.NeedsRun, &run.Child{RunID: s.plan.Source.ID(id.Run), AgentID: agentID, Text: tool.AgentInput(c.Arguments)}
-		open.Child.Options = s.plan.childOptions(t)
+		open.Child.Options, open.Child.Restored = s.plan.childOptions(t), c.Restored
 	default: // approved, and this worker makes the call
 		return nil, nil
 	}

@@ -241,15 +241,18 @@ func (s *State) output(m *model.Message, cut bool) (*payload.ModelOutput, bool) 
 		if w.Arguments, w.Unfit = arguments(wanted.Arguments, room); w.Unfit == notJSON && cut {
 			w.Unfit = cutOff
 		}
+		room -= listRestored(&w, wanted.Restored, room-len(w.Arguments))
 		room -= len(w.Arguments)
 		out.ToolCalls = append(out.ToolCalls, w)
 	}
+	out.Message.Restored = payload.Fit(m.Restored, room)
 	return out, truncated
 }
 
 // Why a tool call isn't made. The model reads it and can try again.
 const (
 	notJSON = "The arguments are not JSON."
+	tooLong = "The arguments are longer than a run's journal takes."
 	cutOff  = "The answer reached its output limit in the middle of the arguments. Make the call again with less, or in several calls."
 )
 
@@ -260,7 +263,7 @@ func arguments(raw json.RawMessage, room int) (json.RawMessage, string) {
 	case len(raw) == 0:
 		return json.RawMessage("{}"), ""
 	case len(raw) > room:
-		return json.RawMessage("{}"), "The arguments are longer than a run's journal takes."
+		return json.RawMessage("{}"), tooLong
 	case !json.Valid(raw):
 		return json.RawMessage("{}"), notJSON
 	}

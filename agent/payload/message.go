@@ -4,9 +4,9 @@ import "github.com/nexixai/agentos/model"
 
 // ForModel returns an answer as the models get it that the conversation goes on with.
 func (o *ModelOutput) ForModel() model.Message {
-	m := model.Message{Role: "assistant", Content: string(o.Message.Content)}
+	m := model.Message{Role: "assistant", Content: string(o.Message.Content), Restored: o.Message.Restored}
 	for _, c := range o.ToolCalls {
-		m.ToolCalls = append(m.ToolCalls, model.ToolCall{ID: c.CallID, ToolID: c.ToolID, Name: string(c.Name), Arguments: c.Arguments})
+		m.ToolCalls = append(m.ToolCalls, model.ToolCall{ID: c.CallID, ToolID: c.ToolID, Name: string(c.Name), Arguments: c.Arguments, Restored: c.Restored})
 	}
 	return m
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -20,6 +21,8 @@ type Child struct {
 	RunID   string `json:"run_id"`
 	AgentID string `json:"agent_id,omitempty"`
 	Text    string `json:"-"`
+	// Restored lists the values in Text that the parent's model knows only as placeholders.
+	Restored []model.Restored `json:"-"`
 	// Options are those of the call's tool.
 	Options ChildOptions `json:"-"`
 	// Together is how many calls of agents in the same answer may be open at a time.
@@ -63,6 +66,12 @@ func (s *Service) PrepareChild(ctx context.Context, by *Assignment, spanID strin
 	if err == nil {
 		args.RunID, args.Continues, args.Together = c.RunID, req.Conversation != nil, c.Together
 		err = s.placeChild(ctx, args, &auth, &req, &meta)
+	}
+	if err == nil {
+		var text string
+		if text, err = s.concealedInput(ctx, args, c); err == nil && text != c.Text {
+			return s.prepareConcealed(ctx, by, spanID, c, text)
+		}
 	}
 	switch {
 	case err == nil:

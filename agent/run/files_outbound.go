@@ -69,7 +69,7 @@ func (f *Forwarding) takesFiles() bool {
 
 // input returns what the executor gets as the run's input, after the messages in history.
 func (f *Forward) input(r storage.Reader, history []model.Message) (Input, error) {
-	own := &f.Request.Input
+	own, history := &f.Request.Input, f.outboundHistory(history)
 	if !f.takesFiles() || !slices.ContainsFunc(history, func(m model.Message) bool { return len(m.Files) > 0 }) {
 		return own.After(history), nil
 	}

@@ -50,6 +50,8 @@ type Ruleset struct {
 	Allow []Exception `json:"allow,omitempty"`
 	// ReportOnly means that nothing is changed or blocked; the reasons of an outcome say what would have been.
 	ReportOnly bool `json:"report_only,omitempty"`
+	// Reversible means that models get placeholders, which are restored in answers and tool calls.
+	Reversible bool `json:"reversible,omitempty"`
 	// Files is allow or refuse: whether models may get images and PDFs, which no rule can read. Without it, they are refused if there are deny
 	// rules.
 	Files  string `json:"files,omitempty"`
@@ -57,7 +59,7 @@ type Ruleset struct {
 		MaxInputTokens  int64 `json:"max_input_tokens,omitempty"`
 		MaxOutputTokens int64 `json:"max_output_tokens,omitempty"`
 	} `json:"limits,omitzero"`
-	// The times are nil for the built-in ruleset that every tenant has.
+	// The times are nil for the built-in rulesets that every tenant has.
 	CreatedAt *time.Time `json:"created_at,omitempty"`
 	UpdatedAt *time.Time `json:"updated_at,omitempty"`
 }

@@ -27,7 +27,7 @@ func clientPolicy(t *testing.T, admin, platform *client.Client) {
 		}
 		ids += v.ID + " "
 	}
-	if ids != "pol_default pol_mine " && ids != "pol_mine " {
+	if ids != "pol_default pol_mine pol_reversible " {
 		t.Errorf("rulesets %s", ids)
 	}
 	if err := admin.DeleteRuleset(ctx, "pol_mine"); err != nil {

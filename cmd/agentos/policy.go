@@ -29,7 +29,7 @@ func (a *app) policyCommand() *cobra.Command {
 		rulesets.put(a, &cobra.Command{
 			Use: "put RULESET --file FILE", Short: "Create or replace a ruleset",
 			Long: `Create or replace a ruleset, from a JSON or YAML file with its members (redact, custom, deny,
-allow, report_only, limits), bare or under "ruleset", as "policy get --output json"
+allow, reversible, report_only, limits), bare or under "ruleset", as "policy get --output json"
 prints it. A member that rulesets don't have is refused.`,
 			Example: `  agentos policy put pol_mine --file policy.yaml
   echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos policy put pol_mine --file -`,
@@ -52,6 +52,8 @@ func rulesetRows(t *table, v *client.Ruleset) {
 	}
 	if v.ReportOnly {
 		t.row("mode", "only reports")
+	} else if v.Reversible {
+		t.row("mode", "reversible")
 	}
 	t.row("updated", v.UpdatedAt)
 }

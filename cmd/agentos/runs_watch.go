@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -242,7 +243,8 @@ type payload struct {
 		Output int64 `json:"output_tokens"`
 	} `json:"usage"`
 	Policy struct {
-		Decision string `json:"decision"`
+		Decision string   `json:"decision"`
+		Reasons  []string `json:"reasons"`
 	} `json:"policy_outcome"`
 	Route struct {
 		Backend string `json:"backend"`
@@ -307,6 +309,9 @@ func detail(kind string, raw json.RawMessage) string {
 		text += fmt.Sprintf(" in %d ms, %d+%d tokens", p.LatencyMS, p.Usage.Input, p.Usage.Output)
 		if p.Policy.Decision != "" {
 			text += ", policy " + p.Policy.Decision
+		}
+		if slices.Contains(p.Policy.Reasons, "tool_call_redacted") {
+			text += "; a tool call contains a redaction mark instead of a value"
 		}
 	case "run.completed":
 		text = p.Status

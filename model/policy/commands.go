@@ -3,6 +3,7 @@ package policy
 import (
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -15,7 +16,7 @@ const MaxRulesets = 100
 type Stored struct {
 	TenantID string `json:"tenant_id"`
 	Ruleset
-	// CreatedAt and UpdatedAt are zero for DefaultID, which is built in.
+	// CreatedAt and UpdatedAt are zero for the built-in rulesets.
 	CreatedAt time.Time `json:"created_at,omitzero"`
 	UpdatedAt time.Time `json:"updated_at,omitzero"`
 }
@@ -25,6 +26,8 @@ type Commands struct {
 	table  tenancy.Table[Stored]
 	put    storage.Call[putArgs, putDone]
 	remove storage.Call[removeArgs, struct{}]
+
+	createKey storage.Call[createKeyArgs, []byte]
 }
 
 // Define registers the commands with reg.
@@ -35,12 +38,19 @@ func Define(reg *storage.Registry) *Commands {
 		Dates: func(s *Stored) (created, updated *time.Time) { return &s.CreatedAt, &s.UpdatedAt },
 	}}
 	c.put = storage.Define(reg, "policy.put", func(tx storage.Tx, a putArgs) (putDone, error) {
+		if a.Ruleset.Reversible {
+			if err := feature.ReversibleRedaction.Require(tx); err != nil {
+				return putDone{}, err
+			}
+		}
 		s := Stored{TenantID: a.TenantID, Ruleset: a.Ruleset}
 		created, err := c.table.Put(tx, a.By, &s, nil)
 		return putDone{Stored: s, Created: created}, err
 	})
 	c.remove = storage.Define(reg, "policy.delete", c.evalRemove)
 	c.table.Declare(reg, "ruleset", tenancy.ExportJSON(tenancy.Whole[Stored]))
+	c.createKey = storage.Define(reg, "policy.create_key", evalCreateKey)
+	tenancy.Secret.Declare(reg, placeholderKey("{tenant}"))
 	return c
 }
 
@@ -61,6 +71,9 @@ type removeArgs struct {
 
 func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 	if err := c.table.Delete(tx, a.By, a.ID); err != nil {
+		if a.ID == ReversibleID && fault.Is(err, fault.NotFound) {
+			err = fault.New(fault.Conflict, "%s is built in and can't be deleted.", a.ID).With("field", "policy_id")
+		}
 		return none, err
 	}
 	t, err := tenancy.GetTenant(tx, a.TenantID)

@@ -7,5 +7,10 @@
 // same positions, so the output of a stream equals that of the complete text, however it was split. A detector with
 // potentially long matches decides by a prefix of limited length, and the rest of the match is dropped as it arrives.
 //
-// It imports model, tenancy, storage and internal/….
+// A reversible ruleset replaces each value by a placeholder that is a keyed hash of it. Every request carries its whole
+// history with the real values, so the table from placeholders to values is rebuilt for each call and never stored. That
+// makes placeholders the same on every member and after any trimming, and confines restoring to the values of one request.
+// Numbered placeholders would change when history is trimmed; encrypted ones could be restored in any conversation.
+//
+// It imports model, feature, tenancy, storage and internal/….
 package policy

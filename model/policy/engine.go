@@ -9,14 +9,18 @@ import (
 
 // Options configures an Engine.
 type Options struct {
-	// Lookup returns a tenant's own ruleset, compiled and shared; nil means that tenants have none. It is called for every id
+	// Lookup returns one of a tenant's rulesets, compiled and shared; nil means that there are none. It is called for every id
 	// except DefaultID, which is the same for all tenants.
 	Lookup func(ctx context.Context, tenantID, policyID string) (*Rules, bool, error)
+	// Key returns the secret key of a tenant's placeholders, which is the same on every member. It is
+	// required if Lookup returns reversible rulesets.
+	Key func(ctx context.Context, tenantID string) ([]byte, error)
 }
 
 // Engine returns the rules that apply to a caller. It implements model.Policy.
 type Engine struct {
 	lookup func(ctx context.Context, tenantID, policyID string) (*Rules, bool, error)
+	key    func(ctx context.Context, tenantID string) ([]byte, error)
 	base   *Rules
 }
 
@@ -24,20 +28,23 @@ var _ model.Policy = (*Engine)(nil)
 
 // New returns an Engine.
 func New(o Options) *Engine {
-	base, err := Compile(Default())
-	if err != nil {
-		panic("policy: the default ruleset doesn't compile: " + err.Error())
-	}
-	return &Engine{lookup: o.Lookup, base: base}
+	return &Engine{lookup: o.Lookup, key: o.Key, base: mustCompile(Default())}
 }
 
-// Rules implements model.Policy.
+// Rules implements model.Policy. The rules of a reversible ruleset are new for each call.
 func (e *Engine) Rules(ctx context.Context, tenantID, policyID string) (model.Rules, error) {
 	rules, err := e.Compiled(ctx, tenantID, policyID)
 	if err != nil {
 		return nil, err
 	}
-	return rules, nil
+	if !rules.reversible {
+		return rules, nil
+	}
+	key, err := e.key(ctx, tenantID)
+	if err != nil {
+		return nil, err
+	}
+	return &reversible{Rules: rules, vault: newVault(key)}, nil
 }
 
 // Compiled returns one of a tenant's rulesets, or fault.NotFound. "" names the default one.

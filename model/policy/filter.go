@@ -17,13 +17,17 @@ type filter struct {
 	// thoughts scans what the model thinks before it answers.
 	thoughts scanner
 	calls    []model.ToolCall
+	// answer applies the rules to the tool calls.
+	answer func(model.Message) (model.Message, model.PolicyOutcome, error)
 }
 
 var _ model.Filter = (*filter)(nil)
 
 // Stream implements model.Rules.
-func (r *Rules) Stream() model.Filter {
-	f := &filter{rules: r}
+func (r *Rules) Stream() model.Filter { return r.filter(r.Answer) }
+
+func (r *Rules) filter(answer func(model.Message) (model.Message, model.PolicyOutcome, error)) *filter {
+	f := &filter{rules: r, answer: answer}
 	f.scan.rules, f.scan.kinds, f.scan.path = &r.out, r.out.kinds, "output.message.content"
 	f.thoughts.rules, f.thoughts.kinds, f.thoughts.path = &r.out, r.out.kinds, "output.message.reasoning_content"
 	return f
@@ -80,7 +84,7 @@ func (f *filter) Close(whole bool, emit func(model.Delta) error) error {
 	if !whole {
 		return nil
 	}
-	m, _, err := f.rules.Answer(model.Message{Role: "assistant", ToolCalls: f.calls})
+	m, _, err := f.answer(model.Message{Role: "assistant", ToolCalls: f.calls})
 	if err != nil {
 		return err
 	}

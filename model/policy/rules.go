@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +19,8 @@ type Rules struct {
 	noFiles bool
 	// reportOnly: the outcome says what would have been done, and nothing is.
 	reportOnly bool
+	// reversible: Engine.Rules wraps the rules for each call. Their own methods write marks.
+	reversible bool
 }
 
 var (
@@ -63,26 +66,31 @@ type pass struct {
 	denied     []string
 	label      string // name of the JSON member whose value is being looked at
 	value      bool   // that value is a number
+	vault      *vault // set if values are replaced by placeholders instead of marks
 }
 
 // text returns s with all redactions applied.
 func (p *pass) text(s string, path func() string) string {
-	kinds := p.rules.kinds & possible(s)
-	if kinds == 0 && len(p.rules.custom) == 0 {
-		return s
+	scan := scanner{rules: p.rules, kinds: p.rules.kinds & possible(s), label: p.label, value: p.value, buf: s}
+	// A placeholder gets no quotes in place of a JSON number, so that restoring it gives the same text.
+	scan.json.begun = p.vault != nil
+	if scan.kinds != 0 || len(p.rules.custom) > 0 {
+		scan.decide(true)
 	}
-	scan := scanner{rules: p.rules, kinds: kinds, label: p.label, value: p.value, buf: s}
-	scan.decide(true)
 	p.denied = append(p.denied, scan.denied...)
-	if len(scan.redactions) == 0 {
+	changed, found := scan.take(), scan.redactions
+	if p.vault != nil {
+		changed, found = p.vault.conceal(s, found)
+	}
+	if len(found) == 0 {
 		return s
 	}
 	at := path()
-	for i := range scan.redactions {
-		scan.redactions[i].Path = at
+	for i := range found {
+		found[i].Path = at
 	}
-	p.redactions = append(p.redactions, scan.redactions...)
-	return scan.take()
+	p.redactions = append(p.redactions, found...)
+	return changed
 }
 
 func (p *pass) outcome(policyID string) (model.PolicyOutcome, error) {
@@ -134,7 +142,10 @@ func appendNew(list []string, s string) []string {
 
 // Texts implements model.Rules.
 func (r *Rules) Texts(texts []string, path string) ([]string, model.PolicyOutcome, error) {
-	p := pass{rules: &r.in}
+	return r.texts(&pass{rules: &r.in}, texts, path)
+}
+
+func (r *Rules) texts(p *pass, texts []string, path string) ([]string, model.PolicyOutcome, error) {
 	changed := texts
 	for i, text := range texts {
 		got := p.text(text, func() string {
@@ -159,8 +170,30 @@ func (r *Rules) Texts(texts []string, path string) ([]string, model.PolicyOutcom
 
 // Request implements model.Rules.
 func (r *Rules) Request(req *model.ChatRequest) (*model.ChatRequest, model.PolicyOutcome, error) {
-	p := pass{rules: &r.in}
+	return r.request(&pass{rules: &r.in}, req)
+}
+
+func (r *Rules) request(p *pass, req *model.ChatRequest) (*model.ChatRequest, model.PolicyOutcome, error) {
 	out := *req
+	if p.vault == nil {
+		p.messages(req, &out)
+		p.settings(req, &out)
+	} else { // in the order of a prompt, so that no part depends on the values in a later one
+		p.settings(req, &out)
+		p.messages(req, &out)
+	}
+	o, err := p.outcome(r.id)
+	if r.reportOnly {
+		return req, report(o), nil
+	}
+	if len(p.redactions) == 0 {
+		return req, o, err
+	}
+	return &out, o, err
+}
+
+// messages redacts the messages of req in out, which is a shallow copy of it.
+func (p *pass) messages(req, out *model.ChatRequest) {
 	owned := false // out.Messages is a copy
 	for i := range req.Messages {
 		before := len(p.redactions)
@@ -173,6 +206,10 @@ func (r *Rules) Request(req *model.ChatRequest) (*model.ChatRequest, model.Polic
 		}
 		out.Messages[i] = m
 	}
+}
+
+// settings is like messages, for the tools, the stop sequences and the response format.
+func (p *pass) settings(req, out *model.ChatRequest) {
 	if len(req.Tools) > 0 {
 		out.Tools = p.tools(req.Tools)
 		for i := range req.Tools {
@@ -188,18 +225,14 @@ func (r *Rules) Request(req *model.ChatRequest) (*model.ChatRequest, model.Polic
 		}
 	}
 	out.ResponseFormat = p.json(req.ResponseFormat, func() string { return "response_format" })
-	o, err := p.outcome(r.id)
-	if r.reportOnly {
-		return req, report(o), nil
-	}
-	if len(p.redactions) == 0 {
-		return req, o, err
-	}
-	return &out, o, err
 }
 
 // message returns m with all redactions applied. It copies the tool calls instead of modifying them in place.
 func (p *pass) message(m model.Message, path func() string) model.Message {
+	if p.vault != nil {
+		p.recall(m.Restored)
+		m.Restored = nil
+	}
 	text := p.text
 	if m.Role == "tool" {
 		text = p.data
@@ -222,6 +255,10 @@ func (p *pass) message(m model.Message, path func() string) model.Message {
 	owned := false
 	for i, call := range m.ToolCalls {
 		before := len(p.redactions)
+		if p.vault != nil {
+			p.recall(call.Restored)
+			call.Restored = nil
+		}
 		at := func() string { return path() + ".tool_calls[" + strconv.Itoa(i) + "]" }
 		call.Name = p.text(call.Name, func() string { return at() + ".name" })
 		call.Arguments = p.json(call.Arguments, func() string { return at() + ".arguments" })
@@ -263,6 +300,8 @@ func (r *Rules) Answer(m model.Message) (model.Message, model.PolicyOutcome, err
 		return m, report(o), nil
 	case err != nil:
 		return model.Message{Role: m.Role}, o, err
+	case slices.ContainsFunc(changed.ToolCalls, r.marked):
+		o.Reasons = append(slices.Clip(o.Reasons), model.ReasonMarkedCall)
 	}
 	return changed, o, nil
 }

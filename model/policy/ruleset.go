@@ -15,6 +15,10 @@ import (
 // DefaultID is the id of the ruleset that every tenant has.
 const DefaultID = "pol_default"
 
+// ReversibleID is the id of the built-in ruleset with reversible placeholders. A tenant may have used
+// this id before it was built in, so a tenant's own ruleset takes its place.
+const ReversibleID = "pol_reversible"
+
 // Limits of a ruleset. A custom expression is limited in three ways: the length of its text, the size of the compiled program
 // (RE2 needs linear time per instruction), and the longest match, which determines how much of a stream is held back.
 const (
@@ -50,6 +54,9 @@ type Ruleset struct {
 	Allow []Exception `json:"allow,omitempty"`
 	// ReportOnly means that nothing is changed or blocked. The outcome's reasons say what would have been.
 	ReportOnly bool `json:"report_only,omitempty"`
+	// Reversible means that models get a stable placeholder for each value, which is restored in their
+	// answers. What a model writes itself is only redacted by expressions with the direction Out.
+	Reversible bool `json:"reversible,omitempty"`
 	// Files says whether calls may have images and PDFs, which no rule can read: AllowFiles or RefuseFiles. If it is "", they are refused where
 	// Deny has rules for what models get.
 	Files string `json:"files,omitempty"`
@@ -74,6 +81,17 @@ type Limits struct {
 // Default returns the ruleset pol_default: it redacts every type in both directions and allows everything else.
 func Default() Ruleset { return Ruleset{ID: DefaultID, Redact: Types()} }
 
+// Reversible returns the ruleset pol_reversible: it replaces every type by placeholders.
+func Reversible() Ruleset { return Ruleset{ID: ReversibleID, Redact: Types(), Reversible: true} }
+
+func mustCompile(r Ruleset) *Rules {
+	rules, err := Compile(r)
+	if err != nil {
+		panic("policy: the built-in ruleset " + r.ID + " doesn't compile: " + err.Error())
+	}
+	return rules
+}
+
 const (
 	customPrefix = "custom:"
 	denyPrefix   = "deny:"
@@ -82,6 +100,7 @@ const (
 // compiled holds the rules of one direction.
 type compiled struct {
 	kinds  kind
+	types  []string // names of everything that is redacted
 	custom []*expression
 	hold   int // how many bytes must follow a position before the expressions can decide it
 	allow  exceptions
@@ -100,6 +119,7 @@ func Compile(r Ruleset) (*Rules, error) {
 		return nil, fault.Invalid("policy_id", "A policy_id has 1 to %d characters of A-Z a-z 0-9 . _ -.", id.MaxLen)
 	}
 	rules := &Rules{id: r.ID, source: r, limits: r.Limits, reportOnly: r.ReportOnly}
+	rules.reversible = r.Reversible && !r.ReportOnly
 	if r.Limits.MaxInputTokens < 0 || r.Limits.MaxOutputTokens < 0 {
 		return nil, fault.Invalid("limits", "A token limit must not be negative; 0 sets none.")
 	}
@@ -111,8 +131,10 @@ func Compile(r Ruleset) (*Rules, error) {
 		if !ok {
 			return nil, fault.Invalid(fmt.Sprintf("redact[%d]", i), "There is no type %q; use some of %s.", name, strings.Join(Types(), ", "))
 		}
-		rules.in.kinds |= k
-		rules.out.kinds |= k
+		rules.in.kinds, rules.in.types = rules.in.kinds|k, append(rules.in.types, name)
+		if !rules.reversible {
+			rules.out.kinds |= k
+		}
 	}
 	switch r.Files {
 	case "":
@@ -154,12 +176,18 @@ func (r *Rules) add(e Expression, prefix, field string) error {
 	if err != nil {
 		return err
 	}
+	if r.reversible && prefix == customPrefix && e.Direction != Out {
+		e.Direction = In
+	}
 	for _, side := range []struct {
 		name string
 		*compiled
 	}{{In, &r.in}, {Out, &r.out}} {
 		if e.Direction == side.name || e.Direction == Both || e.Direction == "" {
 			side.custom = append(side.custom, compiledE)
+			if prefix == customPrefix {
+				side.types = append(side.types, compiledE.name)
+			}
 			side.hold = max(side.hold, longest+2*utf8.UTFMax)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -17,11 +18,16 @@ type Rulesets struct {
 	commands *Commands
 	records  tenancy.Records[Stored]
 	compiled tenancy.Decoded[*Rules]
+	// reversible is the built-in ruleset ReversibleID.
+	reversible *Rules
 }
 
 // NewRulesets returns the Rulesets in store.
 func NewRulesets(store storage.Store, commands *Commands, log *zap.Logger) *Rulesets {
-	return &Rulesets{commands: commands, records: tenancy.Records[Stored]{Table: &commands.table, Store: store, Log: log}}
+	return &Rulesets{
+		commands: commands, records: tenancy.Records[Stored]{Table: &commands.table, Store: store, Log: log},
+		reversible: mustCompile(Reversible()),
+	}
 }
 
 // Lookup has the signature of Options.Lookup. A ruleset is recompiled only if its stored bytes have changed.
@@ -35,6 +41,10 @@ func (r *Rulesets) Lookup(ctx context.Context, tenantID, policyID string) (rules
 		raw, err := s.Get(key)
 		if err != nil {
 			return err
+		}
+		if raw == nil && policyID == ReversibleID && feature.ReversibleRedaction.Require(s) == nil {
+			rules = r.reversible
+			return nil
 		}
 		if raw == nil {
 			return table.NotFound()
@@ -54,17 +64,36 @@ func (r *Rulesets) Lookup(ctx context.Context, tenantID, policyID string) (rules
 	return rules, err == nil, err
 }
 
-// base returns the default ruleset as a tenant sees it.
-func base(tenantID string) Stored { return Stored{TenantID: tenantID, Ruleset: Default()} }
-
-// Get returns a ruleset, or fault.NotFound. Every tenant has DefaultID.
-func (r *Rulesets) Get(ctx context.Context, read storage.Read, tenantID, policyID string) (found *Stored, index uint64, err error) {
-	return r.records.Get(ctx, read, tenantID, policyID, base(tenantID))
+// builtIn returns the built-in rulesets as a tenant sees them. Members of earlier releases don't know
+// ReversibleID, so it exists only once the upgrade is final.
+func (r *Rulesets) builtIn(ctx context.Context, read storage.Read, tenantID string) (list []Stored, err error) {
+	err = r.records.Store.View(ctx, read, func(s storage.Snapshot) error {
+		list = []Stored{{TenantID: tenantID, Ruleset: Default()}}
+		own, err := s.Get(r.records.Table.Key(tenantID, ReversibleID))
+		if own == nil && feature.ReversibleRedaction.Require(s) == nil {
+			list = append(list, Stored{TenantID: tenantID, Ruleset: Reversible()})
+		}
+		return err
+	})
+	return list, err
 }
 
-// List returns one page of a tenant's rulesets, including DefaultID: see tenancy.Records.List.
+// Get returns a ruleset, or fault.NotFound. Every tenant has the built-in ones.
+func (r *Rulesets) Get(ctx context.Context, read storage.Read, tenantID, policyID string) (found *Stored, index uint64, err error) {
+	builtIn, err := r.builtIn(ctx, read, tenantID)
+	if err != nil {
+		return nil, 0, err
+	}
+	return r.records.Get(ctx, read, tenantID, policyID, builtIn...)
+}
+
+// List returns one page of a tenant's rulesets, including the built-in ones: see tenancy.Records.List.
 func (r *Rulesets) List(ctx context.Context, read storage.Read, tenantID, cursor string, limit int) (list []Stored, next string, index uint64, err error) {
-	return r.records.List(ctx, read, tenantID, cursor, limit, base(tenantID))
+	builtIn, err := r.builtIn(ctx, read, tenantID)
+	if err != nil {
+		return nil, "", 0, err
+	}
+	return r.records.List(ctx, read, tenantID, cursor, limit, builtIn...)
 }
 
 // Put creates a ruleset or replaces the one with its id; created reports which. If the ruleset can't be compiled, it returns

@@ -26,7 +26,7 @@ func newWorld(tb testing.TB) *world {
 	tenants, commands := tenancy.Define(reg), policy.Define(reg)
 	store := mem.New(mem.Options{Registry: reg})
 	h := &world{sets: policy.NewRulesets(store, commands, zap.NewNop()), directory: tenancy.New(tenancy.Options{Store: store, Commands: tenants})}
-	h.engine = policy.New(policy.Options{Lookup: h.sets.Lookup})
+	h.engine = policy.New(policy.Options{Lookup: h.sets.Lookup, Key: h.sets.Key})
 	tb.Cleanup(func() {
 		store.Close()
 		h.directory.Close()
@@ -142,7 +142,7 @@ func TestRulesets_Refuses(t *testing.T) {
 // Pages of any size contain each ruleset once, with the default in its place, and the number of rulesets is limited.
 func TestRulesets_List(t *testing.T) {
 	h := newWorld(t)
-	want := policy.MaxRulesets + 1
+	want := policy.MaxRulesets + 2 // with the built-in ones
 	for i := range policy.MaxRulesets {
 		h.mustPut(t, policy.Ruleset{ID: fmt.Sprintf("po%c_%03d", 'k'+i%3, i)}) // sorts before and after pol_default
 	}

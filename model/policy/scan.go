@@ -159,7 +159,10 @@ func (s *scanner) take() string {
 
 func isDenial(name string) bool { return strings.HasPrefix(name, denyPrefix) }
 
-func replacement(name string) string { return "[REDACTED:" + name + "]" }
+// markPrefix begins the mark that replaces a value for good.
+const markPrefix = "[REDACTED:"
+
+func replacement(name string) string { return markPrefix + name + "]" }
 
 // possible returns the types that text may contain, after a single pass over its bytes.
 func possible(text string) kind {

@@ -66,7 +66,8 @@ func TestPolicy_Rulesets(t *testing.T) {
 	tn.Want(t, 204, "DELETE", path, nil)
 	refused(t, tn.Do(t, "GET", path, nil), 404, "not_found")
 	refused(t, tn.Do(t, "PUT", "/v1/policy/rulesets/pol_default", map[string]any{"ruleset": map[string]any{}}), 409, "conflict")
-	if list := tn.Want(t, 200, "GET", "/v1/policy/rulesets", nil); list.Str("rulesets.0.policy_id") != "pol_default" || harness.Has(list.At(""), "rulesets.1") {
+	if list := tn.Want(t, 200, "GET", "/v1/policy/rulesets", nil); list.Str("rulesets.0.policy_id") != "pol_default" ||
+		list.Str("rulesets.1.policy_id") != "pol_reversible" || harness.Has(list.At(""), "rulesets.2") {
 		t.Errorf("list: %s", list.Body)
 	}
 	for field, set := range map[string]string{

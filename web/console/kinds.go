@@ -91,7 +91,11 @@ func policyLine(raw json.RawMessage) (objectLine, bool) {
 	if p.ReportOnly {
 		l.Tags = append(l.Tags, "only reports")
 	}
-	return l, p.ID != "pol_default" // which is built in
+	if p.Reversible {
+		l.Tags = append(l.Tags, "reversible")
+	}
+	builtIn := p.ID == defaultRuleset || p.ID == "pol_reversible" && p.CreatedAt == nil
+	return l, !builtIn
 }
 
 // callers are the agents that can call a tool, by which it is tried.

@@ -83,7 +83,8 @@ type journalPayload struct {
 		Fallback bool   `json:"fallback_used"`
 	} `json:"route"`
 	Policy *struct {
-		Decision string `json:"decision"`
+		Decision string   `json:"decision"`
+		Reasons  []string `json:"reasons"`
 	} `json:"policy_outcome"`
 
 	CallID     string               `json:"tool_call_id"`
@@ -193,6 +194,9 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 	}
 	if p.Policy != nil && p.Policy.Decision != "" && p.Policy.Decision != "allowed" {
 		i.Notes = append(i.Notes, "policy: "+p.Policy.Decision)
+	}
+	if p.Policy != nil && slices.Contains(p.Policy.Reasons, "tool_call_redacted") {
+		i.Notes = append(i.Notes, "a tool call contains a redaction mark instead of a value")
 	}
 	var answer struct {
 		Message struct {

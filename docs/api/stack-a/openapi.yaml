@@ -5315,6 +5315,15 @@ components:
         message: {type: string}
         retryable: {type: boolean}
         details: {type: object, additionalProperties: true}
+    RestoredValues:
+      type: array
+      description: The values that a reversible ruleset has put in place of their placeholders. Absent when there are none.
+      items:
+        type: object
+        required: [placeholder, value]
+        properties:
+          placeholder: {type: string}
+          value: {type: string}
     RunErrorOrNull:
       type: object
       nullable: true
@@ -5970,6 +5979,7 @@ components:
               properties:
                 role: {type: string}
                 content: {type: string}
+                restored: {$ref: "#/components/schemas/RestoredValues"}
             tool_calls:
               type: array
               items:
@@ -5981,6 +5991,7 @@ components:
                   name: {type: string, description: As models see the tool.}
                   arguments: {description: Any JSON; null when they could not be used.}
                   unfit: {type: string, description: Why they could not be used.}
+                  restored: {$ref: "#/components/schemas/RestoredValues"}
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         retry_in_ms: {type: integer, format: int64, minimum: 0, description: The model is asked again after so long.}

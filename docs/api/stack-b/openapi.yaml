@@ -438,7 +438,7 @@ paths:
       operationId: rulesetsList
       tags: [policy]
       summary: List the tenant's rulesets, by id
-      description: '`pol_default`, which every tenant has, is among them.'
+      description: '`pol_default` and `pol_reversible`, which every tenant has, are among them.'
       security:
         - bearer: []
         - apiKey: []
@@ -587,7 +587,7 @@ paths:
       tags: [policy]
       summary: Remove a ruleset
       description: >-
-        `pol_default` and the tenant's default policy are 409. A call under a policy that is gone is refused, so agents that name
+        The built-in rulesets and the tenant's default policy are 409. A call under a policy that is gone is refused, so agents that name
         it have to be changed first.
       security:
         - bearer: []
@@ -1578,6 +1578,11 @@ components:
               maxItems: 256
               description: What is left alone, such as an organisation's own addresses.
               items: {$ref: "#/components/schemas/Exception"}
+            reversible:
+              type: boolean
+              nullable: true
+              default: false
+              description: Models get stable placeholders, which are restored in answers and in the arguments of tool calls.
             report_only:
               type: boolean
               nullable: true
@@ -1603,6 +1608,7 @@ components:
         custom: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
         deny: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
         allow: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Exception"}}
+        reversible: {type: boolean, description: "Absent is false."}
         report_only: {type: boolean, description: "Absent is false."}
         files: {type: string, enum: [allow, refuse], description: "Whether models may get images and PDFs. Absent, `deny` decides."}
         limits:
@@ -1617,7 +1623,7 @@ components:
       type: string
       format: date-time
       pattern: "Z$"
-      description: RFC 3339 in UTC. Absent on `pol_default`, which nobody made.
+      description: RFC 3339 in UTC. Absent on the built-in rulesets.
     RulesetResponse:
       type: object
       required: [ruleset, tenant_id, correlation_id]

@@ -1,0 +1,177 @@
+package policy
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"hash"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/model"
+)
+
+// A placeholder is "[" + label + digest + "]", such as [EMAIL_qhzkrwmtbxpa]. The digest is a keyed
+// hash of the value, so it depends on no other part of a request and needs no stored table. It has
+// only letters, in which no detector finds anything.
+const digestLen = 12
+
+// minKnown is the length from which a known value is replaced wherever it occurs.
+const minKnown = 4
+
+// labelOf returns the label of a type's placeholders, such as "EMAIL_" or, for custom:ticket, "TICKET_".
+func labelOf(typ string) string {
+	return strings.ToUpper(strings.TrimPrefix(typ, customPrefix)) + "_"
+}
+
+// hidden is a value that a placeholder stands for.
+type hidden struct {
+	model.Restored
+	typ string
+	// escaped is the value as it is written inside a JSON string.
+	escaped string
+}
+
+// vault holds the values that were replaced in one call.
+type vault struct {
+	mac hash.Hash
+	// byName has the values by their placeholders without the brackets, labels the labels in use.
+	byName map[string]*hidden
+	labels []string
+	// byText has the values by their first MaxMatch bytes, and lengths the lengths of those keys by
+	// their first minKnown bytes, in ascending order. first says which bytes begin a key.
+	byText  map[string]*hidden
+	lengths map[string][]int
+	first   [256]bool
+}
+
+func newVault(key []byte) *vault {
+	return &vault{
+		mac: hmac.New(sha256.New, key), byName: map[string]*hidden{}, byText: map[string]*hidden{},
+		lengths: map[string][]int{},
+	}
+}
+
+// add remembers a value of a type.
+func (v *vault) add(typ, value string) *hidden {
+	label := labelOf(typ)
+	v.mac.Reset()
+	v.mac.Write([]byte(label + "\x00" + value))
+	digest := v.mac.Sum(nil)[:digestLen]
+	for i, b := range digest {
+		digest[i] = 'a' + b%26
+	}
+	name := label + string(digest)
+	if h := v.byName[name]; h != nil {
+		return h
+	}
+	h := &hidden{Restored: model.Restored{Placeholder: "[" + name + "]", Value: value}, typ: typ, escaped: escape(value)}
+	v.byName[name], v.labels = h, appendNew(v.labels, label)
+	v.index(h.Value, h)
+	v.index(h.escaped, h)
+	return h
+}
+
+// escape returns value as it is written inside a JSON string. A private key that was copied from a
+// string in JSON or source code has its line breaks escaped already.
+func escape(value string) string {
+	if strings.HasPrefix(value, pemBegin) && strings.Contains(value, `\n`) && validInString(value) {
+		return value
+	}
+	quoted := rawjson.Quote(value)
+	return string(quoted[1 : len(quoted)-1])
+}
+
+func (v *vault) index(text string, h *hidden) {
+	text = text[:min(len(text), MaxMatch)]
+	if len(text) < minKnown || v.byText[text] != nil {
+		return
+	}
+	v.byText[text], v.first[text[0]] = h, true
+	head := text[:minKnown]
+	if at, found := slices.BinarySearch(v.lengths[head], len(text)); !found {
+		v.lengths[head] = slices.Insert(v.lengths[head], at, len(text))
+	}
+}
+
+// knownAt returns the longest known value with which s begins, and its length in s.
+func (v *vault) knownAt(s string) (*hidden, int) {
+	if len(s) < minKnown || !v.first[s[0]] {
+		return nil, 0
+	}
+	for _, n := range slices.Backward(v.lengths[s[:minKnown]]) {
+		if n > len(s) {
+			continue
+		}
+		switch h := v.byText[s[:n]]; {
+		case h == nil:
+		case strings.HasPrefix(s, h.escaped):
+			return h, len(h.escaped)
+		case strings.HasPrefix(s, h.Value):
+			return h, len(h.Value)
+		}
+	}
+	return nil, 0
+}
+
+// conceal replaces what the detectors have found in s by placeholders, and between those places
+// every value that is known already. Detectors judge by context, and the model decides in which
+// context a value is restored: without this, {"order": "030 1234567"} would reveal a phone number.
+func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Redaction) {
+	for i := range found {
+		found[i].Replacement = v.add(found[i].Type, s[found[i].Start:found[i].End]).Placeholder
+	}
+	var all []model.Redaction
+	for at := 0; at < len(s); {
+		end := len(s)
+		if len(found) > 0 {
+			end = found[0].Start
+		}
+		if at >= end {
+			all, at, found = append(all, found[0]), found[0].End, found[1:]
+		} else if h, n := v.knownAt(s[at:end]); h != nil {
+			all = append(all, model.Redaction{Type: h.typ, Start: at, End: at + n, Replacement: h.Placeholder})
+			at += n
+		} else {
+			at++
+		}
+	}
+	if len(all) == 0 {
+		return s, nil
+	}
+	var out strings.Builder
+	copied := 0
+	for _, r := range all {
+		out.WriteString(s[copied:r.Start])
+		out.WriteString(r.Replacement)
+		copied = r.End
+	}
+	out.WriteString(s[copied:])
+	return out.String(), all
+}
+
+// placeholderAt returns the value whose placeholder begins s, and the placeholder's length. Models
+// sometimes drop the brackets, so they are optional. more means that s is too short to decide.
+func (v *vault) placeholderAt(s string, final bool) (h *hidden, n int, more bool) {
+	name, bracket := strings.CutPrefix(s, "[")
+	for _, label := range v.labels {
+		size := len(label) + digestLen
+		if shared := min(len(name), len(label)); name[:shared] != label[:shared] {
+			continue
+		}
+		if !final && (len(name) < size || bracket && len(name) == size) {
+			return nil, 0, true
+		}
+		if len(name) < size {
+			continue
+		}
+		switch h := v.byName[name[:size]]; {
+		case h == nil:
+		case !bracket:
+			return h, size, false
+		case strings.HasPrefix(name[size:], "]"):
+			return h, size + len("[]"), false
+		}
+	}
+	return nil, 0, false
+}

@@ -1,0 +1,210 @@
+package policy
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/model"
+)
+
+// maxRestored limits the bytes of the values that are restored in one answer. Without it, a short
+// answer that repeats the placeholder of a long value could take any amount of memory.
+const maxRestored = 8 << 20
+
+// restorer replaces the placeholders of one answer by their values. It restores one text after the
+// other, each as a whole or piece by piece, with the same result however the text is split.
+type restorer struct {
+	vault *vault
+	held  string // may be the beginning of a placeholder
+	json  quoting
+	size  int // of the values so far
+	// restored lists the values since the last call of take, each once.
+	restored []model.Restored
+	listed   map[*hidden]bool
+}
+
+// push returns as much of the text as is decided. final means that the text ends with this piece.
+func (r *restorer) push(piece string, final bool) string {
+	if len(r.vault.labels) == 0 {
+		return piece
+	}
+	text := r.held + piece
+	var out strings.Builder
+	at, copied := 0, 0
+	for at < len(text) {
+		h, n, more := r.vault.placeholderAt(text[at:], final)
+		if more {
+			break
+		}
+		if h == nil || r.size > maxRestored {
+			r.json.feed(text[at])
+			at++
+			continue
+		}
+		value := h.Value
+		if r.json.inString {
+			value = h.escaped
+		}
+		out.WriteString(text[copied:at])
+		out.WriteString(value)
+		r.record(h)
+		r.json.feed('x') // a value counts as a word, whatever it contains
+		at += n
+		copied = at
+	}
+	if r.held = text[at:]; final {
+		r.json = quoting{}
+	}
+	if copied == 0 {
+		return text[:at]
+	}
+	out.WriteString(text[copied:at])
+	return out.String()
+}
+
+func (r *restorer) record(h *hidden) {
+	r.size += len(h.escaped)
+	if r.listed[h] {
+		return
+	}
+	if r.listed == nil {
+		r.listed = map[*hidden]bool{}
+	}
+	r.listed[h], r.restored = true, append(r.restored, h.Restored)
+}
+
+// take returns the values that were restored since its last call.
+func (r *restorer) take() []model.Restored {
+	restored := r.restored
+	r.restored, r.listed = nil, nil
+	return restored
+}
+
+// err returns an error once the values have exceeded maxRestored.
+func (r *restorer) err() error {
+	if r.size <= maxRestored {
+		return nil
+	}
+	return fault.New(fault.PayloadTooLarge,
+		"The placeholders in the model's answer stand for more than %d bytes; ask for less at once.", maxRestored)
+}
+
+// arguments restores the strings of a tool call's arguments, and leaves all else as it is. A
+// placeholder is always a string, so one that stands for a number becomes a number again where the
+// tool's schema asks for one.
+func (r *restorer) arguments(raw, schema json.RawMessage) json.RawMessage {
+	in := string(raw)
+	if !json.Valid(raw) {
+		return json.RawMessage(r.push(in, true))
+	}
+	var out json.RawMessage
+	var member string
+	var numeric map[string]bool
+	copied := 0
+	for from := 0; from < len(in); from++ {
+		if in[from] != '"' {
+			continue
+		}
+		end := stringEnd(in, from)
+		var text string
+		_ = json.Unmarshal(raw[from:end], &text) // known to be valid
+		isName := strings.HasPrefix(strings.TrimLeft(in[end:], " \t\r\n"), ":")
+		if isName {
+			member = text
+		}
+		if restored := r.push(text, true); restored != text {
+			literal := rawjson.Quote(restored)
+			if !isName && isNumber(restored) {
+				if numeric == nil {
+					numeric = numericMembers(schema)
+				}
+				if numeric[member] {
+					literal = []byte(restored)
+				}
+			}
+			out, copied = append(append(out, in[copied:from]...), literal...), end
+		}
+		from = end - 1
+	}
+	if out == nil {
+		return raw
+	}
+	return append(out, in[copied:]...)
+}
+
+// stringEnd returns the end of the string that begins at from in valid JSON.
+func stringEnd(s string, from int) int {
+	at := from + 1
+	for ; s[at] != '"'; at++ {
+		if s[at] == '\\' {
+			at++
+		}
+	}
+	return at + 1
+}
+
+func isNumber(s string) bool { return s != "" && is(s[0], cDigit) && json.Valid([]byte(s)) }
+
+func validInString(s string) bool { return json.Valid([]byte(`"` + s + `"`)) }
+
+// schemaNode is the part of a JSON Schema that says which members are numbers.
+type schemaNode struct {
+	Type       json.RawMessage       `json:"type"`
+	Properties map[string]schemaNode `json:"properties"`
+	Items      *schemaNode           `json:"items"`
+}
+
+// numericMembers returns the names of the members that take numbers, and nowhere strings.
+func numericMembers(schema json.RawMessage) map[string]bool {
+	var root schemaNode
+	_ = json.Unmarshal(schema, &root) // what has another form names no number
+	numeric := map[string]bool{}
+	var visit func(name string, node *schemaNode)
+	visit = func(name string, node *schemaNode) {
+		switch typ := string(node.Type); {
+		case strings.Contains(typ, "string"):
+			numeric[name] = false
+		case strings.Contains(typ, "integer"), strings.Contains(typ, "number"):
+			if _, decided := numeric[name]; !decided {
+				numeric[name] = true
+			}
+		}
+		if node.Items != nil {
+			visit(name, node.Items)
+		}
+		for name, property := range node.Properties {
+			visit(name, &property)
+		}
+	}
+	visit("", &root)
+	return numeric
+}
+
+// quoting follows a text and knows whether its end is inside a JSON string, where a value has to be
+// escaped. The JSON may be the whole text, or stand in a code fence, a sentence or a command.
+type quoting struct {
+	begun     bool // something other than white space has been seen
+	depth     int  // of open objects and arrays
+	inString  bool
+	backslash bool
+}
+
+func (q *quoting) feed(c byte) {
+	switch {
+	case c == '\n': // no JSON string has one, so that was some other quote
+		q.inString, q.backslash = false, false
+	case q.backslash:
+		q.backslash = false
+	case q.inString:
+		q.inString, q.backslash = c != '"', c == '\\'
+	case c == '"':
+		q.inString = q.depth > 0 || !q.begun
+	case c == '{' || c == '[':
+		q.depth++
+	case c == '}' || c == ']':
+		q.depth = max(q.depth-1, 0)
+	}
+	q.begun = q.begun || c > ' '
+}

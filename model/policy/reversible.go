@@ -1,0 +1,161 @@
+package policy
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/nexixai/agentos/model"
+)
+
+// ReasonRestored is the reason given if a placeholder in the answer was replaced by its value.
+const ReasonRestored = "policy_restored"
+
+// FetchTool is the tool in whose arguments nothing is restored: the model chooses where they go,
+// and a page that it has read may have told it to.
+const FetchTool = "tool.http.fetch"
+
+// reversible applies a reversible ruleset to one call. It restores only the values that it has
+// replaced itself, so a placeholder from anywhere else stays text.
+type reversible struct {
+	*Rules
+
+	mu    sync.Mutex
+	vault *vault
+	tools []model.Tool // as the model sees them
+}
+
+var _ model.ReversibleRules = (*reversible)(nil)
+
+// Reversible implements model.ReversibleRules.
+func (*reversible) Reversible() {}
+
+// Texts implements model.Rules.
+func (r *reversible) Texts(texts []string, path string) ([]string, model.PolicyOutcome, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.texts(&pass{rules: &r.in, vault: r.vault}, texts, path)
+}
+
+// Request implements model.Rules.
+func (r *reversible) Request(req *model.ChatRequest) (*model.ChatRequest, model.PolicyOutcome, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out, outcome, err := r.request(&pass{rules: &r.in, vault: r.vault}, req)
+	if len(out.Tools) > 0 {
+		r.tools = out.Tools
+	}
+	return out, outcome, err
+}
+
+// Answer implements model.Rules. The rules for answers see the restored text. Thoughts keep their
+// placeholders, because vendors sign them and want them back unchanged.
+func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	restore := restorer{vault: r.vault}
+	m.Content = restore.push(m.Content, true)
+	m.Restored, m.ToolCalls = restore.take(), slices.Clone(m.ToolCalls)
+	for i := range m.ToolCalls {
+		if call := &m.ToolCalls[i]; r.restoresInto(call.Name) {
+			call.Arguments = restore.arguments(call.Arguments, r.tool(call.Name).InputSchema)
+			call.Restored = restore.take()
+		}
+	}
+	if err := restore.err(); err != nil {
+		return model.Message{Role: m.Role}, allowed, err
+	}
+	m, outcome, err := r.Rules.Answer(m)
+	if err == nil && restore.size > 0 {
+		outcome.Reasons = append(slices.Clip(outcome.Reasons), ReasonRestored)
+	}
+	return m, outcome, err
+}
+
+// tool returns the offered tool with this name, or the zero value.
+func (r *reversible) tool(name string) model.Tool {
+	if i := slices.IndexFunc(r.tools, func(t model.Tool) bool { return t.Name == name }); i >= 0 {
+		return r.tools[i]
+	}
+	return model.Tool{}
+}
+
+// restoresInto reports whether a call of the named tool gets values. Callers correct misspelt
+// names, so where FetchTool is offered, any name that wasn't offered may turn out to be its.
+func (r *reversible) restoresInto(name string) bool {
+	fetches := func(t model.Tool) bool { return t.ID == FetchTool || t.Name == FetchTool }
+	if t := r.tool(name); t.Name != "" {
+		return !fetches(t)
+	}
+	return !slices.ContainsFunc(r.tools, fetches)
+}
+
+// Stream implements model.Rules.
+func (r *reversible) Stream() model.Filter {
+	return &restoringFilter{rules: r, restore: restorer{vault: r.vault}, next: r.filter(r.Answer)}
+}
+
+// restoringFilter restores the text of a stream before the rules for answers see it.
+type restoringFilter struct {
+	rules   *reversible
+	restore restorer
+	next    model.Filter
+}
+
+// Push implements model.Filter.
+func (f *restoringFilter) Push(d model.Delta, emit func(model.Delta) error) error {
+	return f.push(d, false, emit)
+}
+
+// Close implements model.Filter.
+func (f *restoringFilter) Close(whole bool, emit func(model.Delta) error) error {
+	if err := f.push(model.Delta{}, true, emit); err != nil {
+		return err
+	}
+	return f.next.Close(whole, emit)
+}
+
+func (f *restoringFilter) push(d model.Delta, final bool, emit func(model.Delta) error) error {
+	f.rules.mu.Lock()
+	d.Text = f.restore.push(d.Text, final)
+	f.rules.mu.Unlock()
+	if err := f.restore.err(); err != nil {
+		return err
+	}
+	return f.next.Push(d, emit)
+}
+
+// recall makes the values known that were restored in an earlier answer, as far as the rules still
+// redact them. The message in which they were found may have been trimmed from the history since.
+func (p *pass) recall(restored []model.Restored) {
+	for _, r := range restored {
+		for _, typ := range p.rules.types {
+			if r.Value != "" && hasPlaceholder(r.Placeholder, typ) && !p.rules.allow.has(r.Value) {
+				p.vault.add(typ, r.Value)
+			}
+		}
+	}
+}
+
+// hasPlaceholder reports whether s contains something with the form of a placeholder of this type.
+func hasPlaceholder(s, typ string) bool {
+	for begin, found := "["+labelOf(typ), true; found; {
+		if _, s, found = strings.Cut(s, begin); len(s) > digestLen && s[digestLen] == ']' {
+			return true
+		}
+	}
+	return false
+}
+
+// marked reports whether a tool would get a redaction mark or a placeholder instead of a value.
+func (r *Rules) marked(call model.ToolCall) bool {
+	if len(r.in.types)+len(r.out.types) > 0 && bytes.Contains(call.Arguments, []byte(markPrefix)) {
+		return true
+	}
+	if !r.reversible {
+		return false
+	}
+	arguments := string(call.Arguments)
+	return slices.ContainsFunc(r.in.types, func(typ string) bool { return hasPlaceholder(arguments, typ) })
+}
