@@ -130,6 +130,9 @@ func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absen
 	if err := c.executable(ctx, a.limitsHops(), feature.Subcontracting); err != nil {
 		return nil, false, 0, err
 	}
+	if err := c.executable(ctx, a.SummarizeContext, feature.ContextSummaries); err != nil {
+		return nil, false, 0, err
+	}
 	if err := c.executable(ctx, a.limited(), feature.RunLimits); err != nil {
 		return nil, false, 0, err
 	}

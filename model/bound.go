@@ -27,6 +27,7 @@ type candidate struct {
 	reserve int64 // output tokens to reserve
 	ceiling Usage // the most that the call can spend; set only for a run with limits
 	cuts    int   // how often the backend has refused the call as too long
+	cut     Cut   // what is left out of a run's history
 }
 
 func (m candidate) most() Usage {
@@ -49,10 +50,10 @@ func (g *Gateway) left(ctx context.Context, t *tenancy.Tenant) room {
 
 // bound returns the limits and the maximum size of the call at m, or an error if the call already exceeds a limit.
 func (c *chatCall) bound(m Info) (candidate, error) {
-	if b, ok := c.uncounted(m); ok {
+	b := c.candidateFor(m)
+	if b, ok := c.uncounted(b); ok {
 		return b, nil
 	}
-	b := candidate{Info: m, req: c.req}
 	b.count(c.g.o.Meter)
 	if c.caller.RunID != "" {
 		if room := c.room(m, b.exact); room > 0 {
@@ -64,14 +65,14 @@ func (c *chatCall) bound(m Info) (candidate, error) {
 
 // uncounted is bound for a call whose limits don't depend on the length of its input, which then needn't be counted: they are the same
 // for an empty one and for one of the estimated length.
-func (c *chatCall) uncounted(m Info) (candidate, bool) {
-	b := candidate{Info: m, req: c.req}
+func (c *chatCall) uncounted(b candidate) (candidate, bool) {
+	m := b.Info
 	meter, ok := c.g.o.Meter.(Estimator)
 	if e, err := c.g.catalog.find(m.Backend); !ok || err != nil || e.inProcess || c.req.Requirements.MaxCostUSD > 0 || c.caller.Limits != nil {
 		return b, false
 	}
 	empty := b
-	b.input = meter.EstimateRequest(c.req)
+	b.input = meter.EstimateRequest(b.req)
 	if room := c.room(m, true); room > 0 && b.input > room {
 		return b, false
 	}

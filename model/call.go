@@ -207,6 +207,7 @@ const maxToolCalls = 128
 // finish passes an answer, complete or interrupted, through policy and meter into result. failure is the reason for an
 // interruption.
 func (c *chatCall) finish(t *try, m candidate, sink func(Delta) error, result *ChatResult, failure error) error {
+	result.Cut = m.cut
 	if t.resp == nil {
 		t.resp = &ChatResponse{Message: Message{Role: "assistant", Content: t.text.String(), ToolCalls: t.calls}}
 	}

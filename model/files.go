@@ -169,7 +169,7 @@ func (g *Gateway) govern(ctx context.Context, caller Caller, rules Rules, asked 
 	if err != nil {
 		return nil, PolicyOutcome{}, err
 	}
-	req, outcome, err := rules.Request(asked)
+	req, outcome, err := screen(&caller, rules, asked)
 	if r, ok := rules.(FileRules); ok && err == nil && len(req.inputs()) > 0 {
 		if blocked, err := r.Files(); err != nil {
 			return req, blocked, err

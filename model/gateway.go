@@ -37,6 +37,8 @@ type Caller struct {
 	PolicyID string
 	// Limits bound the chat calls of a run that has limits; nil means none.
 	Limits *RunLimits
+	// History describes the messages of a run's call; it may be nil.
+	History *History
 }
 
 func (c Caller) policyID() string {
@@ -54,6 +56,8 @@ type ChatResult struct {
 	LatencyMS     int64
 	PolicyOutcome PolicyOutcome
 	Route         RouteTaken
+	// Cut is what the model that answered didn't get of a run's history.
+	Cut Cut
 	// Settlement records what was spent; whoever holds the reservation must commit it. It is also set if there was an error:
 	// without usage it releases the reservation.
 	Settlement quota.Settlement

@@ -1,23 +1,40 @@
 package model
 
 import (
+	"context"
 	"errors"
-	"fmt"
+	"math"
 	"slices"
-	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-const (
-	// leastResult is what remains at least of a tool's result that is cut, in bytes.
-	leastResult = 200
-	// maxShortened is how often a call is shortened because a backend whose limit isn't known refuses it as too long.
-	maxShortened = 6
-)
+// maxShortened limits the rounds of trimming and counting, and how often a backend may refuse a
+// call as too long.
+const maxShortened = 7
 
-// TooLong marks a provider's error: the request is longer than the model's context. In a run, the gateway then leaves out the oldest turns of
-// the conversation, and cuts the results of tools.
+// History describes the messages of a run's call, which the gateway fits into the context of each
+// model with BuildContext. The history is what follows the leading system messages and Pinned.
+type History struct {
+	// Pinned is how many messages after the system messages are always sent.
+	Pinned int
+	// Task is the index of the task in the history.
+	Task int
+	// Cut is that of the previous call.
+	Cut Cut
+}
+
+// Trimmed is implemented by calls that can tell what they are going to leave out.
+type Trimmed interface {
+	// Cut returns the cut for the first model of the route.
+	Cut() Cut
+}
+
+// Cut implements Trimmed.
+func (c *chatCall) Cut() Cut { return c.candidates[0].cut }
+
+// TooLong marks a provider's error: the request is longer than the model's context. In a run, the
+// gateway then trims the history and tries again.
 func TooLong(err error) error {
 	if err == nil {
 		return nil
@@ -28,6 +45,20 @@ func TooLong(err error) error {
 type tooLong struct{ error }
 
 func (e *tooLong) Unwrap() error { return e.error }
+
+// Room returns how many input tokens a run's call may have at the first model of its route, or 0
+// if no limit is known.
+func (g *Gateway) Room(ctx context.Context, caller Caller, modelRef string) (int64, error) {
+	rules, err := g.RulesOf(ctx, caller)
+	if err != nil {
+		return 0, err
+	}
+	c := g.newCall(ctx, caller, &ChatRequest{ModelRef: modelRef}, rules, PolicyOutcome{})
+	if err := c.route(false); err != nil || len(c.decision.Candidates) == 0 {
+		return 0, err
+	}
+	return c.room(c.decision.Candidates[0], true), nil
+}
 
 // room returns how many input tokens a run's call may have at m, as far as that is known, or 0. Some of the context is left for the answer.
 func (c *chatCall) room(m Info, exact bool) int64 {
@@ -42,31 +73,93 @@ func (c *chatCall) room(m Info, exact bool) int64 {
 	return room
 }
 
-// shorten makes the request shorter until it has at most this many tokens at b, or until nothing is left to cut. The turns before the
-// present one keep at most half of the room, the latest first. Then the longest results of tools are cut: agents read files and pages whose size
-// they can't know; with a part of one they can go on. If that isn't enough, the earlier turns are left out altogether.
+// locate returns where the history begins in the messages of a run's call, and the index of its
+// task. Without a History, the task is the last message of the user. It is -1 if there is none, or
+// if the call isn't a run's.
+func (c *Caller) locate(messages []Message) (start, task int) {
+	if c.RunID == "" {
+		return 0, -1
+	}
+	for start < len(messages) && messages[start].Role == "system" {
+		start++
+	}
+	if h := c.History; h != nil && start+h.Pinned+h.Task < len(messages) {
+		return start + h.Pinned, h.Task
+	}
+	task = len(messages) - start - 1
+	for task >= 0 && messages[start+task].Role != "user" {
+		task--
+	}
+	return start, task
+}
+
+// screen applies the rules to a request. If they block that of a run, the messages before its task
+// that they block are replaced by notes: the rules may be stricter than those of earlier turns.
+func screen(caller *Caller, rules Rules, asked *ChatRequest) (*ChatRequest, PolicyOutcome, error) {
+	req, outcome, err := rules.Request(asked)
+	if err == nil {
+		return req, outcome, nil
+	}
+	start, task := caller.locate(asked.Messages)
+	if task < 0 || !fault.Is(err, fault.PolicyBlocked) {
+		return req, outcome, err
+	}
+	if caller.History != nil {
+		start, task = start-caller.History.Pinned, task+caller.History.Pinned
+	}
+	copied := *asked
+	copied.Messages = slices.Concat(asked.Messages[:start], WithoutBlocked(rules, asked.Messages[start:], task))
+	return rules.Request(&copied)
+}
+
+// candidateFor returns the call at m, trimmed like the run's previous call.
+func (c *chatCall) candidateFor(m Info) candidate {
+	b := candidate{Info: m, req: c.req}
+	if c.caller.RunID == "" {
+		return b
+	}
+	room := c.room(m, true)
+	if h := c.caller.History; h != nil && h.Cut.Fits(room) {
+		b.cut = h.Cut
+	}
+	b.cut.Room = room
+	c.trim(&b, math.MaxInt)
+	return b
+}
+
+// trim fits the history of the call at b into budget bytes.
+func (c *chatCall) trim(b *candidate, budget int) {
+	start, task := c.caller.locate(c.req.Messages)
+	if task < 0 {
+		return
+	}
+	history := c.req.Messages[start:]
+	if b.cut = BuildContext(history, task, b.cut, budget); b.cut != (Cut{Room: b.cut.Room}) {
+		copied := *c.req
+		copied.Messages = slices.Concat(c.req.Messages[:start], b.cut.Apply(history, task))
+		b.req = &copied
+	}
+}
+
+// shorten trims the call at b until it has at most this many tokens, or until nothing is left to
+// trim. The builder works in bytes, which are converted at the rate of the present request.
 func (c *chatCall) shorten(b *candidate, most int64) {
+	start, task := c.caller.locate(c.req.Messages)
+	if b.input <= most || task < 0 {
+		return
+	}
+	pinned := *c.req
+	pinned.Messages = c.req.Messages[:start]
+	fixed, _ := c.g.o.Meter.CountRequest(b.Backend, b.Model, &pinned)
 	for range maxShortened {
-		if b.input <= most {
+		before := b.cut
+		budget := int64(Size(b.req.Messages[start:])) * (most - fixed) / max(b.input-fixed, 1)
+		if c.trim(b, int(budget-budget/64)); b.cut == before {
 			return
 		}
-		bytes := int64(0)
-		for i := range b.req.Messages {
-			bytes += int64(len(b.req.Messages[i].Content))
-		}
-		shorter, ok := dropTurns(b.req, int(bytes*most/b.input/2))
-		if !ok {
-			over := bytes*(b.input-most)/b.input + 1
-			shorter, ok = cutResults(b.req, int(over+over/16))
-		}
-		if !ok {
-			shorter, ok = dropTurns(b.req, 0)
-		}
-		if !ok {
+		if b.count(c.g.o.Meter); b.input <= most {
 			return
 		}
-		b.req = shorter
-		b.count(c.g.o.Meter)
 	}
 }
 
@@ -77,81 +170,12 @@ func (c *chatCall) shorter(m *candidate, refused error) bool {
 	}
 	m.cuts++
 	m.count(c.g.o.Meter)
-	before := m.req
-	c.shorten(m, m.input/2)
-	return m.req != before
-}
-
-// dropTurns returns req without the oldest turns, so that those before the last message of the user have at most this many bytes. A turn is a
-// message of the user and what follows it. dropTurns returns false if there is nothing to leave out.
-func dropTurns(req *ChatRequest, bytes int) (*ChatRequest, bool) {
-	all := req.Messages
-	first := slices.IndexFunc(all, func(m Message) bool { return m.Role != "system" })
-	last := len(all) - 1
-	for last > first && all[last].Role != "user" {
-		last--
+	before, most := m.input, m.input/2
+	if m.cuts == 1 { // the previous call fitted, so this one is rarely much too long
+		most = m.input * 3 / 4
 	}
-	size := 0
-	for i := max(first, 0); i < last; i++ {
-		size += len(all[i].Content)
-	}
-	from := first
-	for from < last && (size > bytes || all[from].Role != "user" && from > first) {
-		size -= len(all[from].Content)
-		from++
-	}
-	if from == first {
-		return req, false
-	}
-	copied := *req
-	copied.Messages = slices.Concat(all[:first], all[from:])
-	return &copied, true
-}
-
-// cutResults returns req with about this many bytes less in the results of tools, the longest of which are cut to the same length. It
-// returns false if there is nothing to cut.
-func cutResults(req *ChatRequest, bytes int) (*ChatRequest, bool) {
-	var sizes []int
-	total := 0
-	for i := range req.Messages {
-		if m := &req.Messages[i]; m.Role == "tool" && len(m.Content) > leastResult {
-			sizes, total = append(sizes, len(m.Content)), total+len(m.Content)
-		}
-	}
-	if len(sizes) == 0 {
-		return req, false
-	}
-	slices.Sort(sizes)
-	most, left := leastResult, total-bytes
-	for i, size := range sizes { // those that are shorter than an equal share stay whole
-		share := left / (len(sizes) - i)
-		if most = max(share, leastResult); size > share {
-			break
-		}
-		left -= size
-	}
-	copied := *req
-	copied.Messages = slices.Clone(req.Messages)
-	cut := false
-	for i := range copied.Messages {
-		if m := &copied.Messages[i]; m.Role == "tool" && len(m.Content) > most {
-			m.Content, cut = cutResult(m.Content, most), true
-		}
-	}
-	return &copied, cut
-}
-
-// cutMark stands where a tool's result was cut.
-const cutMark = "\n[cut here: the result has %d bytes, which is more than fits the model's context; ask for a smaller part to see more]"
-
-func cutResult(text string, most int) string {
-	size := len(text)
-	if at := strings.LastIndex(text, "\n[cut here: the result has "); at >= 0 { // it was cut before
-		if _, err := fmt.Sscanf(text[at:], "\n[cut here: the result has %d", &size); err == nil {
-			text = text[:at]
-		}
-	}
-	return strings.ToValidUTF8(text[:min(max(most-len(cutMark), leastResult/2), len(text))], "") + fmt.Sprintf(cutMark, size)
+	c.shorten(m, most)
+	return m.input < before
 }
 
 // exceeds returns the error for a call that can't fit the context of m, or nil.

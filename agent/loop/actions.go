@@ -109,7 +109,7 @@ func (w *worker) prepareModel(request *model.ChatRequest) Outcome {
 		return Outcome{Kind: ModelPrepared, Err: err, Interrupted: w.ctx.Err() != nil}
 	}
 	w.call = call
-	return Outcome{Kind: ModelPrepared, ModelRef: call.ModelRef(), Reservation: call.Reservation()}
+	return Outcome{Kind: ModelPrepared, ModelRef: call.ModelRef(), Reservation: call.Reservation(), Cut: plannedCut(call)}
 }
 
 func (w *worker) callModel() (Outcome, error) {
@@ -129,7 +129,7 @@ func (w *worker) callModel() (Outcome, error) {
 // sink returns a function that forwards fragments of an answer, or nil if the run isn't streamed.
 func (w *worker) sink(ref string) func(model.Delta) error {
 	deltas := w.r.o.Deltas
-	if deltas == nil || !w.work.Request.Options.StreamEvents {
+	if deltas == nil || !w.work.Request.Options.StreamEvents || w.state.context.summarizing {
 		return nil
 	}
 	d := event.Delta{

@@ -29,6 +29,8 @@ type Runs interface {
 	Load(ctx context.Context, l run.Lease) (*run.Work, error)
 	// LoadNews reads what others have done to the run since its journal had after events.
 	LoadNews(ctx context.Context, l run.Lease, after uint64) (*run.Work, error)
+	// WholeHistory is Work.History with what earlier model calls have left out.
+	WholeHistory(ctx context.Context, a *run.Assignment) (run.History, error)
 	// Follow returns a channel that is closed once the local copy of the journal has events after after. stop must be called.
 	Follow(ctx context.Context, l run.Lease, after uint64) (more <-chan struct{}, stop func())
 	// Reauthorize returns the rights that the run's creator still has, or fault.Forbidden.
@@ -86,6 +88,8 @@ var _ Tenants = (*tenancy.Directory)(nil)
 // Gateway is the model gateway (Stack B), as the loop uses it.
 type Gateway interface {
 	Prepare(ctx context.Context, caller model.Caller, req *model.ChatRequest) (model.Call, error)
+	// Room returns how many input tokens a call may have, or 0 if no limit is known.
+	Room(ctx context.Context, caller model.Caller, modelRef string) (int64, error)
 }
 
 var _ Gateway = (*model.Gateway)(nil)

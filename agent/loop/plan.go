@@ -2,7 +2,6 @@ package loop
 
 import (
 	"errors"
-	"slices"
 
 	"go.uber.org/zap"
 
@@ -57,7 +56,7 @@ func (w *worker) plan() (*Plan, error) {
 	last := len(input) - 1
 	p := &Plan{
 		StackID: w.r.o.StackID, Epoch: w.lease.Epoch, Span: event.SpanOf(work.Traceparent),
-		History: slices.Concat(work.History.Messages, input[:last]), HistoryDropped: work.History.Dropped, Input: input[last].Content, Files: input[last].Files,
+		Input: input[last].Content, Files: input[last].Files,
 		MaxSteps:  work.Request.Options.MaxSteps,
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
@@ -102,6 +101,9 @@ func (w *worker) plan() (*Plan, error) {
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		p.Terms = work.Terms
 		if p.Parameters, err = parametersOf(a); err != nil {
+			return err
+		}
+		if err := w.planContext(p, a, input[:last]); err != nil {
 			return err
 		}
 		return w.planInput(p, a)

@@ -41,10 +41,13 @@ type Plan struct {
 	Parameters   Parameters
 	// AgentRevision is the revision of the agent that Instructions and the like are from.
 	AgentRevision int64
-	// History has the messages before Input, which is the last of the user's, and HistoryDropped how many of its oldest runs are left out.
-	History        []model.Message
-	HistoryDropped int64
-	Input          string
+	// History has the messages before Input, which is the last of the user's. Window says where they
+	// are in the conversation, and what the latest model call left out.
+	History []model.Message
+	Window  run.Window
+	Input   string
+	// Summarize is set if what is left out of the context is to be summarised.
+	Summarize bool
 	// OnlyCall is the one call of an agent with only_tool, whose outcome ends the run.
 	OnlyCall *payload.ToolCall
 	// Withheld says that the run works for a partner who may not learn who the suppliers are.
@@ -118,6 +121,7 @@ type State struct {
 	waits         run.WaitsFor            // the reason for waitUntil
 	limit         string                  // the quota limit that is waited for, if any
 	messages      []model.Message
+	context       contextState
 	turns         turns
 	calls         []*toolCall // of the model's latest answer, in its order
 	parked        bool        // nobody works on the run
@@ -163,6 +167,7 @@ func NewState(p *Plan) *State {
 	if p.Instructions != "" {
 		s.messages = append(s.messages, model.Message{Role: "system", Content: p.Instructions})
 	}
+	s.context = contextState{Window: p.Window, start: len(s.messages)}
 	s.messages = append(s.messages, p.History...)
 	s.messages = append(s.messages, model.Message{Role: "user", Content: p.Input, Files: p.Files})
 	if p.OnlyCall != nil {
@@ -228,9 +233,11 @@ func (s *State) fold(e *Entry) {
 	case *payload.StepCompleted:
 		s.foldStepEnd(e.StepID)
 	case *payload.ModelRequested:
-		s.openModelCall = body
+		s.openModelCall, s.context.summarizing = body, body.Purpose == payload.PurposeSummary
 	case *payload.ModelCompleted:
-		s.foldAnswer(e, body)
+		if !s.foldSummary(body) {
+			s.foldAnswer(e, body)
+		}
 	case *payload.ToolCallRequested:
 		s.foldToolCall(body)
 	case *payload.ToolCallCompleted:

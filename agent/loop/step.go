@@ -61,6 +61,7 @@ type Action struct {
 	ModelBack bool
 	// Request is the model request for PrepareModel.
 	Request *model.ChatRequest
+	History *model.History
 	// Tool and Requested describe the call for CallTool, EffectID is what the tool recognises a repetition by, and Span is the call's.
 	Tool           *agent.Tool
 	Requested      *payload.ToolCallRequested
@@ -119,6 +120,7 @@ type Outcome struct {
 
 	ModelRef    string
 	Reservation quota.Reservation
+	Cut         model.Cut // what the prepared call is going to leave out
 	Result      *model.ChatResult
 	CallID      string // also of a WorkerFailed that a tool has caused
 	Output      []byte
@@ -154,6 +156,9 @@ func (s *State) Step(in Outcome) Action {
 	case Reloaded:
 		s.signaled, s.overtaken = false, false
 	case ModelPrepared:
+		if in.Err == nil && s.needsSummary(in.Cut) {
+			return s.prepareSummary(in.Cut)
+		}
 		if in.Err == nil {
 			return s.announceModelCall(in)
 		}
@@ -209,7 +214,7 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 			Type: event.RunStarted, ID: s.plan.Source.ID(id.Event), At: now, SpanID: s.plan.Span,
 			Body: &payload.RunStarted{
 				Status: "running", StackID: s.plan.StackID, Attempt: s.plan.Epoch, AgentRevision: s.plan.AgentRevision,
-				ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.HistoryDropped, Terms: s.plan.Terms,
+				ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.Window.Dropped, Terms: s.plan.Terms,
 			},
 		})
 		return Action{}, false

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -36,8 +35,8 @@ func (s *State) prepare() Action {
 	request := &model.ChatRequest{
 		RequestID: s.plan.Source.ID(id.Request),
 		ModelRef:  s.plan.ModelRef,
-		Messages:  slices.Clone(s.messages),
 	}
+	history := s.addMessages(request)
 	if s.plan.MayInvoke && len(s.plan.Tools) > 0 {
 		request.Tools = make([]model.Tool, len(s.plan.Tools))
 		for i := range s.plan.Tools {
@@ -47,7 +46,7 @@ func (s *State) prepare() Action {
 	}
 	s.applyParameters(request)
 	s.askForSchema(request)
-	return Action{Kind: PrepareModel, Request: request}
+	return Action{Kind: PrepareModel, Request: request, History: history}
 }
 
 // announceModelCall journals the intent to make the prepared model call.
@@ -75,8 +74,8 @@ func (s *State) modelStep(now time.Time, ref string) []Entry {
 	return append(entries, Entry{
 		Type: event.ModelRequested, ID: s.plan.Source.ID(id.Event), StepID: step.id, SpanID: step.span, At: now,
 		Body: &payload.ModelRequested{ModelRef: ref, Operation: chat, InputSummary: payload.InputSummary{
-			Messages: len(s.messages), HasTools: s.plan.MayInvoke && len(s.plan.Tools) > 0,
-		}},
+			Messages: len(s.messages), HasTools: s.plan.MayInvoke && len(s.plan.Tools) > 0 && s.context.purpose == "",
+		}, Purpose: s.context.purpose, Correction: s.correction()},
 	})
 }
 
@@ -113,6 +112,11 @@ func (s *State) modelReturned(in Outcome) {
 	}
 	completed := s.entry(in.Now, event.ModelCompleted, body)
 	if in.Err == nil {
+		body.Context = s.recordCut(in.Result)
+	}
+	if in.Err == nil && s.context.summarizing {
+		body.Summary = s.summaryOf(in.Result)
+	} else if in.Err == nil {
 		s.modelBack = s.failures > s.faults
 		cut := in.Result.FinishReason == "length"
 		if body.Output, body.Truncated = s.output(&in.Result.Message, cut); !body.Truncated {
@@ -173,6 +177,8 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	case in.Interrupted:
 		body.Error, body.Lost, body.RetryInMS = lostWorker(), true, new(int64)
 	case refusesFormat(body.Error) && len(s.plan.OutputSchema) > 0 && !s.formatRefused:
+		body.RetryInMS = new(int64)
+	case s.withdrawSuspects(body):
 		body.RetryInMS = new(int64)
 	case !err.Code.Retryable() || !unreachable(body.Error) && s.faults+1 >= maxAttempts:
 	default:

@@ -200,6 +200,7 @@ func (w *worker) loop(action Action) (Action, error) {
 			in, err = w.reload()
 		case PrepareModel:
 			if err = w.loadLimits(); err == nil {
+				w.caller.History = action.History
 				in = w.prepareModel(action.Request)
 			}
 		case CallModel:

@@ -60,6 +60,10 @@ type ModelRequested struct {
 	Operation    string       `json:"operation"` // chat
 	Requirements Requirements `json:"requirements"`
 	InputSummary InputSummary `json:"input_summary"`
+	// Purpose is PurposeSummary for a call that summarises what is left out of the context.
+	Purpose string `json:"purpose,omitempty"`
+	// Correction is what the model is told about its previous answer, which didn't fit the schema.
+	Correction Text `json:"correction,omitempty"`
 }
 
 // Requirements are limits on a model call. Runs set none so far.
@@ -97,6 +101,10 @@ type ModelCompleted struct {
 	RetryInMS *int64 `json:"retry_in_ms,omitempty"`
 	// Lost is set if the worker that made the call is gone, so that the model's answer is unknown.
 	Lost bool `json:"lost,omitempty"`
+	// Context says what the model didn't get of the history; nil if it got everything.
+	Context *Context `json:"context,omitempty"`
+	// Summary replaces Output for a call with PurposeSummary.
+	Summary Text `json:"summary,omitempty"`
 }
 
 // Usage is what a model call has used.

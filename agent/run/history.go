@@ -1,217 +1,193 @@
 package run
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Limits on what is read of journals as messages, in bytes.
+// Limits on what is read of journals as messages, in bytes. They bound memory and time.
+// model.BuildContext normally leaves out more, and then the next run doesn't read that at all.
 const (
-	// maxHistory limits the messages of the earlier runs of a conversation. Beyond it, the oldest runs are left out.
+	// maxHistory limits the dialogue of the earlier runs of a conversation. Beyond it, the oldest runs
+	// are left out.
 	maxHistory = 1 << 20
-	// maxOwn limits the messages of a run itself, when its context is read back.
+	// maxSteps limits the tool calls and results of those runs. Beyond it, the oldest are left out.
+	maxSteps = 2 << 20
+	// maxOwn limits those of a run itself, when its context is read back.
 	maxOwn = 8 << 20
 )
 
-// History is what a run's model gets of the conversation before the run.
+// History is the part of a conversation before a run that the run's model may get.
 type History struct {
-	Messages []model.Message `json:"messages"`
-	// Dropped is how many of the oldest runs are left out.
-	Dropped int64 `json:"history_dropped,omitempty"`
+	Messages []model.Message
+	Window
+	// skippedCalls counts the tool calls of runs of which only the dialogue was read.
+	skippedCalls int
 }
 
-// Context returns the messages of a run and of the conversation before it, as its models get them, without the agent's instructions.
-func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runID string) (h *History, index uint64, err error) {
-	err = storage.Find(ctx, s.store, read, func(r storage.Snapshot) error {
-		index = r.Index()
-		if !id.Valid(runID) {
-			return errNoRun()
+// WholeHistory is like Work.History, but includes what earlier model calls have left out. It is for
+// a model with a larger context than theirs.
+func (s *Service) WholeHistory(ctx context.Context, a *Assignment) (h History, err error) {
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := readLeased(r, a.Lease)
+		if err == nil {
+			h, err = st.resumeHistory(r, a.Auth.PolicyContext, true)
 		}
-		st, err := readState(r, keys{tenantID, runID})
-		if err != nil {
-			return err
-		}
-		own, err := st.transcript(r, maxOwn)
-		if err != nil {
-			return err
-		}
-		before, err := st.history(r, own.policy, maxHistory)
-		before.Messages = append(before.Messages, own.messages...)
-		h = &before
 		return err
 	})
-	return h, index, err
+	return h, err
 }
 
-// history returns the messages of the runs before st in its conversation, as many of the latest runs as have up to limit bytes.
-// It ends before a run that policy, which is that of st, doesn't cover. A new turn inherits the
-// policy of all others, so that only happens if a stricter one was put ahead of st.
-func (st *state) history(r storage.Reader, policy tenancy.PolicyContext, limit int) (h History, err error) {
-	var turns [][]model.Message
-	refused := false // whether policy has refused a call whose new messages included the end of this run
-	for previous := st.Previous; previous != ""; {
-		one, err := readState(r, keys{st.tenantID, previous})
-		if unreadable(err) {
-			break // and so are those before it
-		}
-		if err != nil {
-			return h, err
-		}
-		t, err := one.transcript(r, limit)
+// history returns the dialogue before st, up to limit bytes, for another organisation.
+func (st *state) history(r storage.Reader, policy tenancy.PolicyContext, limit int) (History, error) {
+	l := historyLoader{r: r, of: st, dialogue: limit, steps: maxSteps, context: new(payload.Context)}
+	return l.load(policy)
+}
+
+// resumeHistory returns the messages before st. Unless whole is set, it reads only what the latest
+// model call has kept, so that its cost doesn't grow with the conversation.
+func (st *state) resumeHistory(r storage.Reader, policy tenancy.PolicyContext, whole bool) (History, error) {
+	l := historyLoader{r: r, of: st, dialogue: maxHistory, steps: maxSteps, whole: whole}
+	if err := l.findContext(st); err != nil && !unreadable(err) {
+		return History{}, err
+	}
+	h, err := l.load(policy)
+	h.Journaled = feature.ContextReports.Require(r) == nil
+	return h, err
+}
+
+// historyLoader reads the runs of a conversation, from the newest to the oldest.
+type historyLoader struct {
+	r               storage.Reader
+	of              *state
+	dialogue, steps int // bytes that are left
+	whole           bool
+	context         *payload.Context // of the latest model call that was answered; nil until it is found
+	summary         string           // the latest
+}
+
+// load returns the messages of the latest runs. It ends before a run that policy, which is that of
+// the loader's run, doesn't cover. A new turn inherits the policy of all others, so that only
+// happens if a stricter one was put ahead of it.
+func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
+	var turns []*transcript
+	blocked := false // whether policy has refused a call whose new messages included the end of this run
+	for previous := l.of.Previous; previous != "" && l.of.Earlier-int64(len(turns)) != l.oldest(); {
+		one, t, err := l.read(previous)
 		if err != nil && !unreadable(err) {
-			return h, err
+			return History{}, err
 		}
-		if err != nil || t.size > limit || !policy.Covers(t.policy) {
+		if err != nil || t.dialogue > l.dialogue || !policy.Covers(t.policy) {
 			break
 		}
-		if refused = t.blocked || refused && one.Status != Completed; refused {
-			t.dropRefused()
-			refused = t.accepted == 0
+		if blocked = t.blocked() || blocked && one.Status != Completed; blocked {
+			t.replaceUnanswered(model.BlockedNote)
+			blocked = t.accepted == 0
+		} else {
+			t.replaceRefused()
 		}
-		if st.ParentID != "" || one.Remote.out() && one.StartedMS == 0 {
+		if l.of.ParentID != "" || one.Remote.out() && one.StartedMS == 0 {
 			t.dropFiles()
 		}
-		turns, previous, limit = append(turns, t.messages), one.Previous, limit-t.size
-	}
-	h.Dropped = st.Earlier - int64(len(turns))
-	slices.Reverse(turns)
-	h.Messages = slices.Concat(turns...)
-	return h, nil
-}
-
-// transcript returns the messages of a run. It stops when they have more than limit bytes.
-func (st *state) transcript(r storage.Reader, limit int) (*transcript, error) {
-	rec, err := readRecord(r, st.keys)
-	if err != nil {
-		return nil, err
-	}
-	req, err := rec.request()
-	if err != nil {
-		return nil, broken("request", st.keys, err)
-	}
-	t := &transcript{policy: rec.Auth.PolicyContext, outcomes: make(map[string]string), begun: make(map[string]bool)}
-	t.add(req.Input.ForModel()...)
-	for n := uint64(1); n <= st.Sequence && t.size <= limit; n++ {
-		v, err := st.readEvent(r, n)
-		if err != nil {
-			return nil, err
+		if l.summary == "" {
+			l.summary = t.summary
 		}
-		if err := t.fold(&v); err != nil {
-			return nil, broken(fmt.Sprint("event ", n), st.keys, err)
+		turns, previous = append(turns, t), one.Previous
+		l.dialogue, l.steps = l.dialogue-t.dialogue, l.steps-t.steps
+		if t.elided > 0 {
+			l.steps = 0
 		}
 	}
-	return t, nil
+	return l.join(turns), nil
 }
 
-// transcript collects a run's messages from its journal.
-type transcript struct {
-	messages []model.Message
-	size     int                   // of the messages, in bytes
-	calls    []payload.ToolCall    // of the latest answer, until all have their outcomes
-	outcomes map[string]string     // by the calls' ids
-	begun    map[string]bool       // by the ids of calls that may have had their effect
-	policy   tenancy.PolicyContext // of the run
-	accepted int                   // how many of the messages a model has answered
-	blocked  bool                  // the run failed because policy refused something
-}
-
-// dropRefused leaves only the messages that have passed the policy. Any other might be what it has
-// refused, and would be refused in every later turn.
-func (t *transcript) dropRefused() {
-	if t.messages = t.messages[:t.accepted]; t.accepted > 0 {
-		const note = "(The rest of this turn is left out, because policy refused it. Tool calls in it may have had their effect.)"
-		t.messages = append(t.messages, model.Message{Role: "assistant", Content: note})
-	}
-}
-
-// dropFiles removes the files of a turn that later turns don't get them from: each call of a tool
-// brings all files anew, and a run that no peer took may have been refused because of them.
-func (t *transcript) dropFiles() {
-	for i := range t.messages {
-		if m := &t.messages[i]; len(m.Files) > 0 {
-			m.Files, m.Content = nil, cmp.Or(m.Content, "[Files were here.]")
-		}
-	}
-}
-
-func (t *transcript) add(messages ...model.Message) {
-	const overhead = 64 // role, ids and names
-	for i := range messages {
-		t.size += overhead + len(messages[i].Content)
-		for _, c := range messages[i].ToolCalls {
-			t.size += overhead + len(c.Arguments)
-		}
-	}
-	t.messages = append(t.messages, messages...)
-}
-
-// fold adds what an event says to the messages.
-func (t *transcript) fold(v *event.View) error {
-	switch event.Type(v.Type) {
-	case event.ModelCompleted, event.ToolCallRequested, event.ToolCallCompleted, event.RunCompleted, event.RunFailed, event.RunCanceled:
+// oldest returns the index of the oldest run that is needed, or -1 if all are.
+func (l *historyLoader) oldest() int64 {
+	switch c := l.context; {
+	case c == nil || c.Turns.Run == 0:
+		return -1
+	case c.Summarized != nil:
+		return min(c.Turns.Run, c.Summarized.Run)
 	default:
+		return c.Turns.Run
+	}
+}
+
+// read returns one earlier run, without reading more of it than the model is going to get.
+func (l *historyLoader) read(runID string) (*state, *transcript, error) {
+	one, err := readState(l.r, keys{l.of.tenantID, runID})
+	if err == nil && l.context == nil {
+		err = l.findContext(one)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	t := &transcript{maxSteps: l.steps, dialogueOnly: l.steps <= 0}
+	if c := l.context; c != nil && (c.Summarized == nil || l.summary != "" && one.Earlier < c.Summarized.Run) {
+		t.dialogueOnly = t.dialogueOnly || one.Earlier < c.Steps.Run
+		t.shortened = one.Earlier < c.Results.Run
+	}
+	return one, t, t.read(l.r, one)
+}
+
+// findContext looks in the journal of one for the latest model call that was answered.
+func (l *historyLoader) findContext(one *state) error {
+	if one.Summary.ModelCalls == 0 || one.Remote.out() { // a peer's positions are its own
 		return nil
 	}
-	envelope := v.Envelope()
-	body, err := envelope.Decoded()
-	if err != nil {
-		return err
-	}
-	switch body := body.(type) {
-	case *payload.ModelCompleted:
-		if body.Error == nil && body.Output != nil {
-			t.accepted = len(t.messages)
-			t.add(body.Output.ForModel())
-			t.calls = body.Output.ToolCalls
+	for n := one.Sequence; n > 0; n-- {
+		v, err := one.readEvent(l.r, n)
+		if err != nil {
+			return err
 		}
-	case *payload.ToolCallRequested:
-		t.begun[body.CallID] = true
-	case *payload.ToolCallCompleted:
-		if t.outcomes[body.CallID] = body.ForModel(); !slices.ContainsFunc(t.calls, func(c payload.ToolCall) bool { return t.outcomes[c.CallID] == "" }) {
-			t.close()
+		if event.Type(v.Type) != event.ModelCompleted {
+			continue
 		}
-	case *payload.RunCompleted:
-		t.end(string(body.Output.Text))
-	case *payload.RunFailed:
-		t.blocked = body.Error.Code == fault.PolicyBlocked
-		t.end("(I could not answer: the run failed. " + string(body.Error.Message) + ")")
-	case *payload.RunCanceled:
-		t.end("(I did not answer: the run was canceled.)")
+		call := decodePayload[struct {
+			Status  string          `json:"status"`
+			Context payload.Context `json:"context"`
+		}](&v)
+		c := &call.Context
+		if call.Status != "ok" || c.Temporary && one != l.of {
+			continue
+		}
+		if one != l.of {
+			c.NewestBytes = 0
+		}
+		if one.AgentID != l.of.AgentID { // its model may take what the other one refused
+			c.Suspects = payload.Position{}
+		}
+		if l.context = c; l.whole {
+			l.context = &payload.Context{Suspects: c.Suspects, Summarized: c.Summarized}
+		}
+		break
 	}
 	return nil
 }
 
-// close adds the outcomes of the latest answer's calls, in the order of the calls. Those that never got one count as canceled: many models
-// refuse a conversation in which a call is open.
-func (t *transcript) close() {
-	for _, c := range t.calls {
-		outcome := t.outcomes[c.CallID]
-		switch {
-		case outcome != "":
-		case t.begun[c.CallID]:
-			outcome = "Canceled: the run ended before the call had an outcome. It may have had its effect."
-		default:
-			outcome = "Canceled: the run ended before the call was made."
+// join returns the history with these runs, of which the first is the newest.
+func (l *historyLoader) join(turns []*transcript) (h History) {
+	h.Dropped, h.Summary = l.of.Earlier-int64(len(turns)), l.summary
+	for _, t := range slices.Backward(turns) {
+		start := len(h.Messages)
+		h.starts, h.Messages = append(h.starts, start), append(h.Messages, t.messages...)
+		h.skippedCalls += t.skippedCalls
+		for i := t.accepted; i < len(t.messages) && t.suspect; i++ {
+			if t.messages[i].Role != "assistant" {
+				h.unanswered = append(h.unanswered, start+i)
+			}
 		}
-		t.add(model.Message{Role: "tool", ToolCallID: c.CallID, Name: string(c.Name), Content: outcome})
 	}
-	t.calls = nil
-}
-
-// end adds answer, unless the run has its answer: many models refuse two messages of the user in a row.
-func (t *transcript) end(answer string) {
-	t.close()
-	if last := &t.messages[len(t.messages)-1]; last.Role != "assistant" {
-		t.add(model.Message{Role: "assistant", Content: answer})
+	h.starts = append(h.starts, len(h.Messages))
+	if l.context != nil {
+		h.restore(l.context)
 	}
+	return h
 }

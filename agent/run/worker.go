@@ -177,7 +177,7 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 		if err := st.readOutside(r, w); err != nil {
 			return err
 		}
-		if w.History, err = st.history(r, w.Auth.PolicyContext, maxHistory); err != nil {
+		if w.History, err = st.resumeHistory(r, w.Auth.PolicyContext, false); err != nil {
 			return err
 		}
 		w.Journal, err = readJournal(r, k, 0, st.Sequence)

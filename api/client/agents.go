@@ -35,6 +35,8 @@ type Agent struct {
 	Timezone string `json:"timezone,omitempty"`
 	// MemoryOwner says whose memory the built-in tools use: run, user, agent, partner or tenant (the default).
 	MemoryOwner string `json:"memory_owner,omitempty"`
+	// SummarizeContext makes runs summarise what no longer fits the model's context.
+	SummarizeContext bool `json:"summarize_context,omitempty"`
 	// RunRetentionMS is how long its runs are kept after they have ended, in milliseconds; nil means as long as the tenant's.
 	RunRetentionMS *int64 `json:"run_retention_ms,omitempty"`
 	// A2A says who may use the agent by the Agent2Agent protocol: none (the default), tenant or public.

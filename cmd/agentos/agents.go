@@ -60,6 +60,9 @@ func agentRows(t *table, v *client.Agent) {
 	if v.MemoryOwner != "" {
 		t.row("memory of the", v.MemoryOwner)
 	}
+	if v.SummarizeContext {
+		t.row("context", "summarised when it is full")
+	}
 	if v.RunRetentionMS != nil {
 		t.row("ended runs kept", keptFor(v.RunRetentionMS))
 	}

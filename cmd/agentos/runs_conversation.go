@@ -1,24 +1,22 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 )
 
 func (a *app) runsContextCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "context RUN", Short: "Show the messages that a run's model gets", Example: "  agentos runs context run_01J...", Args: exactly(1, "one run id"),
-		Long: `Show the messages that a run's model gets: those of the conversation before the run, then its own. The agent's
-instructions are left out.`,
+		Long: `Show what a run's model got with its latest answered call, after policy and trimming, and what was left out. The
+messages that came after that call follow. The agent's instructions are not shown.`,
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
 			h, err := c.RunMessages(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
 			return a.print(c, func(t *table) {
-				if h.HistoryDropped > 0 {
-					t.row("left out", fmt.Sprintf("the oldest %d runs", h.HistoryDropped))
+				for _, phrase := range h.Omissions() {
+					t.row("left out", phrase)
 				}
 				for _, m := range h.Messages {
 					if m.Content != "" {

@@ -73,6 +73,8 @@ type journalPayload struct {
 	} `json:"tools_omitted"`
 
 	ModelRef  string        `json:"model_ref"`
+	Purpose   string        `json:"purpose"`
+	Summary   string        `json:"summary"`
 	Status    string        `json:"status"`
 	Usage     *client.Spent `json:"usage"`
 	LatencyMS int64         `json:"latency_ms"`
@@ -179,6 +181,9 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 		t.begin(step, i)
 	}
 	if e.Type == "agentos.model.requested" {
+		if p.Purpose == "summary" {
+			i.Notes = append(i.Notes, "summarises what no longer fits the context")
+		}
 		return []*item{i}
 	}
 	delete(t.open, step)
@@ -208,7 +213,7 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 		} `json:"tool_calls"`
 	}
 	_ = json.Unmarshal(p.Output, &answer)
-	i.Output = clip(answer.Message.Content)
+	i.Output = clip(cmp.Or(answer.Message.Content, p.Summary))
 	if len(answer.ToolCalls) > 0 {
 		names := make([]string, len(answer.ToolCalls))
 		for n, c := range answer.ToolCalls {

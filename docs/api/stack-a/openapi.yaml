@@ -5252,6 +5252,15 @@ components:
           properties:
             messages: {type: array, items: {$ref: "#/components/schemas/RunMessage"}}
             history_dropped: {type: integer, format: int64, minimum: 1, description: How many of the oldest runs of the conversation are left out.}
+            left_out:
+              type: object
+              description: What the model didn't get of the other runs.
+              properties:
+                messages: {type: integer, minimum: 1, description: Messages that are left out at the beginning of the oldest run.}
+                tool_calls: {type: integer, minimum: 1, description: Tool calls that are left out with their results.}
+                shortened: {type: integer, minimum: 1, description: Messages whose text or arguments are cut.}
+                refused: {type: integer, minimum: 1, description: Messages whose text or files are replaced by a note.}
+                summarized: {type: boolean, description: The first message is a summary of what is left out.}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     RunMessage:
@@ -5923,6 +5932,8 @@ components:
           properties:
             max_latency_ms: {type: integer, format: int64, nullable: true}
             max_cost_usd: {type: number, nullable: true}
+        purpose: {type: string, description: "`summary` for a call that summarises what is trimmed from the context."}
+        correction: {type: string, description: What the model is told about its previous answer that didn't fit the output schema.}
         input_summary:
           type: object
           required: [messages, has_tools]
@@ -5995,6 +6006,8 @@ components:
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         retry_in_ms: {type: integer, format: int64, minimum: 0, description: The model is asked again after so long.}
+        summary: {type: string, description: "The answer of a call with the purpose `summary`, which has no `output`."}
+        context: {type: object, additionalProperties: true, description: Where the history was trimmed for this call. Its members are the node's own; read the run's context instead.}
         lost: {type: boolean, description: "Its worker was lost, so nobody knows what the model said."}
     RunForwardedPayload:
       type: object
@@ -6100,6 +6113,7 @@ components:
             reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: How long its model thinks; the model's default when it is left out.}
             timezone: {type: string, description: "An IANA time zone, such as Europe/Berlin. If it is set, the model is told the date in this zone."}
             memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
+            summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
               type: string
@@ -6143,6 +6157,7 @@ components:
         reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max]}
         timezone: {type: string, description: The time zone in which its model is told the date.}
         memory_owner: {type: string, enum: [run, user, agent, partner], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
+        summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}

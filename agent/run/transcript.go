@@ -1,0 +1,239 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// The notes that replace what was refused. None quotes the error, which may quote the content.
+const (
+	refusedNote      = "[Left out, because the model refused it or it was too long.]"
+	refusedFilesNote = "[Files were here, which the model could not take.]"
+	refusedAnswer    = "(I could not answer: the request was refused.)"
+	refusedResults   = "(I could not answer: the request was refused. The tool calls above may have had their effect.)"
+)
+
+// transcript collects a run's messages from its journal. They have the same indexes as those that
+// the run's worker builds, because the journal refers to them by index.
+type transcript struct {
+	// Options of read.
+	maxSteps     int  // bytes of tool calls and results; beyond them, the oldest are elided
+	shortened    bool // the model gets only stubs of the results
+	dialogueOnly bool // the steps aren't needed, so that of a completed run only the end is read
+
+	messages        []model.Message
+	task            int // the index of the last message of the input
+	dialogue, steps int // sizes in bytes
+	elided          int // the index before which steps are elided
+	skippedCalls    int
+	policy          tenancy.PolicyContext // of the run
+	forwarded       bool
+	accepted        int            // how many of the messages a model has answered
+	suspect         bool           // the others are still there, and might be refused
+	failure         *payload.Error // of the run
+	summary         string         // the latest
+
+	calls    []payload.ToolCall // of the latest answer, until all have their outcomes
+	outcomes map[string]string  // by the calls' ids
+	begun    map[string]bool    // by the ids of calls that may have had their effect
+}
+
+// read collects the messages of a run.
+func (t *transcript) read(r storage.Reader, st *state) error {
+	rec, err := readRecord(r, st.keys)
+	if err != nil {
+		return err
+	}
+	req, err := rec.request()
+	if err != nil {
+		return broken("request", st.keys, err)
+	}
+	t.policy, t.forwarded, t.suspect = rec.Auth.PolicyContext, st.Remote.out(), st.Status != Completed
+	t.outcomes, t.begun = make(map[string]string), make(map[string]bool)
+	t.add(req.Input.ForModel()...)
+	t.task = len(t.messages) - 1
+	first := uint64(1)
+	if t.dialogueOnly && st.Status == Completed && st.Summary.ToolCalls > 0 {
+		first, t.skippedCalls = st.Sequence, st.Summary.ToolCalls
+	}
+	for n := first; n <= st.Sequence; n++ {
+		v, err := st.readEvent(r, n)
+		if err != nil {
+			return err
+		}
+		if err := t.fold(&v); err != nil {
+			return broken(fmt.Sprint("event ", n), st.keys, err)
+		}
+	}
+	return nil
+}
+
+func (t *transcript) add(messages ...model.Message) {
+	const overhead = 48 // of a message in a request to a peer, beyond what model.Size counts
+	for _, m := range messages {
+		if t.shortened {
+			m = m.WithoutLargeResult()
+		}
+		t.messages = append(t.messages, m)
+		if size := model.Size(t.messages[len(t.messages)-1:]); m.InStep() {
+			t.steps += size
+		} else {
+			t.dialogue += size + overhead
+		}
+	}
+	for ; t.steps > max(t.maxSteps, 0) && t.elided < len(t.messages); t.elided++ {
+		if m := &t.messages[t.elided]; m.InStep() {
+			t.steps -= model.Size(t.messages[t.elided : t.elided+1])
+			*m = m.Elided()
+		}
+	}
+}
+
+// fold adds what an event says to the messages.
+func (t *transcript) fold(v *event.View) error {
+	switch event.Type(v.Type) {
+	case event.ModelRequested:
+		t.foldCorrection(v)
+		return nil
+	case event.ModelCompleted, event.ToolCallRequested, event.ToolCallCompleted, event.RunCompleted, event.RunFailed, event.RunCanceled:
+	default:
+		return nil
+	}
+	envelope := v.Envelope()
+	body, err := envelope.Decoded()
+	if err != nil {
+		return err
+	}
+	switch body := body.(type) {
+	case *payload.ModelCompleted:
+		if body.Error == nil && body.Output != nil {
+			t.accepted = len(t.messages)
+			t.add(body.Output.ForModel())
+			t.calls = body.Output.ToolCalls
+		} else if body.Summary != "" && !t.forwarded {
+			t.summary = string(body.Summary)
+		}
+	case *payload.ToolCallRequested:
+		t.begun[body.CallID] = true
+	case *payload.ToolCallCompleted:
+		if t.outcomes[body.CallID] = body.ForModel(); !slices.ContainsFunc(t.calls, func(c payload.ToolCall) bool { return t.outcomes[c.CallID] == "" }) {
+			t.close()
+		}
+	case *payload.RunCompleted:
+		t.end(string(body.Output.Text))
+	case *payload.RunFailed:
+		t.failure = &body.Error
+		t.end("(I could not answer: the run failed. " + string(body.Error.Message) + ")")
+	case *payload.RunCanceled:
+		t.end("(I did not answer: the run was canceled.)")
+	}
+	return nil
+}
+
+// foldCorrection adds what the model was told if it is called again after an answer without calls.
+func (t *transcript) foldCorrection(requested *event.View) {
+	if last := &t.messages[len(t.messages)-1]; last.Role != "assistant" || len(last.ToolCalls) > 0 {
+		return
+	}
+	text := "Your answer can't be used. Answer again, with the whole answer."
+	if !t.forwarded { // a peer doesn't speak for the user
+		text = cmp.Or(string(decodePayload[payload.ModelRequested](requested).Correction), text)
+	}
+	t.add(model.Message{Role: "user", Content: text})
+}
+
+// close adds the outcomes of the latest answer's calls, in the order of the calls. Those that never got one count as canceled: many models
+// refuse a conversation in which a call is open.
+func (t *transcript) close() {
+	for _, c := range t.calls {
+		outcome := t.outcomes[c.CallID]
+		switch {
+		case outcome != "":
+		case t.begun[c.CallID]:
+			outcome = "Canceled: the run ended before the call had an outcome. It may have had its effect."
+		default:
+			outcome = "Canceled: the run ended before the call was made."
+		}
+		t.add(model.Message{Role: "tool", ToolCallID: c.CallID, Name: string(c.Name), Content: outcome})
+	}
+	t.calls = nil
+	clear(t.outcomes)
+}
+
+// end adds answer, unless the run has its answer: many models refuse two messages of the user in a row.
+func (t *transcript) end(answer string) {
+	t.close()
+	if last := &t.messages[len(t.messages)-1]; last.Role != "assistant" {
+		t.add(model.Message{Role: "assistant", Content: answer})
+	}
+}
+
+// RefusesContent reports whether an error may be due to what the messages of a call contain, so
+// that each later call with them would fail too.
+func RefusesContent(e *payload.Error) bool {
+	switch e.Code {
+	case fault.PolicyBlocked, fault.PayloadTooLarge, fault.UnsupportedCapability:
+		return true
+	case fault.InvalidRequest:
+		field, _ := e.Details["field"].(string)
+		return field == "" || strings.HasPrefix(field, "input") || strings.HasPrefix(field, "messages")
+	}
+	return e.Details["quota"] == "max_tokens_per_request"
+}
+
+func (t *transcript) blocked() bool { return t.failure != nil && t.failure.Code == fault.PolicyBlocked }
+
+// replaceRefused replaces what may have made the run fail. If there are files, they are the likely
+// cause, and the texts stay as suspects.
+func (t *transcript) replaceRefused() {
+	if t.failure == nil || !RefusesContent(t.failure) {
+		return
+	}
+	unanswered := t.messages[t.accepted:]
+	if !slices.ContainsFunc(unanswered, func(m model.Message) bool { return len(m.Files) > 0 }) {
+		if t.failure.Code != fault.UnsupportedCapability { // every model takes text
+			t.replaceUnanswered(refusedNote)
+		}
+		return
+	}
+	for i := range unanswered {
+		removeFiles(&unanswered[i], refusedFilesNote)
+	}
+	t.messages[len(t.messages)-1] = model.Message{Role: "assistant", Content: refusedAnswer}
+}
+
+// replaceUnanswered replaces the messages that no model has answered by a note. Any of them might
+// be what was refused.
+func (t *transcript) replaceUnanswered(note string) {
+	t.suspect = false
+	if t.accepted == 0 {
+		t.task, t.messages = 0, []model.Message{{Role: "user", Content: note}, {Role: "assistant", Content: refusedAnswer}}
+		return
+	}
+	last := len(t.messages) - 1
+	for i := t.accepted + 1; i < last; i++ {
+		t.messages[i] = t.messages[i].Replaced(note)
+	}
+	if last > t.accepted {
+		t.messages[last] = model.Message{Role: "assistant", Content: refusedResults}
+	}
+}
+
+// dropFiles removes the files of a turn that later turns don't get them from: each call of a tool
+// brings all files anew, and a run that no peer took may have been refused because of them.
+func (t *transcript) dropFiles() {
+	for i := range t.messages {
+		if m := &t.messages[i]; len(m.Files) > 0 {
+			m.Files, m.Content = nil, cmp.Or(m.Content, "[Files were here.]")
+		}
+	}
+}
