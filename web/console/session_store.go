@@ -1,13 +1,11 @@
 package console
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"time"
 
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/signin"
 )
 
@@ -28,25 +26,18 @@ const tokensPurpose = "console tokens"
 type tokens struct {
 	Key   string `json:"key"`
 	Login login  `json:"login"`
-	// ClaimedUntil is set by the node that renews Key. No other node tries before then, because an
-	// issuer may end a sign-in whose refresh token it sees twice.
-	ClaimedUntil time.Time `json:"claimed_until,omitzero"`
+	credential.Lease
 }
 
-func (c *Console) sealTokens(t tokens) ([]byte, error) {
-	plain, err := json.Marshal(t)
-	if err != nil {
-		return nil, err
+// storedTokens returns the record of a stored session.
+func (c *Console) storedTokens(s *session) credential.Record[tokens, *tokens] {
+	return credential.Record[tokens, *tokens]{
+		Seal: c.o.Seal, Purpose: tokensPurpose,
+		Get: func(ctx context.Context) ([]byte, error) { return c.o.Sessions.Get(ctx, s.TenantID, s.StoredAs) },
+		Swap: func(ctx context.Context, old, value []byte) ([]byte, error) {
+			return c.o.Sessions.Swap(ctx, s.TenantID, s.StoredAs, old, value)
+		},
 	}
-	return c.o.Seal.Seal(tokensPurpose, plain)
-}
-
-func (c *Console) openTokens(sealed []byte) (t tokens, err error) {
-	plain, err := c.o.Seal.Open(tokensPurpose, sealed)
-	if err == nil {
-		err = json.Unmarshal(plain, &t)
-	}
-	return t, err
 }
 
 // storeTokens moves the tokens of a new session to the cluster. While the cluster can't store them,
@@ -56,7 +47,7 @@ func (q *request) storeTokens() error {
 	if s.Login == nil || q.c.o.Sessions == nil {
 		return nil
 	}
-	sealed, err := q.c.sealTokens(tokens{Key: s.Key, Login: *s.Login})
+	sealed, err := q.c.storedTokens(s).Encode(tokens{Key: s.Key, Login: *s.Login})
 	if err != nil {
 		return err
 	}
@@ -86,7 +77,7 @@ func (q *request) loadTokens() error {
 	} else if err != nil {
 		return err
 	}
-	t, err := q.c.openTokens(sealed)
+	t, err := q.c.storedTokens(s).Decode(sealed)
 	if err == nil {
 		s.Key, s.Login, q.session = t.Key, &t.Login, s
 	}
@@ -96,54 +87,16 @@ func (q *request) loadTokens() error {
 // renewStored returns the successor of a stored session's token. The node that claims the session
 // first calls renew; the others wait for its result until ctx ends.
 func (c *Console) renewStored(ctx context.Context, s session, renew func() (*signin.Session, error)) (*signin.Session, error) {
-	for {
-		sealed, err := c.o.Sessions.Get(ctx, s.TenantID, s.StoredAs)
+	stale := func(t tokens) bool { return t.Key == s.Key }
+	t, err := c.storedTokens(&s).Renew(ctx, renewalKept, stale, func(t tokens) (tokens, error) {
+		next, err := renew()
 		if err != nil {
-			return nil, err
+			return t, err
 		}
-		t, err := c.openTokens(sealed)
-		switch {
-		case err != nil:
-			return nil, err
-		case t.Key != s.Key:
-			return &signin.Session{Token: t.Key, Refresh: t.Login.Refresh, Ends: t.Login.Ends}, nil
-		case time.Now().After(t.ClaimedUntil):
-			t.ClaimedUntil = time.Now().Add(renewalKept)
-			claim, err := c.swapTokens(ctx, s, sealed, t)
-			if err != nil {
-				return nil, err
-			}
-			if claim != nil {
-				return c.renewClaimed(ctx, s, claim, renew)
-			}
-		}
-		if !retry.Wait(ctx, nil, 50*time.Millisecond) {
-			return nil, ctx.Err()
-		}
-	}
-}
-
-func (c *Console) renewClaimed(ctx context.Context, s session, claim []byte, renew func() (*signin.Session, error)) (*signin.Session, error) {
-	next, err := renew()
+		return tokens{Key: next.Token, Login: login{s.Login.Issuer, next.Refresh, next.Ends}}, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	// The former refresh token is spent, so storing the new one gets a time limit of its own.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewalLimit)
-	defer cancel()
-	_, err = c.swapTokens(ctx, s, claim, tokens{Key: next.Token, Login: login{s.Login.Issuer, next.Refresh, next.Ends}})
-	return next, err
-}
-
-// swapTokens replaces the stored value old by t. It returns the new value, or nil if another node was first.
-func (c *Console) swapTokens(ctx context.Context, s session, old []byte, t tokens) ([]byte, error) {
-	sealed, err := c.sealTokens(t)
-	if err != nil {
-		return nil, err
-	}
-	current, err := c.o.Sessions.Swap(ctx, s.TenantID, s.StoredAs, old, sealed)
-	if err != nil || !bytes.Equal(current, sealed) {
-		return nil, err
-	}
-	return sealed, nil
+	return &signin.Session{Token: t.Key, Refresh: t.Login.Refresh, Ends: t.Login.Ends}, nil
 }
