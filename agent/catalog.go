@@ -25,6 +25,8 @@ type Options struct {
 	Kinds []string
 	// CheckTool, if set, rejects definitions that could not be called, with fault.InvalidRequest and details.field.
 	CheckTool func(*Tool) error
+	// PrepareTool, if set, changes a checked definition to its stored form, or rejects it.
+	PrepareTool func(context.Context, *Tool) error
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
 	CheckOutputSchema func(schema json.RawMessage) error
 	// ToolWarnings, if set, returns what may keep a tool from working although its definition is accepted.
@@ -44,6 +46,7 @@ type Catalog struct {
 	builtins []Tool // by id
 	kinds    []string
 	check    func(*Tool) error
+	prepare  func(context.Context, *Tool) error
 	schemas  func(json.RawMessage) error
 	warnings func(context.Context, *Tool) []string
 	offers   func(context.Context, *Tool) ([]Offer, []LeftOut, error)
@@ -56,7 +59,7 @@ func New(o Options) *Catalog {
 	}
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
-		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds,
+		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool,
 		agents: tenancy.Records[Agent]{Table: &o.Commands.agents, Store: o.Store, Log: o.Logger},
 		tools:  tenancy.Records[Tool]{Table: &o.Commands.tools, Store: o.Store, Log: o.Logger},
 	}
@@ -225,7 +228,12 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 		return nil, false, 0, err
 	}
 	t.Offers, t.LeftOut, t.Server = nil, nil, ""
-	if err := c.pin(ctx, &t); err != nil {
+	if c.prepare != nil {
+		if err := c.prepare(ctx, &t); err != nil {
+			return nil, false, 0, err
+		}
+	}
+	if err := c.awaitLogin(&t, c.pin(ctx, &t)); err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := c.commands.putTool.Do(ctx, c.store, id.New(id.Command), putTool{By: by.ForTenant(), Tool: t})
@@ -243,6 +251,10 @@ func (c *Catalog) pin(ctx context.Context, t *Tool) error {
 			return err
 		}
 	}
+	return c.checkNames(t)
+}
+
+func (c *Catalog) checkNames(t *Tool) error {
 	for _, name := range t.names() {
 		if i := slices.IndexFunc(c.builtins, func(b Tool) bool { return b.Name == name }); i >= 0 {
 			return sameName(name, c.builtins[i].ID)

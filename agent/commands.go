@@ -50,6 +50,9 @@ func Define(reg *storage.Registry) *Commands {
 		if err := c.releaseNames(tx, r.By.TenantID, r.ID); err != nil {
 			return none, err
 		}
+		if err := c.toolChanged(tx, r.By.TenantID, r.ID, nil); err != nil {
+			return none, err
+		}
 		return none, c.tools.Delete(tx, r.By, r.ID)
 	})
 	c.refreshTool = storage.Define(reg, "tool.refresh", c.evalRefreshTool)
@@ -137,6 +140,9 @@ func (c *Commands) evalPutTool(tx storage.Tx, p putTool) (put[Tool], error) {
 		return put[Tool]{}, err
 	}
 	created, err := c.tools.Put(tx, p.By, &p.Tool, nil)
+	if err == nil {
+		err = c.toolChanged(tx, p.By.TenantID, p.Tool.ID, &p.Tool)
+	}
 	return put[Tool]{Value: p.Tool, Created: created}, err
 }
 

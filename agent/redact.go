@@ -5,7 +5,7 @@ import "encoding/json"
 // ShownSecret is shown in place of secrets.
 const ShownSecret = "********"
 
-// RedactConfig returns a tool's config in a form that may be shown. It masks the signing secret and the values of all headers, any of
+// RedactConfig returns a tool's config in a form that may be shown. It masks the signing and OAuth secrets and the values of all headers, any of
 // which may be a credential.
 func RedactConfig(config json.RawMessage) json.RawMessage {
 	var members map[string]json.RawMessage
@@ -17,7 +17,7 @@ func RedactConfig(config json.RawMessage) json.RawMessage {
 	if raw, has := members["headers"]; has && json.Unmarshal(raw, &headers) != nil {
 		return nil
 	}
-	if !signed && len(headers) == 0 {
+	if oauth := redactOAuth(members); !oauth && !signed && len(headers) == 0 {
 		return config
 	}
 	if signed {

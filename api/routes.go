@@ -76,6 +76,8 @@ var apiRoutes = []Route{
 	at("PUT", "/v1/tools/{tool_id}", tenancy.ToolsWrite, put(tools)),
 	at("DELETE", "/v1/tools/{tool_id}", tenancy.ToolsWrite, remove(tools)),
 	at("POST", "/v1/tools/{tool_id}:refresh", tenancy.ToolsWrite, (*call).refreshTool),
+	at("POST", "/v1/tools/{tool_id}:login", tenancy.ToolsWrite, (*call).beginToolLogin),
+	at("POST", "/v1/tools/{tool_id}:complete-login", tenancy.ToolsWrite, (*call).completeToolLogin),
 	at("POST", "/v1/tools:fetch", tenancy.ToolsServe, (*call).fetchCalls),
 
 	at("GET", "/a2a/{agent_id}/.well-known/agent-card.json", tenancy.RunsCreate, (*call).agentCard),

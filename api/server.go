@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
@@ -55,6 +56,8 @@ type Options struct {
 	Runs    *run.Service
 	Events  *event.Hub
 	Catalog *agent.Catalog
+	// ToolLogins logs in to MCP servers that use OAuth.
+	ToolLogins *toolauth.Service
 	// Webhooks stores who is told of runs, and tells them.
 	Webhooks *webhook.Service
 	// Schedules stores when runs are to be created, and creates them.

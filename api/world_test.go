@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/a2a"
@@ -152,6 +153,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), noFetch{}), tool.KindHTTP: tool.NewWebhook(noFetch{}),
 	}})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands, Builtins: tool.Builtins(), CheckTool: tools.Check, ToolWarnings: tools.Warnings})
+	toolLogins := toolauth.New(toolauth.Options{Store: w.store, Commands: toolauth.Define(reg, agentCommands)})
 	w.webhooks = webhook.New(webhook.Options{Store: w.store, Commands: webhook.Define(reg), Client: noFetch{}, Seal: trust.NewSealKey()})
 	w.routes, w.others = placement.NewRoutes(placement.RoutesOptions{Store: w.store, Commands: routeCommands}), new(others)
 	placer := placement.New(placement.Options{
@@ -170,8 +172,9 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Executor: forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: forwardCommands, Runs: w.runs, ClusterID: record.ID}),
 		Store:    w.store, Tenants: w.tenants, Issuers: w.issuers, Runs: w.runs, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
 		Cluster: nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
-		Seller:  offer.NewSeller(w.store, offerCommands, w.catalog),
-		Offered: offer.NewCatalog(offer.CatalogOptions{Store: w.store, Peerings: w.others, Routes: w.routes, Agents: w.catalog}),
+		ToolLogins: toolLogins,
+		Seller:     offer.NewSeller(w.store, offerCommands, w.catalog),
+		Offered:    offer.NewCatalog(offer.CatalogOptions{Store: w.store, Peerings: w.others, Routes: w.routes, Agents: w.catalog}),
 		About: api.About{
 			Version: "1.0", StackID: "stk_a", Organization: "acme", MaxConcurrentRuns: 16,
 			Capabilities: func() map[string]bool { return map[string]bool{"events_stream": true} },

@@ -26,6 +26,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Runs:           w.runs,
 		Events:         w.hub,
 		Catalog:        w.catalog,
+		ToolLogins:     w.toolAuth,
 		Webhooks:       w.webhooks,
 		Schedules:      w.schedules,
 		Files:          w.files,

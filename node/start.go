@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/feature"
@@ -63,6 +64,7 @@ type wiring struct {
 	postgres       *postgres.Sink // nil without a database
 	backups        *backup.Targets
 	catalog        *agent.Catalog
+	toolAuth       *toolauth.Service
 	memory         *memory.Store
 	// public makes requests to addresses that a model chooses, outside those to tools that a tenant has stored, and informed those to its webhooks.
 	public, outside, informed webhook.Client
@@ -102,6 +104,7 @@ type commands struct {
 	memory   *memory.Commands
 	queue    *queue.Commands
 	run      *run.Commands
+	toolAuth *toolauth.Commands
 	webhook  *webhook.Commands
 	schedule *schedule.Commands
 	model    *model.Commands
@@ -130,6 +133,7 @@ func define() commands {
 	c.run = run.Define(reg, c.tenancy, c.agent)
 	c.webhook, c.schedule = webhook.Define(reg), schedule.Define(reg)
 	c.members, c.peerings = registry.Define(reg), registry.DefinePeerings(reg)
+	c.toolAuth = toolauth.Define(reg, c.agent)
 	c.routes = placement.Define(reg)
 	c.offers = offer.Define(reg, c.agent)
 	c.reports = registry.DefineReports(reg)
@@ -227,8 +231,10 @@ func (n *Node) openAgents(context.Context) error {
 	})
 	n.down.close("memory", w.memory.Close)
 	n.openWebhooks()
+	n.openToolAuth()
 	servers := tool.NewServer(tool.ServerOptions{
 		Client:   w.outside,
+		OAuth:    func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) },
 		Usable:   n.gate(feature.ToolWorkers),
 		Waits:    n.gate(feature.ServerQuestions),
 		Reported: n.reportedTools,
@@ -251,6 +257,7 @@ func (n *Node) openAgents(context.Context) error {
 		Builtins:          tool.Builtins(),
 		Kinds:             slices.Collect(maps.Keys(n.o.ToolKinds)),
 		CheckTool:         w.tools.Check,
+		PrepareTool:       w.toolAuth.Prepare,
 		CheckOutputSchema: n.checkOutputSchema,
 		ToolWarnings:      w.tools.Warnings,
 		Offers:            w.tools.Offers,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sending"
 )
@@ -19,7 +20,8 @@ var errUnsent = errors.New("tool: nothing was sent")
 // refusal, or a server that was never reached.
 func uncertain(err error) error {
 	e := fault.Of(err)
-	if !e.Code.Retryable() || e.Code == fault.RateLimited || e.Uncertain() || errors.Is(err, errUnsent) {
+	if !e.Code.Retryable() || e.Code == fault.RateLimited || e.Uncertain() || errors.Is(err, errUnsent) ||
+		errors.Is(err, toolauth.ErrUnauthorized) {
 		return err
 	}
 	marked := *e

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/mcp"
@@ -25,6 +26,8 @@ type ServerConfig struct {
 	URL string `json:"url,omitempty"`
 	// Headers are sent with each request. Their values are never shown, since any may be a credential.
 	Headers map[string]string `json:"headers,omitempty"`
+	// OAuth, if set, says how the node gets access tokens for the server.
+	OAuth *toolauth.Config `json:"oauth,omitempty"`
 	// Queue is the name under which workers fetch calls for a server that only they reach.
 	Queue     string `json:"queue,omitempty"`
 	TimeoutMS int64  `json:"timeout_ms,omitempty"`
@@ -42,6 +45,8 @@ type ServerTool struct {
 type ServerOptions struct {
 	// Client makes the requests; the requirements are those of NewWebhook.
 	Client Doer
+	// OAuth, if set, returns the client for a server whose config has oauth, or for one of its tools.
+	OAuth func(*agent.Tool) (Doer, error)
 	// Usable returns why the cluster can't store servers yet, or nil.
 	Usable func() error
 	// Waits returns why runs can't wait yet for a person to answer a server's question, or nil.
@@ -75,8 +80,12 @@ func NewServer(o ServerOptions) *Server {
 func (k *Server) Close() { k.sessions.close() }
 
 // connect connects to the server of a config.
-func (k *Server) connect(ctx context.Context, c *ServerConfig) (*mcp.Session, error) {
-	return mcp.Connect(ctx, mcp.Options{URL: c.URL, Client: k.o.Client, Headers: c.Headers, Version: k.o.Version, Questions: k.o.Waits() == nil})
+func (k *Server) connect(ctx context.Context, t *agent.Tool, c *ServerConfig) (*mcp.Session, error) {
+	client, err := k.client(t, c)
+	if err != nil {
+		return nil, err
+	}
+	return mcp.Connect(ctx, mcp.Options{URL: c.URL, Client: client, Headers: c.Headers, Version: k.o.Version, Questions: k.o.Waits() == nil})
 }
 
 // Invoke implements Kind. in.Tool is one of the tools that a server offers. All calls of a run share a session, since some servers keep what a
@@ -98,7 +107,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	}
 	key := sessionKey{tenantID: in.Auth.TenantID, runID: in.RunID, server: in.Tool.Server, config: string(reached)}
 	call := func() (json.RawMessage, error) {
-		session, err := k.sessions.acquire(key, func() (*mcp.Session, error) { return k.connect(ctx, &config.ServerConfig) })
+		session, err := k.sessions.acquire(key, func() (*mcp.Session, error) { return k.connect(ctx, in.Tool, &config.ServerConfig) })
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errUnsent, err)
 		}
@@ -201,15 +210,15 @@ func (k *Server) list(ctx context.Context, t *agent.Tool) ([]mcp.Tool, error) {
 	}
 	bounded, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	tools, err := k.ask(bounded, &config)
+	tools, err := k.ask(bounded, t, &config)
 	if err != nil && ctx.Err() == nil && bounded.Err() != nil {
 		return nil, fault.New(fault.Timeout, "The server did not say what it offers within %v.", listTimeout).Because(err)
 	}
 	return tools, err
 }
 
-func (k *Server) ask(ctx context.Context, c *ServerConfig) ([]mcp.Tool, error) {
-	session, err := k.connect(ctx, c)
+func (k *Server) ask(ctx context.Context, t *agent.Tool, c *ServerConfig) ([]mcp.Tool, error) {
+	session, err := k.connect(ctx, t, c)
 	if err != nil {
 		return nil, err
 	}

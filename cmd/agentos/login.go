@@ -108,14 +108,34 @@ func (a *app) chooseIssuer(ctx context.Context, at target, name string) (one cli
 
 // signInByBrowser waits until somebody has signed in in a browser on this machine.
 func (a *app) signInByBrowser(ctx context.Context, p *signin.Provider, open bool) (*signin.Session, error) {
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	var attempt signin.Attempt
+	back, err := a.awaitRedirect(ctx, 0, open, func(redirect string) (string, string, error) {
+		attempt = p.Begin(redirect)
+		return attempt.URL, attempt.State, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	attempt := p.Begin("http://" + ln.Addr().String() + "/")
+	return p.Finish(ctx, attempt, back)
+}
+
+// awaitRedirect sends a browser to the address that begin returns, and returns the parameters with
+// which it comes back to a port of this machine; 0 means a free one.
+func (a *app) awaitRedirect(
+	ctx context.Context, port uint16, open bool, begin func(redirect string) (address, state string, err error),
+) (url.Values, error) {
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		return nil, err
+	}
+	defer ln.Close()
+	address, state, err := begin("http://" + ln.Addr().String() + "/")
+	if err != nil {
+		return nil, err
+	}
 	back := make(chan url.Values, 1)
 	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if q := r.URL.Query(); r.URL.Path == "/" && q.Get("state") == attempt.State { // anybody on this machine can ask
+		if q := r.URL.Query(); r.URL.Path == "/" && q.Get("state") == state { // anybody on this machine can ask
 			select {
 			case back <- q:
 			default:
@@ -135,14 +155,14 @@ func (a *app) signInByBrowser(ctx context.Context, p *signin.Provider, open bool
 		_ = server.Close()
 		<-served
 	}()
-	if open && openBrowser(ctx, attempt.URL) == nil {
-		a.say("your browser asks you to sign in; if it doesn't, open %s", attempt.URL)
+	if open && openBrowser(ctx, address) == nil {
+		a.say("your browser asks you to sign in; if it doesn't, open %s", plain(address))
 	} else {
-		a.say("to sign in, open %s", attempt.URL)
+		a.say("to sign in, open %s", plain(address))
 	}
 	select {
 	case q := <-back:
-		return p.Finish(ctx, attempt, q)
+		return q, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-time.After(10 * time.Minute):

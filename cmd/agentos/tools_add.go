@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/secret"
@@ -18,12 +19,14 @@ type serverConfig struct {
 	Headers   map[string]string `json:"headers,omitempty"`
 	Queue     string            `json:"queue,omitempty"`
 	TimeoutMS int64             `json:"timeout_ms,omitempty"`
+	OAuth     *toolauth.Config  `json:"oauth,omitempty"`
 }
 
 func (a *app) toolsAddCommand() *cobra.Command {
 	var config serverConfig
 	var headerFile string
 	var agent agentToolFlags
+	var oauth oauthFlags
 	v := client.Tool{Kind: "mcp"}
 	cmd := &cobra.Command{
 		Use:   "add NAME (--mcp URL | --queue QUEUE | --agent AGENT)",
@@ -37,11 +40,15 @@ network reaches has a queue instead of a URL: see "agentos tools serve".
 With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
+  agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
   agentos tools add office --queue office
   agentos tools add parts --agent agt_parts --organization initech --history --description "Finds spare parts."`,
 		Args: exactly(1, "a name for the server or tool"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := agent.check(cmd)
+			if err == nil {
+				config.OAuth, err = oauth.read()
+			}
 			switch {
 			case err != nil:
 			case agent.config.AgentID != "":
@@ -60,7 +67,7 @@ With --agent, the tool tool.NAME calls an agent. That agent gets the files of th
 					return &codedError{code: exitUnreachable, err: err, hint: "start the MCP server, or correct --mcp; the nodes have to reach it"}
 				}
 				if err != nil {
-					return err
+					return suggestOAuth(err)
 				}
 				if err := a.print(c, func(t *table) { toolRows(t, stored) }); err != nil {
 					return err
@@ -79,6 +86,7 @@ With --agent, the tool tool.NAME calls an agent. That agent gets the files of th
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
 	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
 	agent.register(cmd)
+	oauth.register(cmd)
 	return cmd
 }
 

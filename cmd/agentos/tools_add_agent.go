@@ -35,7 +35,7 @@ func (f *agentToolFlags) register(cmd *cobra.Command) {
 func (f *agentToolFlags) check(cmd *cobra.Command) error {
 	names, problem := []string{"organization", "history", "no-files", "output-schema"}, "needs --agent"
 	if f.config.AgentID != "" {
-		names, problem = []string{"mcp", "queue", "header-file", "timeout-ms", "idempotent"}, "doesn't go with --agent"
+		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout-ms", "idempotent"}, "doesn't go with --agent"
 	}
 	for _, name := range names {
 		if cmd.Flags().Changed(name) {

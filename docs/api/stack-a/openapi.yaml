@@ -1056,6 +1056,106 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/tools/{tool_id}:login:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsLogin
+      tags: [tools]
+      summary: Begin the OAuth login to an MCP server
+      description: >-
+        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolLoginBegin"}
+            examples:
+              login: {externalValue: examples/tools-login.request.json}
+      responses:
+        "200":
+          description: The login, which has to be completed within 10 minutes.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolLoginAnswer"}
+              examples:
+                login: {externalValue: examples/tools-login.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:complete-login:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsCompleteLogin
+      tags: [tools]
+      summary: Complete the OAuth login to an MCP server
+      description: >-
+        Redeems the code and stores the tokens. It reads the server's definitions if there are none yet.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolLoginComplete"}
+            examples:
+              login: {externalValue: examples/tools-complete-login.request.json}
+      responses:
+        "200":
+          description: The server with its tools.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolAnswer"}
+              examples:
+                login: {externalValue: examples/tools-complete-login.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/tools:fetch:
     post:
       operationId: toolsFetch
@@ -6313,6 +6413,8 @@ components:
           description: Sent with each call. Their values are shown as `********`, since any may be a credential.
           additionalProperties: {type: string}
         timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take, with `worker` from the fetch on; 0 is 30 s. With a `url`, at most 10 minutes count."}
+        oauth:
+          description: "Of kind `mcp` with a `url`: an object with `grant` (`authorization_code`, the default, or `client_credentials`), `client_id`, `client_secret` or `private_key` (shown as `********`), `scopes` and `issuer`, all optional. Other kinds ignore it."
         tools:
           description: "Of kind `mcp`: an object with the server's names of tools; each has `idempotent` and `approval` where they differ from those of the server. Other kinds ignore it."
     Tool:
@@ -6376,6 +6478,42 @@ components:
             changed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ToolLoginBegin:
+      type: object
+      required: [login]
+      properties:
+        login:
+          type: object
+          required: [redirect_uri]
+          properties:
+            redirect_uri: {type: string, description: "Where the browser is sent afterwards: an https URL, or an http URL of loopback."}
+    ToolLoginAnswer:
+      type: object
+      required: [login, tenant_id, correlation_id]
+      properties:
+        login:
+          type: object
+          required: [authorization_url, state, attempt, expires_at]
+          properties:
+            authorization_url: {type: string, description: The page to open in a browser.}
+            state: {type: string, description: Comes back as a parameter of the redirect.}
+            attempt: {type: string, description: "Opaque; `:complete-login` needs it."}
+            expires_at: {type: string, format: date-time}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolLoginComplete:
+      type: object
+      required: [login]
+      properties:
+        login:
+          type: object
+          description: The attempt of `:login`, and the parameters of the redirect.
+          required: [attempt, code, state]
+          properties:
+            attempt: {type: string}
+            code: {type: string}
+            state: {type: string}
+            iss: {type: string}
     ToolAnswer:
       type: object
       required: [tool, tenant_id, correlation_id]

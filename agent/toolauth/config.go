@@ -1,0 +1,165 @@
+package toolauth
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mcp/oauth"
+	"github.com/nexixai/agentos/storage"
+)
+
+// The grants by which a node gets tokens.
+const (
+	AuthorizationCode = "authorization_code"
+	ClientCredentials = "client_credentials"
+)
+
+// maxMember limits each text in a Config, in bytes.
+const maxMember = 8 << 10
+
+// Config is the member oauth of an MCP server's config.
+type Config struct {
+	// Grant is AuthorizationCode or ClientCredentials; "" means the former.
+	Grant string `json:"grant,omitempty"`
+	// ClientID may be left out with AuthorizationCode; each login then registers a client.
+	ClientID string `json:"client_id,omitempty"`
+	// ClientSecret or PrivateKey authenticates the client. In a stored tool, they are sealed.
+	ClientSecret string `json:"client_secret,omitempty"`
+	PrivateKey   string `json:"private_key,omitempty"`
+	// Scopes replace those that the server asks for at first.
+	Scopes []string `json:"scopes,omitempty"`
+	// Issuer, if set, is the only authorization server that is accepted.
+	Issuer string `json:"issuer,omitempty"`
+}
+
+// serverConfig has the members of a tool's config that matter here.
+type serverConfig struct {
+	URL     string            `json:"url"`
+	Headers map[string]string `json:"headers"`
+	OAuth   *Config           `json:"oauth"`
+}
+
+// configOf returns the config of an MCP server that uses OAuth, or nil for any other tool.
+func configOf(t *agent.Tool) *serverConfig {
+	var c serverConfig
+	if t == nil || t.Kind != "mcp" || json.Unmarshal(t.Config, &c) != nil || c.OAuth == nil {
+		return nil
+	}
+	return &c
+}
+
+// binding identifies what tokens were issued for. They are dropped when it changes.
+func (c *serverConfig) binding() string {
+	o := c.OAuth
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q %q", c.URL, c.interactive(), o.ClientID, o.Issuer, o.Scopes))
+	return hex.EncodeToString(sum[:16])
+}
+
+// interactive reports whether a person has to log in.
+func (c *serverConfig) interactive() bool { return c.OAuth.Grant != ClientCredentials }
+
+func (c *serverConfig) validate() error {
+	const field = "tool.config.oauth"
+	o, secret := c.OAuth, c.OAuth.ClientSecret+c.OAuth.PrivateKey
+	for name := range c.Headers {
+		if strings.EqualFold(name, "Authorization") {
+			return fault.Invalid("tool.config.headers", "With OAuth, the node sets the Authorization header.")
+		}
+	}
+	switch {
+	case c.URL == "":
+		return fault.Invalid(field, "OAuth needs a url; a server behind a queue gets its credentials from the worker.")
+	case o.Grant != "" && o.Grant != AuthorizationCode && o.Grant != ClientCredentials:
+		return fault.Invalid(field+".grant", "The grant must be %s or %s.", AuthorizationCode, ClientCredentials)
+	case max(len(o.ClientID), len(secret)) > maxMember:
+		return fault.Invalid(field, "A client id, secret or private key can have at most %d bytes.", maxMember)
+	case o.ClientSecret != "" && o.PrivateKey != "":
+		return fault.Invalid(field, "Give either client_secret or private_key.")
+	case secret == agent.ShownSecret:
+		return fault.Invalid(field, "This is how the client's secret or key is shown; send the value itself.")
+	case o.ClientID == "" && (secret != "" || !c.interactive()):
+		return fault.Invalid(field+".client_id", "The client_id is missing.")
+	case secret == "" && !c.interactive():
+		return fault.Invalid(field+".client_secret", "This grant needs a client_secret or a private_key.")
+	case o.PrivateKey != "" && !oauth.ValidPrivateKey(o.PrivateKey):
+		return fault.Invalid(field+".private_key", "The key must be P-256, or RSA with at least 2048 bits, in PKCS #8 PEM.")
+	case o.Issuer != "" && !oauth.Secure(o.Issuer):
+		return fault.Invalid(field+".issuer", "The issuer must be an https URL.")
+	case len(o.Scopes) > oauth.MaxScopes || slices.ContainsFunc(o.Scopes, func(s string) bool { return !oauth.ValidScope(s) }):
+		return fault.Invalid(field+".scopes", "There can be %d scopes, each of 1 to %d ASCII characters without spaces or quotes.",
+			oauth.MaxScopes, oauth.MaxScopeBytes)
+	}
+	return nil
+}
+
+// Prepare validates the OAuth config of a tool that is being put, if it has one, and seals its secrets.
+func (s *Service) Prepare(ctx context.Context, t *agent.Tool) error {
+	c := configOf(t)
+	if c == nil {
+		return nil
+	}
+	if err := c.validate(); err != nil {
+		return err
+	}
+	if err := feature.ToolOAuth.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+		return err
+	}
+	server, err := s.server(t, c)
+	if err != nil {
+		return err
+	}
+	for _, secret := range []*string{&c.OAuth.ClientSecret, &c.OAuth.PrivateKey} {
+		if *secret != "" {
+			if *secret, err = server.seal("client", []byte(*secret)); err != nil {
+				return err
+			}
+		}
+	}
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(t.Config, &members); err != nil {
+		return err
+	}
+	maps.DeleteFunc(members, func(name string, _ json.RawMessage) bool { return strings.EqualFold(name, "oauth") })
+	if members["oauth"], err = json.Marshal(c.OAuth); err == nil {
+		t.Config, err = json.Marshal(members)
+	}
+	return err
+}
+
+// purpose ties a sealed value to its tenant, tool and binding.
+func (s *server) purpose(what string) string {
+	return fmt.Sprintf("the OAuth %s of %s/%s/%s", what, s.tenantID, s.toolID, s.binding)
+}
+
+func (s *server) seal(what string, plain []byte) (string, error) {
+	sealed, err := s.o.Seal.Seal(s.purpose(what), plain)
+	return base64.RawURLEncoding.EncodeToString(sealed), err
+}
+
+func (s *server) open(what, text string) ([]byte, error) {
+	sealed, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || text == "" {
+		return nil, err
+	}
+	return s.o.Seal.Open(s.purpose(what), sealed)
+}
+
+// credentials returns the configured client with its secrets unsealed.
+func (s *server) credentials() (oauth.Credentials, error) {
+	secret, err := s.open("client", s.OAuth.ClientSecret)
+	if err != nil {
+		return oauth.Credentials{}, err
+	}
+	key, err := s.open("client", s.OAuth.PrivateKey)
+	return oauth.Credentials{ID: s.OAuth.ClientID, Secret: string(secret), PrivateKey: string(key)}, err
+}

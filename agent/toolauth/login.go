@@ -1,0 +1,129 @@
+package toolauth
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/mcp/oauth"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// loginTTL is how long a person has for a login.
+const loginTTL = 10 * time.Minute
+
+// Login is a login that has begun.
+type Login struct {
+	AuthorizationURL string `json:"authorization_url"`
+	State            string `json:"state"`
+	// Attempt is sealed, and lets any node complete the login; nothing is stored until then.
+	Attempt   string    `json:"attempt"`
+	ExpiresAt time.Time `json:"expires_at"`
+}
+
+// Callback is a Login's Attempt with the parameters that the browser brought back.
+type Callback struct {
+	Attempt string `json:"attempt"`
+	Code    string `json:"code"`
+	State   string `json:"state"`
+	Issuer  string `json:"iss,omitempty"`
+}
+
+// attempt is the content of Login.Attempt.
+type attempt struct {
+	*oauth.Attempt
+	Principal string    `json:"principal"`
+	Expiry    time.Time `json:"expiry"`
+}
+
+// loginServer returns the server that a login is for, and its tokens.
+func (s *Service) loginServer(ctx context.Context, tenantID, toolID string) (*server, tokens, error) {
+	var t *agent.Tool
+	err := s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(v storage.Snapshot) (err error) {
+		t, err = s.o.Commands.tools.Tool(v, tenantID, toolID)
+		return err
+	})
+	if err != nil {
+		return nil, tokens{}, err
+	}
+	c := configOf(t)
+	if c == nil || !c.interactive() {
+		return nil, tokens{}, fault.New(fault.Conflict, "%s has no login: it is not an MCP server with the OAuth grant %s.",
+			toolID, AuthorizationCode).With("field", "tool_id")
+	}
+	server, err := s.server(t, c)
+	if err != nil {
+		return nil, tokens{}, err
+	}
+	current, err := server.load(ctx)
+	return server, current, err
+}
+
+// BeginLogin starts a login, after which the browser is sent to redirect. The tool's tokens stay valid.
+func (s *Service) BeginLogin(ctx context.Context, by tenancy.By, toolID, redirect string) (*Login, error) {
+	server, current, err := s.loginServer(ctx, by.TenantID, toolID)
+	if err != nil {
+		return nil, err
+	}
+	if !oauth.Secure(redirect) {
+		return nil, fault.Invalid("login.redirect_uri", "The redirect_uri must be an https URL, or an http URL of loopback.")
+	}
+	credentials, err := server.credentials()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	p, scopes, err := server.discover(ctx, current.Scopes)
+	if err != nil {
+		return nil, err
+	}
+	begun, address, err := p.Begin(ctx, server.guarded(), credentials, redirect, scopes)
+	if err != nil {
+		return nil, err
+	}
+	login := &Login{AuthorizationURL: address, State: begun.State, ExpiresAt: time.Now().Add(loginTTL).UTC().Truncate(time.Second)}
+	plain, err := json.Marshal(attempt{Attempt: begun, Principal: by.Principal, Expiry: login.ExpiresAt})
+	if err == nil {
+		login.Attempt, err = server.seal("login", plain)
+	}
+	return login, err
+}
+
+// CompleteLogin redeems the code of a login that the same principal has begun, and stores the tokens.
+// Repeating it has no effect.
+func (s *Service) CompleteLogin(ctx context.Context, by tenancy.By, toolID string, back Callback) (index uint64, err error) {
+	server, current, err := s.loginServer(ctx, by.TenantID, toolID)
+	if err != nil {
+		return 0, err
+	}
+	var a attempt
+	plain, err := server.open("login", back.Attempt)
+	if err != nil || json.Unmarshal(plain, &a) != nil || a.Principal != by.Principal || reached(a.Expiry) {
+		return 0, fault.Invalid("login.attempt",
+			"This login is older than %v, was begun by somebody else, or its tool has changed; begin again.", loginTTL)
+	}
+	if current.Login == a.State {
+		return 0, nil
+	}
+	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	token, err := a.Finish(bounded, server.guarded(), back.Code, back.State, back.Issuer)
+	if err != nil {
+		return 0, err
+	}
+	sealed, err := server.stored.Encode(tokens{
+		Token: token, Version: rand.Text(), Client: a.Client, Scopes: a.Scopes, Login: a.State,
+	})
+	if err != nil {
+		return 0, err
+	}
+	_, index, err = s.o.Commands.login.Do(ctx, s.o.Store, id.New(id.Command),
+		change{By: by, ToolID: toolID, record: record{server.binding, sealed}})
+	return index, err
+}

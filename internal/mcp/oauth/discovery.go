@@ -1,0 +1,158 @@
+package oauth
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/modelcontextprotocol/go-sdk/auth"
+	"github.com/modelcontextprotocol/go-sdk/oauthex"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mcp"
+)
+
+// Provider is the authorization server of an MCP server.
+type Provider struct {
+	// Resource identifies the MCP server in requests for tokens (RFC 8707).
+	Resource string
+	// Scopes are those that the MCP server asks for.
+	Scopes []string
+	meta   *oauthex.AuthServerMeta
+}
+
+// Discover finds the authorization server of the MCP server at server, which has sent challenge. If
+// issuer isn't "", no other authorization server is accepted.
+func Discover(
+	ctx context.Context, client mcp.Doer, server *url.URL, challenge Challenge, issuer string,
+) (*Provider, error) {
+	t := &transport{client: client}
+	resource, err := t.resourceMetadata(ctx, server, challenge.Metadata)
+	if err != nil {
+		return nil, err
+	}
+	own := *server
+	own.RawQuery, own.Fragment = "", "" // a query may hold a key
+	p := &Provider{Resource: own.String(), Scopes: challenge.Scopes}
+	if resource != nil {
+		if p.Resource = resource.Resource; len(p.Scopes) == 0 {
+			p.Scopes = Union(resource.ScopesSupported)
+		}
+		pinned := func(s string) bool { return strings.TrimSuffix(s, "/") == strings.TrimSuffix(issuer, "/") }
+		if issuer != "" && !slices.ContainsFunc(resource.AuthorizationServers, pinned) {
+			return nil, fault.Invalid("tool.config.oauth.issuer", "%.200s uses the authorization server %.200q, not %s.",
+				server.Host, resource.AuthorizationServers[0], issuer)
+		}
+		issuer = cmp.Or(issuer, resource.AuthorizationServers[0])
+	}
+	if issuer == "" {
+		p.meta, err = t.legacyMetadata(ctx, server)
+	} else {
+		p.meta, err = t.serverMetadata(ctx, issuer)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, requireSecure("token endpoint", p.meta.TokenEndpoint)
+}
+
+func requireSecure(what, address string) error {
+	if Secure(address) {
+		return nil
+	}
+	return fault.New(fault.InvalidRequest, "The OAuth %s %.200q is not an https URL of at most %d bytes.",
+		what, address, maxURL)
+}
+
+func origin(u *url.URL) string { return u.Scheme + "://" + u.Host }
+
+// resourceMetadata returns a server's protected resource metadata (RFC 9728), or nil if it has none.
+// The SDK's function doesn't fit: it refuses the common documents that name a parent of the URL.
+func (t *transport) resourceMetadata(
+	ctx context.Context, server *url.URL, announced string,
+) (*oauthex.ProtectedResourceMetadata, error) {
+	root := origin(server) + "/.well-known/oauth-protected-resource"
+	for _, address := range slices.Compact([]string{announced, root + strings.TrimSuffix(server.EscapedPath(), "/"), root}) {
+		if !strings.HasPrefix(address, origin(server)+"/") && !Secure(address) {
+			continue
+		}
+		var doc oauthex.ProtectedResourceMetadata
+		switch found := t.getJSON(ctx, address, &doc); {
+		case t.failure != nil:
+			return nil, t.failure
+		case !found || len(doc.AuthorizationServers) == 0:
+		case !covers(doc.Resource, server):
+			return nil, fault.New(fault.InvalidRequest, "%.200s asks for a token of another resource, %.200q.",
+				server.Host, doc.Resource)
+		default:
+			return &doc, nil
+		}
+	}
+	return nil, nil
+}
+
+// covers reports whether resource is the URL of server or of one of its parents. Without this check,
+// a server could obtain tokens that are valid for another one.
+func covers(resource string, server *url.URL) bool {
+	u, err := url.Parse(resource)
+	return err == nil && len(resource) <= maxURL && u.Fragment == "" && SameOrigin(u, server) &&
+		strings.HasPrefix(server.Path+"/", strings.TrimSuffix(u.Path, "/")+"/")
+}
+
+// getJSON reports whether there is a JSON document at address, which it decodes into v.
+func (t *transport) getJSON(ctx context.Context, address string, v any) bool {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return false
+	}
+	resp, err := t.RoundTrip(req)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return resp.StatusCode == http.StatusOK && json.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(v) == nil
+}
+
+// serverMetadata returns the metadata of an authorization server (RFC 8414, or OpenID Connect).
+func (t *transport) serverMetadata(ctx context.Context, issuer string) (*oauthex.AuthServerMeta, error) {
+	if err := requireSecure("issuer", issuer); err != nil {
+		return nil, err
+	}
+	meta, err := auth.GetAuthServerMetadata(ctx, issuer, t.httpClient())
+	switch {
+	case t.failure != nil:
+		return nil, t.failure
+	case err != nil:
+		return nil, fault.New(fault.InvalidRequest,
+			"The metadata of the authorization server %.200q is invalid, or larger than %d bytes: %.300q.",
+			issuer, maxDocument, err.Error())
+	case meta == nil:
+		return nil, fault.New(fault.InvalidRequest, "The authorization server %.200q publishes no metadata.", issuer)
+	}
+	return meta, nil
+}
+
+// legacyMetadata follows revision 2025-03-26, in which an MCP server publishes the metadata of its
+// authorization server itself, or else has the endpoints at fixed paths.
+func (t *transport) legacyMetadata(ctx context.Context, server *url.URL) (*oauthex.AuthServerMeta, error) {
+	base, meta := origin(server), new(oauthex.AuthServerMeta)
+	if !t.getJSON(ctx, base+"/.well-known/oauth-authorization-server", meta) || meta.TokenEndpoint == "" {
+		meta = &oauthex.AuthServerMeta{
+			Issuer: base, AuthorizationEndpoint: base + "/authorize",
+			TokenEndpoint: base + "/token", RegistrationEndpoint: base + "/register",
+		}
+	}
+	if t.failure != nil {
+		return nil, t.failure
+	}
+	// The issuer is the audience of client assertions, so a server must not claim another one's.
+	if u, err := url.Parse(meta.Issuer); err != nil || len(meta.Issuer) > maxURL || !SameOrigin(u, server) {
+		meta.Issuer, meta.AuthorizationResponseIssParameterSupported = base, false
+	}
+	return meta, nil
+}

@@ -1,0 +1,110 @@
+package oauth
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/modelcontextprotocol/go-sdk/oauthex"
+	"golang.org/x/oauth2"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mcp"
+)
+
+// Attempt is an authorization code flow that has begun. It is secret, except for State.
+type Attempt struct {
+	Client   Client   `json:"client"`
+	Scopes   []string `json:"scopes,omitempty"`
+	Redirect string   `json:"redirect"`
+	State    string   `json:"state"`
+	Verifier string   `json:"verifier"`
+	// NamesIssuer means that the authorization server names itself in its responses (RFC 9207).
+	NamesIssuer bool `json:"names_issuer,omitempty"`
+}
+
+// Begin starts an authorization code flow with PKCE, and returns the URL to open in a browser.
+// Without an id in credentials, it registers a new client: servers drop registrations silently, and
+// the redirect's port differs between logins.
+func (p *Provider) Begin(
+	ctx context.Context, client mcp.Doer, credentials Credentials, redirect string, scopes []string,
+) (_ *Attempt, address string, err error) {
+	if err := requireSecure("authorization endpoint", p.meta.AuthorizationEndpoint); err != nil {
+		return nil, "", err
+	}
+	// Some servers support PKCE without saying so, so only a list without S256 is refused.
+	if methods := p.meta.CodeChallengeMethodsSupported; len(methods) > 0 && !slices.Contains(methods, "S256") {
+		return nil, "", fault.New(fault.InvalidRequest, "%.200q does not support PKCE with S256.", p.meta.Issuer)
+	}
+	a := &Attempt{
+		Client: p.Client(credentials), Scopes: scopes, Redirect: redirect, State: rand.Text(),
+		Verifier: oauth2.GenerateVerifier(), NamesIssuer: p.meta.AuthorizationResponseIssParameterSupported,
+	}
+	if slices.Contains(p.meta.ScopesSupported, "offline_access") {
+		scopes = Union(scopes, []string{"offline_access"})
+	}
+	if credentials.ID == "" {
+		if a.Client, err = p.register(ctx, client, redirect, scopes); err != nil {
+			return nil, "", err
+		}
+	}
+	config := oauth2.Config{
+		ClientID: a.Client.ID, RedirectURL: redirect, Scopes: scopes,
+		Endpoint: oauth2.Endpoint{AuthURL: p.meta.AuthorizationEndpoint},
+	}
+	resource := oauth2.SetAuthURLParam("resource", p.Resource)
+	return a, config.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), resource), nil
+}
+
+// register registers a client dynamically (RFC 7591).
+func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect string, scopes []string) (Client, error) {
+	refused := func(why string) (Client, error) {
+		return Client{}, fault.Invalid("tool.config.oauth.client_id",
+			"%.200q %s. Register a client there, and add the tool with its client id.", p.meta.Issuer, why)
+	}
+	if !Secure(p.meta.RegistrationEndpoint) {
+		return refused("does not offer client registration")
+	}
+	asked := &oauthex.ClientRegistrationMetadata{
+		ClientName: "AgentOS", RedirectURIs: []string{redirect}, Scope: strings.Join(scopes, " "),
+		GrantTypes: []string{"authorization_code", "refresh_token"}, ResponseTypes: []string{"code"},
+		TokenEndpointAuthMethod: p.method(methodNone, methodBasic, methodPost), ApplicationType: "web",
+	}
+	if u, err := url.Parse(redirect); err == nil && loopback(u) {
+		asked.ApplicationType = "native"
+	}
+	t := &transport{client: client}
+	got, err := oauthex.RegisterClient(ctx, p.meta.RegistrationEndpoint, asked, t.httpClient())
+	if reason, ok := errors.AsType[*oauthex.ClientRegistrationError](err); ok {
+		return refused("refuses to register a client" + describe(reason.ErrorCode, reason.ErrorDescription))
+	}
+	switch {
+	case t.failure != nil:
+		return Client{}, t.failure
+	case err != nil || len(got.ClientID) > maxURL || len(got.ClientSecret) > maxCredential:
+		return refused("refuses to register a client, or its response is invalid")
+	}
+	c := p.Client(Credentials{ID: got.ClientID, Secret: got.ClientSecret})
+	if slices.Contains([]string{methodNone, methodBasic, methodPost}, got.TokenEndpointAuthMethod) {
+		c.Method = got.TokenEndpointAuthMethod
+	}
+	return c, nil
+}
+
+// Finish redeems the code of an authorization response, whose other parameters are state and issuer.
+func (a *Attempt) Finish(ctx context.Context, client mcp.Doer, code, state, issuer string) (Token, error) {
+	switch {
+	case state != a.State:
+		return Token{}, fault.Invalid("login.state", "This response belongs to another login.")
+	case code == "":
+		return Token{}, fault.Invalid("login.code", "The authorization code is missing.")
+	case issuer != a.Client.Issuer && (issuer != "" || a.NamesIssuer):
+		return Token{}, fault.Invalid("login.iss", "The response is from %.200q, not from %.200q.", issuer, a.Client.Issuer)
+	}
+	return a.Client.request(ctx, client, url.Values{
+		"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {a.Redirect}, "code_verifier": {a.Verifier},
+	})
+}

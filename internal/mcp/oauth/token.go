@@ -1,0 +1,148 @@
+package oauth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mcp"
+)
+
+// The methods of client authentication at a token endpoint.
+const (
+	methodNone  = "none"
+	methodBasic = "client_secret_basic"
+	methodPost  = "client_secret_post"
+)
+
+// Credentials identify a client. It has a secret, a private key in PEM, or neither.
+type Credentials struct {
+	ID         string `json:"id"`
+	Secret     string `json:"secret,omitempty"`
+	PrivateKey string `json:"private_key,omitempty"`
+}
+
+// Client has everything that a token request needs.
+type Client struct {
+	Credentials
+	Method   string `json:"method"`
+	Issuer   string `json:"issuer"`
+	TokenURL string `json:"token_url"`
+	Resource string `json:"resource"`
+}
+
+// Token is the result of a token request.
+type Token struct {
+	Access  string `json:"access,omitempty"`
+	Refresh string `json:"refresh,omitempty"`
+	// Expiry is when Access expires, and RenewAt a little earlier. Both are zero if that is unknown.
+	Expiry  time.Time `json:"expiry,omitzero"`
+	RenewAt time.Time `json:"renew_at,omitzero"`
+}
+
+// ErrRefused is in the chain of an error if repeating the token request would not help.
+var ErrRefused = errors.New("oauth: the token request was refused")
+
+// Client returns the client with these credentials at p.
+func (p *Provider) Client(credentials Credentials) Client {
+	return Client{
+		Credentials: credentials, Method: p.method(methodBasic, methodPost, methodNone),
+		Issuer: p.meta.Issuer, TokenURL: p.meta.TokenEndpoint, Resource: p.Resource,
+	}
+}
+
+// method returns the first of the methods that p supports, or else the first.
+func (p *Provider) method(preferred ...string) string {
+	supported := func(m string) bool { return slices.Contains(p.meta.TokenEndpointAuthMethodsSupported, m) }
+	return preferred[max(slices.IndexFunc(preferred, supported), 0)]
+}
+
+// Token requests a token with the client credentials grant.
+func (c Client) Token(ctx context.Context, client mcp.Doer, scopes []string) (Token, error) {
+	form := url.Values{}
+	if len(scopes) > 0 {
+		form.Set("scope", strings.Join(scopes, " "))
+	}
+	return c.request(ctx, client, form)
+}
+
+// Refresh redeems a refresh token. The result has the same one unless the server rotates them.
+func (c Client) Refresh(ctx context.Context, client mcp.Doer, refreshToken string) (Token, error) {
+	return c.request(ctx, client, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {refreshToken}})
+}
+
+// request makes exactly one token request, since a grant may be spent by the first. All grants use
+// package clientcredentials, because oauth2.Config can't add the resource to a refresh.
+func (c Client) request(ctx context.Context, client mcp.Doer, form url.Values) (Token, error) {
+	form.Set("resource", c.Resource)
+	config := clientcredentials.Config{
+		ClientID: c.ID, TokenURL: c.TokenURL, EndpointParams: form, AuthStyle: oauth2.AuthStyleInParams,
+	}
+	if c.PrivateKey != "" {
+		assertion, err := c.assertion()
+		if err != nil {
+			return Token{}, fault.New(fault.Internal, "sign a client assertion").Because(err)
+		}
+		form.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
+		form.Set("client_assertion", assertion)
+	} else if c.Secret != "" && c.Method != methodNone {
+		if config.ClientSecret = c.Secret; c.Method == methodBasic {
+			config.AuthStyle = oauth2.AuthStyleInHeader
+		}
+	}
+	t := &transport{client: client}
+	got, err := config.Token(context.WithValue(ctx, oauth2.HTTPClient, t.httpClient()))
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		return Token{}, c.refused(refusal, form)
+	}
+	switch {
+	case t.failure != nil:
+		return Token{}, t.failure
+	case err != nil || !httpguts.ValidHeaderFieldValue(got.AccessToken) ||
+		max(len(got.AccessToken), len(got.RefreshToken)) > maxCredential:
+		return Token{}, fault.New(fault.Unavailable, "%.200q sent an invalid token, or one of more than %d bytes.",
+			c.Issuer, maxCredential).With("service", c.Issuer)
+	}
+	token := Token{Access: got.AccessToken, Refresh: got.RefreshToken}
+	if lifetime := time.Until(got.Expiry); lifetime > 0 {
+		token.Expiry, token.RenewAt = got.Expiry, got.Expiry.Add(-min(lifetime/5, time.Minute))
+	}
+	return token, nil
+}
+
+// refused returns the error for a refusal, without the credentials that the server may have quoted.
+func (c Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
+	code, text := refusal.ErrorCode, refusal.ErrorDescription
+	for _, secret := range []string{c.Secret, form.Get("refresh_token"), form.Get("code"), form.Get("client_assertion")} {
+		if secret != "" {
+			mask := strings.NewReplacer(secret, "********", url.QueryEscape(secret), "********")
+			code, text = mask.Replace(code), mask.Replace(text)
+		}
+	}
+	message := fmt.Sprintf("%.200q refuses a token with status %d%s.",
+		c.Issuer, refusal.Response.StatusCode, describe(code, text))
+	status := refusal.Response.StatusCode
+	fromProxy := code == "" && status != http.StatusBadRequest && status != http.StatusUnauthorized
+	if fromProxy || code == "temporarily_unavailable" || code == "server_error" {
+		return fault.New(fault.Unavailable, "%s", message).With("service", c.Issuer)
+	}
+	return fault.New(fault.InvalidRequest, "%s", message).Because(ErrRefused)
+}
+
+// describe quotes an OAuth error for a message.
+func describe(code, text string) string {
+	if text = strings.TrimSpace(code + " " + text); text == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (%.300q)", text)
+}

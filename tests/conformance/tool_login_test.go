@@ -1,0 +1,27 @@
+package conformance_test
+
+import (
+	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/mcpserver"
+)
+
+func toolLoginSamples() map[string]sample {
+	begin := func(w *world) request {
+		id := "tool." + fresh("x")
+		server := mcpserver.Protect(w.t, mcpserver.Start(w.t, mcpserver.Latest, mcpserver.Tool{Name: "find"}))
+		w.Want(w.t, 201, "PUT", "/v1/tools/"+id, harness.JSON(`{"tool":{"kind":"mcp","config":{"url":%q,"oauth":{}}}}`, server.URL))
+		return request{params: map[string]string{"tool_id": id}, body: object{"login": object{"redirect_uri": "http://127.0.0.1/"}}}
+	}
+	return map[string]sample{
+		"POST /v1/tools/{tool_id}:login": begin,
+		"POST /v1/tools/{tool_id}:complete-login": func(w *world) request {
+			r := begin(w)
+			login := w.Want(w.t, 200, "POST", "/v1/tools/"+r.params["tool_id"]+":login", r.body)
+			back := mcpserver.Consent(w.t, login.Str("login.authorization_url"))
+			r.body = object{"login": object{
+				"attempt": login.Str("login.attempt"), "code": back.Get("code"), "state": back.Get("state"), "iss": back.Get("iss"),
+			}}
+			return r
+		},
+	}
+}
