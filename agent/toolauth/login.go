@@ -87,8 +87,9 @@ func (s *Service) BeginLogin(ctx context.Context, by tenancy.By, toolID, redirec
 	if err != nil {
 		return nil, err
 	}
-	login := &Login{AuthorizationURL: address, State: begun.State, ExpiresAt: time.Now().Add(loginTTL).UTC().Truncate(time.Second)}
-	plain, err := json.Marshal(attempt{Attempt: begun, Principal: by.Principal, Expiry: login.ExpiresAt})
+	expiry := time.Now().Add(loginTTL).UTC().Truncate(time.Second)
+	login := &Login{AuthorizationURL: address, State: begun.State, ExpiresAt: expiry}
+	plain, err := json.Marshal(attempt{Attempt: begun, Principal: by.Principal, Expiry: expiry})
 	if err == nil {
 		login.Attempt, err = server.seal("login", plain)
 	}

@@ -17,6 +17,9 @@ import (
 const (
 	// leaseTTL covers a renewal with both of its writes.
 	leaseTTL = requestTimeout + 2*credential.StoreTimeout
+	// maxWait limits the wait for a renewal. It ends before a call's default timeout, after which the
+	// call's outcome would count as unknown.
+	maxWait = requestTimeout + 5*time.Second
 	// maxBackoff limits how long an authorization server's Retry-After is obeyed.
 	maxBackoff = 5 * time.Minute
 )
@@ -73,7 +76,7 @@ func (s *server) load(ctx context.Context) (tokens, error) {
 // current returns tokens to send, after renewing them if they expire soon.
 func (s *server) current(ctx context.Context) (tokens, error) {
 	t, err := s.load(ctx)
-	if err != nil || t.usable() && !reached(t.RenewAt) {
+	if err != nil || t.usable() && (!reached(t.RenewAt) || time.Now().Before(t.ClaimedUntil)) {
 		return t, err
 	}
 	next, err := s.renew(ctx, t, nil)
@@ -105,6 +108,8 @@ func (s *server) renew(ctx context.Context, seen tokens, scopes []string) (token
 // update changes the stored tokens under their lease if they are stale. It returns when ctx ends,
 // but a change that has begun is completed.
 func (s *server) update(ctx context.Context, stale func(tokens) bool, change func(tokens) tokens) (tokens, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var t tokens
 	done := make(chan error, 1)
 	if !s.start(func() {
@@ -117,6 +122,9 @@ func (s *server) update(ctx context.Context, stale func(tokens) bool, change fun
 	select {
 	case err := <-done:
 		return t, err
+	case <-time.After(maxWait):
+		return tokens{}, fault.New(fault.Unavailable, "The token of %s was not renewed within %v; try again.", s.toolID, maxWait).
+			With("service", s.url.Host)
 	case <-ctx.Done():
 		return tokens{}, fmt.Errorf("toolauth: wait for a token: %w", ctx.Err())
 	}
@@ -142,6 +150,7 @@ func (s *server) request(t tokens) tokens {
 	if !s.interactive() {
 		t.Client = oauth.Client{} // the endpoint may have moved
 	}
+	t.RenewAt = t.Expiry // calls that still have a valid token must not wait for further attempts
 	f := fault.Of(err)
 	t.Failure = &failure{Code: f.Code, Message: f.Message, Details: f.Details}
 	if f.RetryAfter > 0 {

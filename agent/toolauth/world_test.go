@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
@@ -70,6 +71,8 @@ type world struct {
 	nodes   []node
 	catalog *agent.Catalog
 	admin   tenancy.Actor
+	// addMember stores the record of a member of the cluster.
+	addMember storage.Call[string, struct{}]
 }
 
 func newWorld(t *testing.T) *world {
@@ -81,6 +84,10 @@ func newWorld(t *testing.T) *world {
 	w.Protected = mcpserver.Protect(t, mcpserver.Start(t, mcpserver.Latest, find))
 	tenants, agents := tenancy.Define(w.reg), agent.Define(w.reg)
 	commands := toolauth.Define(w.reg, agents)
+	w.addMember = storage.Define(w.reg, "test.member", func(tx storage.Tx, record string) (struct{}, error) {
+		tx.Set(feature.MemberKeys+"stk_a", []byte(record))
+		return struct{}{}, nil
+	})
 	store := mem.New(mem.Options{Registry: w.reg})
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
 	store.Start()
