@@ -9,6 +9,9 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
+// resolveBody limits the body of an outcome, in bytes. That of a tool worker may have the images of a whole MCP result.
+const resolveBody = 6 << 20
+
 // fetchCalls gives a tool worker its calls. The request may wait for one, until the node drains.
 func (c *call) fetchCalls() error {
 	var f run.Fetch
@@ -32,5 +35,9 @@ func (c *call) fetchCalls() error {
 	if err != nil {
 		return err
 	}
-	return c.result(index, nil, http.StatusOK, listOf("calls", got.Calls), listOf("canceled", got.Canceled))
+	calls, canceled := listOf("calls", got.Calls), listOf("canceled", got.Canceled)
+	if f.Sessions != nil {
+		return c.result(index, nil, http.StatusOK, calls, canceled, listOf("ended", got.Ended))
+	}
+	return c.result(index, nil, http.StatusOK, calls, canceled)
 }

@@ -63,7 +63,7 @@ var apiRoutes = []Route{
 	at("GET", "/v1/runs/{run_id}/context", tenancy.RunsRead, (*call).runContext),
 	at("DELETE", "/v1/conversations/{conversation_id}", tenancy.RunsCreate, (*call).deleteConversation),
 	at("GET", "/v1/calls", tenancy.RunsRead, (*call).listCalls),
-	{Method: "POST", Template: "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", Scope: tenancy.RunsRead, Or: tenancy.ToolsServe, serve: (*call).resolveCall},
+	{Method: "POST", Template: "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", Scope: tenancy.RunsRead, Or: tenancy.ToolsServe, MaxBody: resolveBody, serve: (*call).resolveCall},
 
 	at("GET", "/v1/agents", tenancy.AgentsRead, (*call).listAgents),
 	at("GET", "/v1/agents/{agent_id}", tenancy.AgentsRead, (*call).getAgent),

@@ -3,11 +3,16 @@ package node
 import (
 	"context"
 	"crypto/x509"
+	"math"
+	"time"
 
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/textfile"
 )
+
+// maxServerStream limits how long a stream from an MCP server stays open, for example while its question waits.
+const maxServerStream = 24 * time.Hour
 
 // loadOutbound reads the policy for requests to model backends, issuers, S3, collectors, webhooks and tools.
 func (n *Node) loadOutbound() error {
@@ -45,6 +50,10 @@ func (n *Node) openOutside(context.Context) error {
 	n.down.close("requests of models", fetchClient.Close)
 	n.down.close("requests of tools", toolClient.Close)
 	n.down.close("requests to webhooks", webhookClient.Close)
+	tools.Timeout, tools.MaxBody = maxServerStream, math.MaxInt64 // package mcp limits each request and response
+	serverClient := safehttp.New(tools)
+	n.down.close("requests to MCP servers", serverClient.Close)
+	n.w.servers = serverClient
 	n.w.public, n.w.outside, n.w.informed = fetchClient, toolClient, webhookClient
 	return nil
 }

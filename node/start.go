@@ -68,6 +68,7 @@ type wiring struct {
 	memory         *memory.Store
 	// public makes requests to addresses that a model chooses, outside those to tools that a tenant has stored, and informed those to its webhooks.
 	public, outside, informed webhook.Client
+	servers                   webhook.Client // like outside, for the long-lived streams of MCP servers
 	tools                     *tool.Set
 	hub                       *event.Hub
 	sessions                  *queue.Sessions
@@ -233,7 +234,9 @@ func (n *Node) openAgents(context.Context) error {
 	n.openWebhooks()
 	n.openToolAuth()
 	servers := tool.NewServer(tool.ServerOptions{
-		Client:   w.outside,
+		Client:   w.servers,
+		Runs:     func() tool.ServerRuns { return w.runs },
+		Durable:  n.gate(feature.ToolSessions),
 		OAuth:    func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) },
 		Usable:   n.gate(feature.ToolWorkers),
 		Waits:    n.gate(feature.ServerQuestions),

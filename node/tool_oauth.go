@@ -6,7 +6,7 @@ import "github.com/nexixai/agentos/agent/toolauth"
 func (n *Node) openToolAuth() {
 	w := &n.w
 	o := toolauth.Options{
-		Store: w.store, Commands: w.commands.toolAuth, Client: w.outside, Public: w.public, Version: n.o.Build.Version,
+		Store: w.store, Commands: w.commands.toolAuth, Client: w.servers, Public: w.public, Version: n.o.Build.Version,
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal

@@ -69,13 +69,15 @@ type Upload struct {
 	MediaType string
 	Size      int64
 	Body      io.Reader
+	// OfRun is set for a file that is deleted when the runs that keep it have ended.
+	OfRun bool
 }
 
 // Create reads an upload to its end and stores it as a file. It needs memory for one piece only. With an idempotency key that the caller has
 // used for the same file, it returns that one (replayed). If it returns an error, nothing is left of the file; if the node ends meanwhile,
 // nothing is left after a while.
 func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *File, replayed bool, index uint64, err error) {
-	one := stored{File: File{ID: id.New(id.File), TenantID: by.Auth.TenantID}}
+	one := stored{File: File{ID: id.New(id.File), TenantID: by.Auth.TenantID}, Received: u.OfRun}
 	if one.Name, err = cleanName(u.Name); err != nil {
 		return nil, false, 0, err
 	}

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
 )
 
@@ -20,7 +21,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		Auth: new(w.work.Auth), Tenant: w.tenant, RunID: w.work.RunID, AgentID: w.work.AgentID, MemoryOwner: w.memoryOwner,
 		User: tool.User{ID: w.work.Request.Context.UserID, Origin: w.work.Origin}, Tool: action.Tool, EffectID: action.EffectID,
 		CorrelationID: w.work.CorrelationID, Traceparent: event.WithSpan(w.work.Traceparent, action.Span), Input: action.Requested.Input,
-		Question: action.Question, Answer: action.Answer,
+		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
 		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond,
 	}
 	w.calls.Go(func() {
@@ -39,9 +40,11 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 
 func (w *worker) invoke(ctx context.Context, in tool.Invocation) Outcome {
 	began := time.Now()
+	in.Attachments = new(payload.Attachments)
 	output, truncated, err := w.r.o.Tools.Invoke(ctx, in)
 	return Outcome{
 		Kind: ToolReturned, Output: output, Truncated: truncated, Err: err, Took: time.Since(began), Interrupted: err != nil && ctx.Err() != nil,
+		Attachments: *in.Attachments,
 	}
 }
 

@@ -125,6 +125,8 @@ type Outcome struct {
 	CallID      string // also of a WorkerFailed that a tool has caused
 	Output      []byte
 	Truncated   bool
+	// Attachments belong to the result of a tool call.
+	Attachments payload.Attachments
 	Took        time.Duration
 	// Interrupted is set if the worker itself interrupted the action, because of a cancel, the deadline or a drain.
 	Interrupted bool

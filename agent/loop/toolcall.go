@@ -171,7 +171,7 @@ func (s *State) toolReturned(in Outcome) {
 	if in.Err = s.ask(c, in.Err); in.Err == nil && c.asks != nil {
 		return
 	}
-	body := &payload.ToolCallCompleted{Output: in.Output, Truncated: in.Truncated, DurationMS: in.Took.Milliseconds()}
+	body := &payload.ToolCallCompleted{Output: in.Output, Truncated: in.Truncated, DurationMS: in.Took.Milliseconds(), Attachments: in.Attachments}
 	if in.Err == nil {
 		s.toolDone(in.Now, c, StatusOK, body)
 		return

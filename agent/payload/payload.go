@@ -182,6 +182,7 @@ type ToolCallCompleted struct {
 	Error      *Error          `json:"error"`
 	// By is the principal who gave the outcome, if it came from outside.
 	By Text `json:"by,omitempty"`
+	Attachments
 }
 
 // ToolCallDecided is the payload of tool.call.decided. It comes before tool.call.requested, because the call may have no effect before.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -102,6 +103,10 @@ type storedCall struct {
 	StopsMS  int64  `json:"stops_ms,omitempty"`
 	// StartID is the Fetch.StartID of the program that has the call.
 	StartID string `json:"start_id,omitempty"`
+	// ReservedFor is the only tool worker that may fetch the call, if one holds its run's session.
+	ReservedFor string `json:"reserved_for,omitempty"`
+	// Attachments go into the event that ends a call which needs a result.
+	Attachments payload.Attachments `json:"attachments,omitzero"`
 	// EndID is the id of the event that ends a call which needs a run.
 	EndID string `json:"end_id,omitempty"`
 	// Elsewhere is the organisation that gives the call its outcome, if another one does. Journaled is set once its events say how such a call

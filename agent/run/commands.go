@@ -36,6 +36,9 @@ type Commands struct {
 	told     storage.Call[toldArgs, struct{}]
 	review   storage.Call[reviewArgs, struct{}]
 	reopen   storage.Call[reopenArgs, struct{}]
+
+	toolSession storage.Call[toolSessionArgs, struct{}]
+	toolImages  storage.Call[toolImagesArgs, struct{}]
 }
 
 // Define adds the commands to reg. tenants and agents must belong to the same registry.
@@ -66,6 +69,8 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 	c.forget = storage.Define(reg, "run.forget_conversation", evalForget)
 	c.expire = storage.Define(reg, "run.expire", evalExpire)
 	c.clear = storage.Define(reg, "run.clear", evalClear)
+	c.toolSession = storage.Define(reg, "run.tool_session", evalToolSession)
+	c.toolImages = storage.Define(reg, "run.tool_images", evalToolImages)
 	declareKinds(reg)
 	return c
 }

@@ -84,6 +84,9 @@ func (st *state) finish(tx storage.Tx) error {
 	if err := st.forgetTurns(tx); err != nil {
 		return err
 	}
+	if err := st.forgetToolSessions(tx); err != nil {
+		return err
+	}
 	if st.HasFiles {
 		if err := file.Release(tx, st.tenantID, st.runID); err != nil {
 			return err

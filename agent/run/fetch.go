@@ -21,6 +21,8 @@ const (
 	maxFetchInput = 512 << 10
 	// keepCalls is how long after the answer to a fetch the worker's calls stay with it.
 	keepCalls = 30 * time.Second
+	// endedInterval is how often a waiting fetch looks for ended runs among its sessions.
+	endedInterval = time.Second
 )
 
 // Fetch is a tool worker's request for calls. It also says that the worker is there, and which calls it has.
@@ -37,6 +39,9 @@ type Fetch struct {
 	Holding []string `json:"holding"`
 	// Offers are the tools of the server behind the worker; nil if they are as before.
 	Offers []Offer `json:"offers"`
+	// Sessions has the ids of runs for which the worker keeps a session. If it isn't nil, the
+	// worker gets all further calls of the runs whose calls it gets.
+	Sessions []string `json:"sessions"`
 }
 
 // Fetched is the answer to a Fetch.
@@ -44,6 +49,10 @@ type Fetched struct {
 	Calls []FetchedCall `json:"calls"`
 	// Canceled are those among Fetch.Holding whose results nobody waits for.
 	Canceled []string `json:"canceled"`
+	// Ended are those among Fetch.Sessions that have ended.
+	Ended []string `json:"ended,omitempty"`
+	// Reserved is set if calls were passed on to other workers, so that the queue may have more.
+	Reserved bool `json:"reserved,omitempty"`
 }
 
 // FetchedCall is a call that a tool worker has to make.
@@ -74,6 +83,8 @@ func (f *Fetch) validate() error {
 		return fault.Invalid("fetch.wait_ms", "A fetch waits 0 to %d milliseconds.", maxFetchWait.Milliseconds())
 	case len(f.Holding) > maxFetchHolding:
 		return fault.Invalid("fetch.holding", "A worker holds at most %d calls.", maxFetchHolding)
+	case len(f.Sessions) > maxFetchHolding || slices.ContainsFunc(f.Sessions, func(runID string) bool { return !id.Valid(runID) }):
+		return fault.Invalid("fetch.sessions", "A fetch names at most %d sessions, each by the id of its run.", maxFetchHolding)
 	}
 	for i, call := range f.Holding {
 		if !id.Valid(call) {
@@ -97,6 +108,11 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 			return nil, 0, err
 		}
 	}
+	return s.awaitCalls(ctx, tenantID, &f, allowed)
+}
+
+// awaitCalls fetches until there is something to answer or the wait is over.
+func (s *Service) awaitCalls(ctx context.Context, tenantID string, f *Fetch, allowed func(context.Context) error) (*Fetched, uint64, error) {
 	most := 1
 	if f.Max != nil {
 		most = *f.Max
@@ -109,6 +125,11 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 	args := fetchArgs{TenantID: tenantID, WorkerID: f.WorkerID, StartID: f.StartID, Queue: f.Queue, Max: most, Holding: f.Holding}
 	renew := len(f.Holding) > 0
 	for {
+		ended, err := s.EndedRuns(ctx, tenantID, f.Sessions)
+		if err != nil {
+			return nil, 0, err
+		}
+		args.Sessions = f.Sessions != nil
 		due, err := s.fetchable(ctx, &args)
 		if err != nil {
 			return nil, 0, err
@@ -120,10 +141,19 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 				return nil, index, err
 			}
 			if len(got.Calls)+len(got.Canceled) > 0 {
-				got.Calls = slices.Clone(got.Calls) // a command's result may be shared
+				got.Calls, got.Ended = slices.Clone(got.Calls), ended // a command's result may be shared
 				return &got, index, s.dropForbidden(ctx, tenantID, &got)
 			}
-			renew = false
+			if renew = false; got.Reserved {
+				continue
+			}
+		}
+		if len(ended) > 0 {
+			return &Fetched{Calls: []FetchedCall{}, Canceled: []string{}, Ended: ended}, 0, nil
+		}
+		var recheck <-chan time.Time
+		if len(f.Sessions) > 0 {
+			recheck = time.After(endedInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -131,9 +161,10 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 		case <-timer.C:
 			return &Fetched{Calls: []FetchedCall{}, Canceled: []string{}}, 0, nil
 		case <-w.wake:
-			if err := allowed(ctx); err != nil {
-				return nil, 0, err
-			}
+		case <-recheck:
+		}
+		if err := allowed(ctx); err != nil {
+			return nil, 0, err
 		}
 	}
 }
@@ -145,6 +176,7 @@ func (s *Service) fetchable(ctx context.Context, a *fetchArgs) (due bool, err er
 			return err
 		}
 		a.Once = feature.IdempotentFetch.Require(r) == nil
+		a.Sessions = a.Sessions && feature.ToolSessions.Require(r) == nil
 		given, err := readGiven(r, a.TenantID, a.WorkerID)
 		if err != nil {
 			return err
@@ -153,10 +185,8 @@ func (s *Service) fetchable(ctx context.Context, a *fetchArgs) (due bool, err er
 		if due || a.Max == 0 {
 			return nil
 		}
-		return r.Scan(storage.Prefix(queuePrefix(a.TenantID, a.Queue)), func(string, []byte) bool {
-			due = true
-			return false
-		})
+		due, err = hasKeys(r, queuePrefix(a.TenantID, a.Queue), reservedPrefix(a.TenantID, a.WorkerID))
+		return err
 	})
 	return due, err
 }
@@ -171,6 +201,8 @@ type fetchArgs struct {
 	StartID  string   `json:"start_id,omitempty"`
 	// Once says that StartID counts. It is set once all members can evaluate that.
 	Once bool `json:"once,omitempty"`
+	// Sessions says that the worker keeps a session for each run. It is set once all members can evaluate that.
+	Sessions bool `json:"sessions,omitempty"`
 }
 
 // evalFetch gives calls to a tool worker: first those that it was given already and doesn't hold, if the answer with them was lost, then new
@@ -188,10 +220,17 @@ func evalFetch(tx storage.Tx, a fetchArgs) (Fetched, error) {
 	if err := f.again(); err != nil {
 		return f.out, err
 	}
-	if err := f.fill(); err != nil {
+	reserved := reservedPrefix(a.TenantID, a.WorkerID)
+	for _, prefix := range []string{reserved, queuePrefix(a.TenantID, a.Queue)} {
+		if err := f.fill(prefix); err != nil {
+			return f.out, err
+		}
+	}
+	more, err := hasKeys(tx, reserved)
+	if err != nil {
 		return f.out, err
 	}
-	if f.has == 0 {
+	if f.has == 0 && !more {
 		w.forget(tx, a.TenantID, a.WorkerID)
 		return f.out, nil
 	}
@@ -238,17 +277,9 @@ func (f *fetching) again() error {
 	return nil
 }
 
-// fill gives the worker new calls, the oldest first.
-func (f *fetching) fill() error {
-	prefix := queuePrefix(f.a.TenantID, f.a.Queue)
-	var entries []string
-	err := f.tx.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
-		if len(f.out.Calls)+len(entries) >= f.a.Max {
-			return false
-		}
-		entries = append(entries, key)
-		return true
-	})
+// fill gives the worker new calls from the entries with a prefix, the oldest first.
+func (f *fetching) fill(prefix string) error {
+	entries, err := firstKeys(f.tx, prefix, f.a.Max-len(f.out.Calls))
 	for _, key := range entries {
 		if err != nil || f.full() {
 			return err
@@ -265,7 +296,7 @@ func (f *fetching) fill() error {
 }
 
 // full reports whether the answer has as much input as it may have.
-func (f *fetching) full() bool { return f.size >= maxFetchInput && len(f.out.Calls) > 0 }
+func (f *fetching) full() bool { return f.size >= maxFetchInput }
 
 // give gives one call to the worker, or gives it again. The time that the worker may take begins now.
 func (f *fetching) give(k keys, callID string, again bool) error {
@@ -283,6 +314,11 @@ func (f *fetching) give(k keys, callID string, again bool) error {
 		return nil
 	case err != nil:
 		return err
+	}
+	if !again {
+		if mine, err := f.claim(k, c); !mine || err != nil {
+			return err
+		}
 	}
 	if f.a.Once {
 		if again && !c.lost(f.a.StartID) {

@@ -86,13 +86,17 @@ func (f *fetches) Applied(_ uint64, changes []storage.Change) {
 	defer f.mu.Unlock()
 	for i := range changes {
 		c := &changes[i]
-		part := strings.SplitN(c.Key, "/", 5) // tool-call, the tenant, "queue" or "worker", its name, the call
+		part := strings.SplitN(c.Key, "/", 5) // tool-call, the tenant, "queue", "reserved" or "worker", its name, the call
 		if c.Value == nil || len(part) != 5 {
 			continue
 		}
 		name := c.Key[:len(c.Key)-len(part[4])]
 		if part[2] == "queue" {
 			f.wakeNext(name)
+		} else if part[2] == "reserved" {
+			if w := f.workers[givenPrefix(part[1], part[3])]; w != nil {
+				retry.Signal(w.wake)
+			}
 		} else if w := f.workers[name]; w != nil && len(c.Value) == 0 { // a call that it can stop
 			retry.Signal(w.wake)
 		}

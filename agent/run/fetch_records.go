@@ -80,7 +80,11 @@ func readGiven(r storage.Reader, tenantID, workerID string) (given []givenCall, 
 
 // queueKey returns the call's key among those that wait for a worker.
 func (c *storedCall) queueKey(tenantID string) string {
-	return queuePrefix(tenantID, c.Queue) + sortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
+	prefix := queuePrefix(tenantID, c.Queue)
+	if c.ReservedFor != "" {
+		prefix = reservedPrefix(tenantID, c.ReservedFor)
+	}
+	return prefix + sortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
 }
 
 // assign writes who has a call that needs a result, if anybody. ended is set if its run has ended.

@@ -57,6 +57,12 @@ func evalSilent(tx storage.Tx, a silentArgs) (none struct{}, err error) {
 		return none, err
 	}
 	if l.silent && !left {
+		if left, err = l.releaseReserved(); err != nil {
+			return none, err
+		}
+		l.next = tx.Now().UnixMilli()
+	}
+	if l.silent && !left {
 		tx.Delete(toolWorkerKey(tenantID, workerID))
 		return none, nil
 	}
@@ -132,6 +138,11 @@ func (l *lookAfter) end(g givenCall, late bool) error {
 	}
 	if c.Repeatable && !l.silent && l.heardMS < g.stopsMS { // perhaps the worker is gone, and another can make the call
 		return nil
+	}
+	if l.silent {
+		if err := k.releaseSession(l.tx, c.Queue, l.workerID); err != nil {
+			return err
+		}
 	}
 	if c.Repeatable && l.silent {
 		c.WorkerID, c.StopsMS = "", 0

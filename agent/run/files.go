@@ -10,11 +10,13 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Files reads uploaded files, and receives those of other organisations. A file.Service is one.
 type Files interface {
 	model.Files
+	Create(ctx context.Context, by tenancy.Actor, u file.Upload) (f *file.File, replayed bool, index uint64, err error)
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)
 	Piece(ctx context.Context, tenantID, fileID string, n int) ([]byte, error)
 	Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error)

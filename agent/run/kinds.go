@@ -32,6 +32,7 @@ func declareKinds(reg *storage.Registry) {
 		t+"runs/{run}/veil",          // written by nodes of the first release; see inbound_end.go
 		t+"runs/{run}/limit",         // the counter of a run with limits
 		t+"runs/{run}/account",       // what the run has reserved in the counters above it, and its price
+		t+"runs/{run}/tool-sessions", // its sessions with MCP servers, until the run ends
 		t+"runs/{run}/ended-calls/{call}",
 		t+"run-list/{ms}/{run}",
 		t+"run-agent/{agent}/{ms}/{run}",
@@ -51,6 +52,7 @@ func declareKinds(reg *storage.Registry) {
 		NewsKeys+"{peering}/{origin tenant}/{tenant}/{run}",
 		toolCallKeys+"{tenant}/queue/{queue}/{ms}/{run}/{call}",
 		toolCallKeys+"{tenant}/worker/{worker}/{call}",
+		toolCallKeys+"{tenant}/reserved/{worker}/{ms}/{run}/{call}",
 		toolWorkerKeys+"{tenant}/{worker}",
 		toolWorkerDue+"{ms}/{tenant}/{worker}",
 	)

@@ -179,6 +179,7 @@ func (c *storedCall) completed() *payload.ToolCallCompleted {
 	o := c.Resolved
 	p := &payload.ToolCallCompleted{
 		CallID: c.ID, ToolID: c.ToolID, Status: "ok", Output: o.Output, By: payload.Text(o.By), DurationMS: o.At.Sub(c.RequestedAt).Milliseconds(),
+		Attachments: c.Attachments,
 	}
 	if o.Error != nil {
 		p.Status, p.Error = o.Error.journaled(c.Needs, c.Repeatable)

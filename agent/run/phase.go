@@ -119,7 +119,7 @@ func (st *state) wake(tx storage.Tx) error {
 	case st.Remote.out():
 		err = st.leaseRelay(tx, "", "")
 	default:
-		err = leaseOrQueue(tx, st, "")
+		err = leaseOrQueue(tx, st, st.preferredSession(tx))
 	}
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ type Resolve struct {
 	Reason   string          `json:"reason,omitempty"`
 	Output   json.RawMessage `json:"output,omitempty"`
 	Error    *CallError      `json:"error,omitempty"`
+	Attached
 }
 
 // validate checks r for a call that needs what needs says.
@@ -138,7 +139,8 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 			}
 		}
 	}
-	return &Resolving{By: by.ForTenant(), RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: r}, nil
+	attachments := s.attachments(ctx, by, stored, &r)
+	return &Resolving{Attachments: attachments, By: by.ForTenant(), RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: r}, nil
 }
 
 // Resolving is an outcome for a call, checked by PrepareResolve.
@@ -148,6 +150,8 @@ type Resolving struct {
 	CallID  string     `json:"tool_call_id"`
 	EventID string     `json:"event_id"`
 	Resolve Resolve    `json:"resolve"`
+	// Attachments replace Resolve.Attached.
+	Attachments payload.Attachments `json:"attachments,omitzero"`
 }
 
 // Resolve gives a call its outcome. If another organisation executes the run, the outcome is kept until it is there.
@@ -176,6 +180,7 @@ func evalResolve(tx storage.Tx, a Resolving) (Call, error) {
 		return c.Call, nil
 	}
 	o := Resolution{By: a.By.Principal, Decision: r.Decision, Reason: r.Reason, Output: r.Output, Error: r.Error}
+	c.Attachments.Images, c.Attachments.SessionLost = a.Attachments.Images, c.Attachments.SessionLost || a.Attachments.SessionLost
 	resolve := st.resolve
 	if st.Remote.out() {
 		resolve = st.sendOutcome

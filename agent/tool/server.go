@@ -16,8 +16,8 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/safehttp"
-	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // ServerConfig is the config of a tool of kind mcp, which is a server with tools. It has either a URL or a queue.
@@ -51,6 +51,10 @@ type ServerOptions struct {
 	Usable func() error
 	// Waits returns why runs can't wait yet for a person to answer a server's question, or nil.
 	Waits func() error
+	// Runs, if set, returns the store in which sessions outlast this process and images are kept. It
+	// also tells when a session's run has ended. Durable returns why sessions can't be stored yet, or nil.
+	Runs    func() ServerRuns
+	Durable func() error
 	// Reported returns the tools of the server behind a tenant's queue, as a worker has reported them.
 	Reported func(ctx context.Context, tenantID, queue string) ([]mcp.Tool, error)
 	// Version is that of this program, for the servers.
@@ -60,7 +64,8 @@ type ServerOptions struct {
 // Server is the kind of tools that are servers of the Model Context Protocol, reached over HTTP. Close it at the end.
 type Server struct {
 	o        ServerOptions
-	sessions *sessions
+	sessions *mcp.Pool
+	sweeper  *sweeper
 }
 
 var _ Kind = (*Server)(nil)
@@ -73,19 +78,23 @@ func NewServer(o ServerOptions) *Server {
 	if o.Waits == nil {
 		o.Waits = func() error { return nil }
 	}
-	return &Server{o: o, sessions: newSessions()}
+	if o.Durable == nil {
+		o.Durable = func() error { return nil }
+	}
+	pool := mcp.NewPool(maxSessions)
+	return &Server{o: o, sessions: pool, sweeper: &sweeper{pool: pool, runs: o.Runs}}
 }
 
 // Close ends the connections to all servers.
-func (k *Server) Close() { k.sessions.close() }
+func (k *Server) Close() { k.sweeper.close() }
 
-// connect connects to the server of a config.
-func (k *Server) connect(ctx context.Context, t *agent.Tool, c *ServerConfig) (*mcp.Session, error) {
+// options returns how the server that t is, or that offers t, is reached.
+func (k *Server) options(t *agent.Tool, c *ServerConfig) (mcp.Options, error) {
 	client, err := k.client(t, c)
-	if err != nil {
-		return nil, err
-	}
-	return mcp.Connect(ctx, mcp.Options{URL: c.URL, Client: client, Headers: c.Headers, Version: k.o.Version, Questions: k.o.Waits() == nil})
+	return mcp.Options{
+		URL: c.URL, Client: client, Headers: c.Headers, Version: k.o.Version,
+		Questions: k.o.Waits() == nil, HeldQuestions: k.o.Durable() == nil,
+	}, err
 }
 
 // Invoke implements Kind. in.Tool is one of the tools that a server offers. All calls of a run share a session, since some servers keep what a
@@ -101,39 +110,32 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	if config.Queue != "" {
 		return nil, fault.New(fault.UnsupportedCapability, "Calls of this tool wait for a worker, which a run of another organisation can't do yet.")
 	}
-	reached, err := json.Marshal(config.ServerConfig)
+	o, err := k.options(in.Tool, &config.ServerConfig)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errUnsent, err)
 	}
-	key := sessionKey{tenantID: in.Auth.TenantID, runID: in.RunID, server: in.Tool.Server, config: string(reached)}
-	call := func() (json.RawMessage, error) {
-		session, err := k.sessions.acquire(key, func() (*mcp.Session, error) { return k.connect(ctx, in.Tool, &config.ServerConfig) })
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errUnsent, err)
+	o.Questions = o.Questions && !in.NoQuestions
+	key, source := k.source(in, targetOf(config.ServerConfig), o)
+	defer k.sweeper.schedule()
+	result, lost, err := k.sessions.Call(ctx, key, source, func(session *mcp.Session) (mcp.Result, error) {
+		if in.Answer != nil {
+			return session.Continue(ctx, config.Name, in.Input, in.Question, in.Answer)
 		}
-		defer k.sessions.release(session)
-		var sent sending.Trace
-		var output json.RawMessage
-		if in.Answer == nil {
-			output, err = session.Call(sent.Watch(ctx), config.Name, in.Input)
-		} else {
-			output, err = session.Continue(sent.Watch(ctx), config.Name, in.Input, in.Question, in.Answer)
-		}
-		if err != nil {
-			return nil, cause(&sent, err)
-		}
-		return output, nil
-	}
-	output, err := call()
-	if errors.Is(err, mcp.ErrEnded) { // the server has forgotten the session and refused the call, for example after a restart
-		output, err = call()
-	}
+		return session.Call(ctx, config.Name, in.Input)
+	})
 	if _, asks := errors.AsType[*mcp.Question](err); asks {
 		if why := k.o.Waits(); why != nil {
 			err = why
 		}
 	}
-	return output, err
+	if errors.Is(err, mcp.ErrUnsent) && in.Answer == nil { // a call that has asked something has begun
+		err = fmt.Errorf("%w: %w", errUnsent, err)
+	}
+	if in.Attachments != nil && k.o.Runs != nil {
+		in.Attachments.SessionLost = lost && k.o.Durable() == nil
+		in.Attachments.Images = k.o.Runs().SaveToolImages(ctx, tenancy.Actor{Auth: in.Auth}, in.RunID, result.Images)
+	}
+	return result.Output, err
 }
 
 // Check implements Kind.
@@ -218,7 +220,11 @@ func (k *Server) list(ctx context.Context, t *agent.Tool) ([]mcp.Tool, error) {
 }
 
 func (k *Server) ask(ctx context.Context, t *agent.Tool, c *ServerConfig) ([]mcp.Tool, error) {
-	session, err := k.connect(ctx, t, c)
+	o, err := k.options(t, c)
+	if err != nil {
+		return nil, err
+	}
+	session, err := mcp.Connect(ctx, o)
 	if err != nil {
 		return nil, err
 	}

@@ -1,127 +1,139 @@
 package tool
 
 import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
 	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/tenancy"
 )
 
-// Limits on the sessions with servers that are kept between calls.
 const (
-	sessionIdle = time.Minute
+	// maxSessions limits the sessions with servers that a node keeps.
 	maxSessions = 1024
+	// sweepInterval is how often a node that has sessions looks for runs that have ended.
+	sweepInterval = time.Second
 )
 
-// sessionKey says who uses a session, and how the server is reached.
-type sessionKey struct{ tenantID, runID, server, config string }
-
-// session is a connection to a server that several calls of a run use.
-type session struct {
-	*mcp.Session
-	key   sessionKey
-	users int
-	// idle closes the session when nobody has used it for sessionIdle; nil while somebody does.
-	idle *time.Timer
-	// ended says that no further call may use the session.
-	ended bool
+// ServerRuns keeps what calls of MCP servers leave with their runs. Its methods are those of run.Service.
+type ServerRuns interface {
+	ToolSession(ctx context.Context, tenantID, runID, toolID string) (json.RawMessage, error)
+	SaveToolSession(ctx context.Context, tenantID, runID, toolID string, session json.RawMessage) error
+	EndedRuns(ctx context.Context, tenantID string, runIDs []string) ([]string, error)
+	SaveToolImages(ctx context.Context, by tenancy.Actor, runID string, images [][]byte) []model.File
 }
 
-// sessions keeps the connections to servers.
-type sessions struct {
-	mu      sync.Mutex
-	open    map[sessionKey]*session
-	closed  bool
-	closing sync.WaitGroup
+// storedSession is what other nodes learn of a run's session.
+type storedSession struct {
+	mcp.State
+	// Target identifies the address and credentials with which the session was opened. With others, it is not continued.
+	Target string `json:"target"`
 }
 
-func newSessions() *sessions { return &sessions{open: make(map[sessionKey]*session)} }
-
-// acquire returns the session for key, which connect opens if there is none. The caller releases it.
-func (p *sessions) acquire(key sessionKey, connect func() (*mcp.Session, error)) (*session, error) {
-	if s := p.reuse(key); s != nil {
-		return s, nil
-	}
-	connected, err := connect()
-	if err != nil {
-		return nil, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := &session{Session: connected, key: key, users: 1}
-	if p.open[key] != nil || len(p.open) >= maxSessions || p.closed {
-		s.ended = true // for this call only
-	} else {
-		p.open[key] = s
-	}
-	return s, nil
+// targetOf returns a digest of the members of a config that say how its server is reached.
+func targetOf(c ServerConfig) string {
+	c.TimeoutMS, c.Tools = 0, nil
+	raw, _ := json.Marshal(c) // it was decoded from JSON
+	sum := sha256.Sum256(raw)
+	return hex.EncodeToString(sum[:16])
 }
 
-func (p *sessions) reuse(key sessionKey) *session {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := p.open[key]
-	if s == nil {
-		return nil
+// source returns the key of the session for a call, and how that session is opened.
+func (k *Server) source(in *Invocation, target string, o mcp.Options) (mcp.Key, mcp.Source) {
+	tenantID, toolID := in.Auth.TenantID, in.Tool.Server
+	key := mcp.Key{TenantID: tenantID, RunID: in.RunID, Server: toolID + "/" + target}
+	source := mcp.Source{Connect: func(ctx context.Context) (*mcp.Session, error) { return mcp.Connect(ctx, o) }}
+	if k.o.Runs == nil || k.o.Durable() != nil {
+		return key, source
 	}
-	s.users++
-	if s.idle != nil {
-		s.idle.Stop()
-		s.idle = nil
+	source.Resume = func(state mcp.State) *mcp.Session { return mcp.Resume(o, state) }
+	source.Load = func(ctx context.Context) (mcp.State, error) {
+		var stored storedSession
+		raw, err := k.o.Runs().ToolSession(ctx, tenantID, in.RunID, toolID)
+		if err == nil && raw != nil {
+			err = json.Unmarshal(raw, &stored)
+		}
+		if stored.State != (mcp.State{}) && stored.Target != target {
+			return mcp.State{Connection: stored.Target}, err // a session that can't be resumed
+		}
+		return stored.State, err
 	}
-	return s
+	source.Save = func(ctx context.Context, state mcp.State) error {
+		raw, _ := json.Marshal(storedSession{State: state, Target: target}) // strings always encode
+		return k.o.Runs().SaveToolSession(ctx, tenantID, in.RunID, toolID, raw)
+	}
+	return key, source
 }
 
-// release ends the use of a session.
-func (p *sessions) release(s *session) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s.users--
-	if s.Broken() {
-		p.end(s)
-	}
-	switch {
-	case s.users > 0:
-	case s.ended:
-		p.hangUp(s)
-	default:
-		s.idle = time.AfterFunc(sessionIdle, func() { p.expire(s) })
-	}
+// sweeper ends the sessions of runs that have ended, at whatever node. It runs only while there are sessions.
+type sweeper struct {
+	pool *mcp.Pool
+	runs func() ServerRuns // nil if nobody knows when runs end
+
+	mu     sync.Mutex
+	timer  *time.Timer // nil while no sweep is scheduled
+	closed bool
 }
 
-func (p *sessions) expire(s *session) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if s.users == 0 && !s.ended {
-		p.end(s)
-		p.hangUp(s)
+// schedule makes sure that there will be a sweep.
+func (s *sweeper) schedule() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.timer != nil || s.closed || s.runs == nil {
+		return
 	}
+	s.timer = time.AfterFunc(sweepInterval, func() {
+		s.mu.Lock()
+		s.timer = nil
+		s.mu.Unlock()
+		if s.sweep() > 0 {
+			s.schedule()
+		}
+	})
 }
 
-// end keeps further calls from using s. p.mu is held.
-func (p *sessions) end(s *session) {
-	s.ended = true
-	if p.open[s.key] == s {
-		delete(p.open, s.key)
+// sweep returns how many sessions are left.
+func (s *sweeper) sweep() (left int) {
+	ctx, cancel := context.WithTimeout(context.Background(), sweepInterval)
+	defer cancel()
+	keys, runIDs := s.pool.Keys(), make(map[string][]string)
+	for _, key := range keys {
+		runIDs[key.TenantID] = append(runIDs[key.TenantID], key.RunID)
 	}
-}
-
-// hangUp closes a session that nobody uses, which may take some seconds. p.mu is held.
-func (p *sessions) hangUp(s *session) {
-	p.closing.Go(func() { _ = s.Close() })
-}
-
-// close ends all sessions and waits for that.
-func (p *sessions) close() {
-	p.mu.Lock()
-	p.closed = true
-	for _, s := range p.open {
-		p.end(s)
-		if s.users == 0 {
-			s.idle.Stop()
-			p.hangUp(s)
+	ended := make(map[mcp.Key]bool)
+	for tenantID, all := range runIDs {
+		over, err := s.runs().EndedRuns(ctx, tenantID, all)
+		if err != nil {
+			continue // the next sweep asks again
+		}
+		for _, runID := range over {
+			ended[mcp.Key{TenantID: tenantID, RunID: runID}] = true
 		}
 	}
-	p.mu.Unlock()
-	p.closing.Wait()
+	for _, key := range keys {
+		if ended[mcp.Key{TenantID: key.TenantID, RunID: key.RunID}] {
+			s.pool.End(key)
+		} else {
+			left++
+		}
+	}
+	return left
+}
+
+// close ends the sessions of runs that have ended, and leaves the others to the nodes that continue their runs.
+func (s *sweeper) close() {
+	s.mu.Lock()
+	if s.closed = true; s.timer != nil {
+		s.timer.Stop()
+	}
+	s.mu.Unlock()
+	if s.runs != nil {
+		s.sweep()
+	}
+	s.pool.Close()
 }

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/tenancy"
@@ -36,6 +37,10 @@ type Invocation struct {
 	Question, Answer json.RawMessage
 	// Timeout limits the duration of the call; 0 means what Set.Timeout returns for the tool.
 	Timeout time.Duration
+	// NoQuestions is set if the run can't wait for a person's answer.
+	NoQuestions bool
+	// Attachments, if not nil, receives what the outcome has beside its output or error.
+	Attachments *payload.Attachments
 }
 
 // User identifies whom a run is for.

@@ -51,6 +51,10 @@ type Resolve struct {
 	Reason   string          `json:"reason,omitempty"`   // of the decision
 	Output   json.RawMessage `json:"output,omitempty"`
 	Error    *CallError      `json:"error,omitempty"`
+	// SessionLost is set by a tool worker that made the call in a new session, because the run's former one is gone.
+	SessionLost bool `json:"session_lost,omitempty"`
+	// Images has the bytes of the images that a tool worker's Output describes.
+	Images [][]byte `json:"images,omitempty"`
 }
 
 // CallError says why somebody lets a call fail.

@@ -23,6 +23,9 @@ type Fetch struct {
 	Holding []string `json:"holding,omitempty"`
 	// Offers are the tools of the MCP server behind the worker; nil if there is none, or if they are as before.
 	Offers []ToolOffer `json:"offers,omitempty"`
+	// Sessions has the ids of up to 1,000 runs for which the worker keeps a session. If it isn't nil,
+	// the worker gets all further calls of the runs whose calls it gets.
+	Sessions []string `json:"sessions,omitzero"`
 }
 
 // ToolOffer is a tool of an MCP server behind a tool worker.
@@ -37,6 +40,8 @@ type Fetched struct {
 	Calls []FetchedCall `json:"calls"`
 	// Canceled has the ids of those held calls whose results nobody waits for any more.
 	Canceled []string `json:"canceled"`
+	// Ended has those among Fetch.Sessions that have ended.
+	Ended []string `json:"ended,omitempty"`
 }
 
 // FetchedCall is a call that a tool worker has to make. Its result goes to ResolveCall, as an Output or an Error.

@@ -17,6 +17,10 @@ const unknown = "outcome_unknown"
 // maxMessage limits the text of an error, in bytes.
 const maxMessage = 4096
 
+// imageTries is after how many failed attempts a result is sent without its images. A proxy may
+// break off a large request instead of refusing it.
+const imageTries = 3
+
 // call is a call that the worker has, until its result was acknowledged.
 type call struct {
 	client.FetchedCall
@@ -47,7 +51,20 @@ func (c *call) make() (r client.Resolve) {
 			c.w.o.Report(Event{Call: &c.FetchedCall, What: Retrying, Err: fmt.Errorf("the function panicked: %v", p)})
 		}
 	}()
-	output, err := c.w.o.Call(ctx, c.FetchedCall)
+	if c.w.o.Sessions == nil {
+		output, err := c.w.o.Call(ctx, c.FetchedCall)
+		return outcomeOf(ctx, output, err)
+	}
+	result, err := c.w.o.Sessions.Call(ctx, c.FetchedCall)
+	r = outcomeOf(ctx, result.Output, err)
+	if r.SessionLost = result.SessionLost; r.Error == nil {
+		r.Images = result.Images
+	}
+	return r
+}
+
+// outcomeOf returns the outcome of a call that was made with ctx.
+func outcomeOf(ctx context.Context, output json.RawMessage, err error) client.Resolve {
 	switch coded, ok := errors.AsType[*client.CallError](err); {
 	case err == nil && json.Valid(output):
 		return client.Resolve{Output: output}
@@ -73,8 +90,11 @@ func (c *call) deliver(r client.Resolve) {
 		case refused && (coded.Code == "conflict" || coded.Code == "not_found"):
 			c.w.o.Report(Event{Call: &c.FetchedCall, What: Canceled, Err: err})
 			return
+		case r.Images != nil && (tries >= imageTries || !passing(err)): // the output describes them
+			r.Images = nil
+			continue
 		case refused && r.Output != nil && !passing(err): // too long, for example
-			r = client.Resolve{Error: &client.CallError{Message: cut("The tool's output was refused: " + coded.Message)}}
+			r.Output, r.Error = nil, &client.CallError{Message: cut("The tool's output was refused: " + coded.Message)}
 			continue
 		case !passing(err):
 			c.w.o.Report(Event{Call: &c.FetchedCall, What: Canceled, Err: err})

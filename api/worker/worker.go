@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 )
 
-// Options configures Serve. Nodes, Queue and Call are required.
+// Options configures Serve. Nodes, Queue and either Call or Sessions are required.
 type Options struct {
 	// Nodes are clients for nodes of the cluster. If one doesn't answer, the next is asked. Their key needs the scope tools:serve.
 	Nodes []*client.Client
@@ -22,6 +22,8 @@ type Options struct {
 	// Call makes a call, and returns its output as JSON. ctx ends when nobody waits for the result any more. An error that wraps a
 	// *client.CallError reaches the model with its code; of any other the model reads only the text.
 	Call func(ctx context.Context, c client.FetchedCall) (json.RawMessage, error)
+	// Sessions, if set, makes the calls instead of Call, in a session for each run.
+	Sessions Sessions
 	// Parallel is how many calls are made at a time; 0 means 4.
 	Parallel int
 	// Grace is how long calls may go on after the end of Serve's context; 0 means 10 s. Of those that take longer the model is told that
@@ -74,7 +76,7 @@ var errStopping = errors.New("the worker is stopping")
 // Serve makes the calls of a queue until ctx ends. Then it takes no new ones, finishes those that it has, and returns nil. It returns an
 // error if the nodes refuse it for a reason that doesn't pass, such as a key without the right scope.
 func Serve(ctx context.Context, o Options) error {
-	if len(o.Nodes) == 0 || o.Queue == "" || o.Call == nil {
+	if len(o.Nodes) == 0 || o.Queue == "" || o.Call == nil && o.Sessions == nil {
 		return errors.New("worker: Nodes, Queue and Call are required")
 	}
 	if o.Parallel <= 0 {
@@ -100,6 +102,8 @@ type worker struct {
 
 	// sending is the context of requests. It outlives that of Serve, so that the results of the last calls arrive.
 	sending context.Context
+
+	named time.Time // when a fetch last named many sessions
 
 	mu   sync.Mutex
 	held map[string]*call // until their results were acknowledged, by id
@@ -140,6 +144,7 @@ func (w *worker) fetch(ctx, working context.Context) error {
 	for tries := 0; ; {
 		f := client.Fetch{WorkerID: w.id, StartID: w.id, Queue: w.o.Queue, WaitMS: fetchWait.Milliseconds()}
 		f.Max, f.Holding = w.free()
+		w.nameSessions(&f)
 		stopping := ctx.Err() != nil
 		switch {
 		case stopping && len(f.Holding) == 0 || w.sending.Err() != nil:
@@ -154,6 +159,7 @@ func (w *worker) fetch(ctx, working context.Context) error {
 		switch {
 		case err == nil:
 			tries, told = 0, true
+			w.endSessions(got.Ended)
 			w.take(working, got)
 		case errors.Is(err, errAgain) || w.sending.Err() != nil:
 		case !passing(err):

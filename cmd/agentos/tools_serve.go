@@ -29,7 +29,7 @@ type serveFlags struct {
 	description, schema  string
 	idempotent           bool
 	timeout              time.Duration
-	parallel             int
+	parallel, sessions   int
 	fallbacks            []string
 }
 
@@ -40,7 +40,7 @@ func (a *app) toolsServeCommand() *cobra.Command {
 		Short: "Serve tools from this machine",
 		Long: `Serve tools from this machine: an MCP server, or any program. The command connects to the cluster, so the cluster needs no
 way to this machine. It starts the server, defines the tool if it isn't there yet, and makes the calls of runs until it is
-interrupted. A server that dies is started again.
+interrupted. Each run has a session of its own with an MCP server, and with --mcp a process of its own.
 
 --mcp runs a server that speaks over its standard input and output, --mcp-url calls one over HTTP. --command is started for
 each call: it reads the input as JSON from its standard input, and writes its output. An exit code other than 0 is a failure,
@@ -65,6 +65,7 @@ The key needs the scope tools:serve, which the roles tenant_worker and tenant_ad
 	flags.BoolVar(&f.idempotent, "idempotent", false, "calls may be made again if their worker is lost, if the tool is defined now")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long a call may take, if the tool is defined now; 30s when left out")
 	flags.IntVar(&f.parallel, "parallel", 4, "how many calls to make at a time")
+	flags.IntVar(&f.sessions, "max-sessions", 0, "how many runs keep a session with the MCP server; 16 with --mcp and 1000 with --mcp-url when left out")
 	flags.StringArrayVar(&f.fallbacks, "fallback-url", nil, "URL of another node, to ask when that of --api-url doesn't answer; may be repeated")
 	return cmd
 }
@@ -81,6 +82,8 @@ func (f *serveFlags) check() error {
 		return usage("tools serve needs one of --mcp, --mcp-url and --command")
 	case f.parallel < 1:
 		return usage("--parallel has to be 1 or more")
+	case f.sessions < 0 || f.sessions > 0 && f.command != "":
+		return usage("--max-sessions is for an MCP server, and has to be 1 or more")
 	case f.schema != "" && f.command == "":
 		return usage("--input-schema is for --command; an MCP server describes its tools itself")
 	case f.headerFile != "" && f.mcpURL == "":
@@ -137,7 +140,7 @@ func (a *app) serveTools(cmd *cobra.Command, f serveFlags) error {
 			return err
 		}
 		defer s.Close()
-		o.Call, o.Offers = s.Call, s.Offers
+		o.Sessions, o.Offers = s, s.Offers
 		offers, _ := s.Offers() // the definition of the tool refers to them
 		if _, err := c.FetchCalls(ctx, client.Fetch{WorkerID: "wrk_offers", Queue: f.queue, Offers: offers}); err != nil {
 			return err
@@ -205,7 +208,7 @@ func (a *app) answering(ctx context.Context, nodes []*client.Client, toolID stri
 
 // startServer starts the MCP server of --mcp, or connects to that of --mcp-url.
 func (a *app) startServer(ctx context.Context, f *serveFlags) (*program.Server, error) {
-	o := program.Options{URL: f.mcpURL, Version: version, Report: func(err error) {
+	o := program.Options{URL: f.mcpURL, Version: version, MaxSessions: f.sessions, Report: func(err error) {
 		if err != nil {
 			a.say("%s; starting it again", plain(err.Error()))
 			return

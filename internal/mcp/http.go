@@ -1,16 +1,16 @@
 package mcp
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
-
-	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
-	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -21,39 +21,104 @@ type Doer interface {
 	Do(*http.Request) (*http.Response, error)
 }
 
-// roundTripper sends the requests of a session through its client, and turns the statuses that say nothing about the protocol into errors
-// with a code.
-type roundTripper struct {
-	client  Doer
-	headers map[string]string
-	// exceeded says that a response was longer than MaxMessage.
-	exceeded atomic.Bool
-	// refused says that a request was answered with a status that isn't of the protocol.
-	refused atomic.Bool
-}
+// maxSSEBudget limits how much the stream of the HTTP+SSE transport delivers without a further
+// request, in bytes. Each request adds MaxMessage.
+const maxSSEBudget = 8 * MaxMessage
 
-// rejected is the code by which the library marks requests that failed before there was a response.
-const rejected = -32005
+type roundTripFunc func(*http.Request) (*http.Response, error)
 
 // RoundTrip implements http.RoundTripper.
-func (t *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
-	own := req.Clone(req.Context())
-	for name, value := range t.headers {
-		own.Header.Set(name, value)
+func (f roundTripFunc) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
+
+// roundTrip sends a request of the SDK. It limits the response, and turns the statuses that say
+// nothing about the protocol into errors with a code.
+func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
+	x, post := exchangeOf(req.Context()), req.Method == http.MethodPost
+	switch {
+	case req.Method == http.MethodDelete && s.State().ID != "": // only Close ends the session
+		return emptyResponse(req, http.StatusNoContent), nil
+	case x.exceeded.Load() && !post:
+		return nil, errTooMuch
+	case s.sse && !sameOrigin(req.URL, s.o.URL): // the server chooses this address, and would get the credentials sent there
+		return nil, fault.New(fault.Forbidden, "%.200s names an address for messages that belongs to another origin.", s.host)
+	case s.sse && post && s.sseBudget.Load() < maxSSEBudget:
+		s.sseBudget.Add(MaxMessage)
 	}
-	resp, err := t.client.Do(own)
+	resp, err := s.send(req.Clone(req.Context()))
 	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode >= http.StatusBadRequest {
-		t.refused.Store(true)
+	left := &s.sseBudget
+	if post || !s.sse {
+		left = new(atomic.Int64)
+		left.Store(MaxMessage)
 	}
-	if err := refusal(req.URL.Host, resp); err != nil {
+	resp.Body = &limited{ReadCloser: resp.Body, left: left, exceeded: &x.exceeded}
+	err = refusal(req.URL.Host, resp)
+	if post {
+		x.status.Store(int32(resp.StatusCode))
+		if s.refusesSession(req, resp) {
+			s.ended.Store(true)
+			err = s.errEnded()
+		}
+	}
+	if err != nil {
 		_ = resp.Body.Close()
 		return nil, err
 	}
-	resp.Body = &limited{ReadCloser: resp.Body, left: MaxMessage, exceeded: &t.exceeded}
 	return resp, nil
+}
+
+// send adds the session's headers to a request and sends it.
+func (s *Session) send(req *http.Request) (*http.Response, error) {
+	for name, value := range s.o.Headers {
+		req.Header.Set(name, value)
+	}
+	state := s.state.Load()
+	if state.ID != "" {
+		req.Header.Set("Mcp-Session-Id", state.ID)
+	}
+	if state.Revision != "" {
+		req.Header.Set("Mcp-Protocol-Version", state.Revision)
+	}
+	return s.o.Client.Do(req)
+}
+
+// probe sends a request of which only the status matters.
+func (s *Session) probe(ctx context.Context, method, address, body string) (status int, err error) {
+	req, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
+	if err != nil {
+		return 0, err
+	}
+	req.Header.Set("Accept", "application/json, text/event-stream")
+	if body != "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	resp, err := s.send(req)
+	if err != nil {
+		return 0, err
+	}
+	return resp.StatusCode, resp.Body.Close()
+}
+
+// refusesSession reports whether the response to a POST says that the session is unknown. The
+// protocol prescribes 404, but widespread servers answer 400, 401 or 410.
+func (s *Session) refusesSession(req *http.Request, resp *http.Response) bool {
+	if s.State() == (State{}) {
+		return false
+	}
+	switch resp.StatusCode {
+	case http.StatusNotFound, http.StatusGone:
+		return true
+	case http.StatusUnauthorized:
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // the caller doesn't read the body of this status
+		return bytes.Contains(bytes.ToLower(text), []byte("session"))
+	case http.StatusBadRequest: // the request itself may be at fault, which a ping can't be
+		ping := fmt.Sprintf(`{"jsonrpc":"2.0","id":%q,"method":"ping"}`, rand.Text())
+		status, _ := s.probe(req.Context(), http.MethodPost, req.URL.String(), ping)
+		return status == http.StatusBadRequest || status == http.StatusNotFound
+	}
+	return false
 }
 
 // refusal returns the error for a status that a server gives whatever the request says.
@@ -70,19 +135,23 @@ func refusal(host string, resp *http.Response) error {
 	return nil
 }
 
+func emptyResponse(req *http.Request, status int) *http.Response {
+	return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: req}
+}
+
 var errTooMuch = errors.New("mcp: the server sends too much")
 
 // limited limits a body to left bytes.
 type limited struct {
 	io.ReadCloser
-	left     int
+	left     *atomic.Int64
 	exceeded *atomic.Bool
 }
 
 // Read implements io.Reader.
 func (l *limited) Read(p []byte) (int, error) {
 	n, err := l.ReadCloser.Read(p)
-	if l.left -= n; l.left < 0 {
+	if l.left.Add(-int64(n)) < 0 {
 		l.exceeded.Store(true)
 		return 0, errTooMuch
 	}
@@ -96,44 +165,14 @@ func hostOf(address string) string {
 	return "The server"
 }
 
-// ErrEnded is in the chain of an error if the server didn't accept a request because it has ended the session.
-var ErrEnded = errors.New("mcp: the server has ended the session")
-
-// explain returns the error for a failed request, with a code. what completes "could not".
-func (s *Session) explain(ctx context.Context, err error, what string) error {
-	wire, answered := errors.AsType[*jsonrpc.Error](err)
-	answered = answered && wire.Code != rejected
-	if !answered || s.http != nil && s.http.refused.Load() {
-		s.broken.Store(true)
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if coded, ok := errors.AsType[*fault.Error](err); ok {
-		return coded
-	}
-	if s.http != nil && s.http.exceeded.Load() {
-		return fault.New(fault.Unavailable, "%.200s could not %s: it sends too much.", s.host, what).With("service", s.host).Because(err)
-	}
-	if errors.Is(err, sdk.ErrSessionMissing) {
-		return fault.New(fault.Unavailable, "%.200s has ended the session.", s.host).With("service", s.host).Because(ErrEnded)
-	}
-	if answered {
-		code := fault.InvalidRequest
-		if wire.Code == jsonrpc.CodeInternalError {
-			code = fault.Unavailable
+func sameOrigin(u *url.URL, address string) bool {
+	origin := func(u *url.URL) string {
+		defaultPort := ":80"
+		if u.Scheme == "https" {
+			defaultPort = ":443"
 		}
-		return fault.New(code, "%.200s could not %s: %.1000s (%d)", s.host, what, wire.Message, wire.Code)
+		return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
 	}
-	if timeout, ok := errors.AsType[interface {
-		error
-		Timeout() bool
-	}](err); ok && timeout.Timeout() {
-		return fault.New(fault.Timeout, "%.200s did not answer in time.", s.host).Because(err)
-	}
-	why := safehttp.CertificateTrouble(err)
-	if dial, ok := errors.AsType[*net.OpError](err); why != "" || ok && dial.Op == "dial" {
-		return fault.New(fault.Unavailable, "%.200s could not be reached%s.", s.host, why).With("service", s.host).Because(err)
-	}
-	return fault.New(fault.Unavailable, "%.200s could not %s: it broke off, or doesn't speak the protocol.", s.host, what).With("service", s.host).Because(err)
+	other, err := url.Parse(address)
+	return err == nil && origin(u) == origin(other)
 }

@@ -43,8 +43,8 @@ func TestSession_Continue(t *testing.T) {
 		}
 		later := mustConnect(t, o)
 		out, err := later.Continue(t.Context(), "t", json.RawMessage(`{"x":1}`), question.State, json.RawMessage(c.answer))
-		if want := `{"arguments":{"x":1},"state":"s","responses":` + c.responses + `}`; err != nil || string(out) != want {
-			t.Errorf("%s, %v, want %s", out, err, want)
+		if want := `{"arguments":{"x":1},"state":"s","responses":` + c.responses + `}`; err != nil || string(out.Output) != want {
+			t.Errorf("%s, %v, want %s", out.Output, err, want)
 		}
 		if _, err := later.Continue(t.Context(), "t", json.RawMessage(`{}`), question.State, json.RawMessage(`"yes"`)); !fault.Is(err, fault.InvalidRequest) {
 			t.Errorf("an answer that is no object: %v", err)

@@ -2,13 +2,15 @@ package mcp
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/rand"
+	"errors"
+	mathrand "math/rand/v2"
 	"net/http"
 	"os/exec"
-	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
-	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -21,13 +23,26 @@ const (
 	// MaxTools limits how many tools are read.
 	MaxTools = 1000
 	maxPages = 100
-	// reconnects is how often a broken stream of events is resumed, if the server supports that.
+	// reconnects is how often a broken stream of events is resumed without progress, if the server supports that.
 	reconnects = 2
+)
+
+// The first revision of the protocol without sessions, and the last one with them.
+const (
+	statelessRevision = "2026-07-28"
+	sessionRevision   = "2025-11-25"
+)
+
+const (
+	// sseHandshakeTimeout limits the attempt to reach a server by the HTTP+SSE transport.
+	sseHandshakeTimeout = 15 * time.Second
+	// noticeTimeout limits requests that no caller waits for: responses, cancellations and the end of a session.
+	noticeTimeout = 5 * time.Second
 )
 
 // Options configures a connection. Either URL and Client, or Command is required.
 type Options struct {
-	// URL is the address of a server that speaks streamable HTTP.
+	// URL is the address of a server that speaks streamable HTTP or HTTP+SSE.
 	URL string
 	// Client makes the requests. It decides which addresses may be reached.
 	Client Doer
@@ -40,114 +55,151 @@ type Options struct {
 	Version string
 	// Questions tells the server that it may ask a person something before it goes on with a call; see Question.
 	Questions bool
+	// HeldQuestions extends Questions to servers of revisions before 2026-07-28. They keep the call
+	// open until the answer, which therefore has to reach the same Session.
+	HeldQuestions bool
 	// ToolsChanged, if set, is called when a Command says that its tools have changed. It must return at once.
-	ToolsChanged func()
+	ToolsChanged func(*Session)
 }
 
-// Session is a connection to a server. It is safe for concurrent use.
+// State identifies a session in which a server may keep something between calls. It is zero for a
+// server without sessions.
+type State struct {
+	// ID and Revision are set if Resume can continue the session.
+	ID       string `json:"id,omitempty"`
+	Revision string `json:"revision,omitempty"`
+	// Connection is a random name of a session that ends with its connection.
+	Connection string `json:"connection,omitempty"`
+}
+
+// Session is a session with a server. It is safe for concurrent use.
 type Session struct {
-	session *sdk.ClientSession
-	http    *roundTripper // nil for a command
-	host    string
-	broken  atomic.Bool
+	o    Options
+	host string
+	// shared carries all requests. It is nil if each call has a connection of its own.
+	shared *connection
+	state  atomic.Pointer[State]
+	sse    bool // the transport is HTTP+SSE
+	// sseBudget is how many bytes the stream of the HTTP+SSE transport may still deliver.
+	sseBudget atomic.Int64
+	// lastOffset is the start of the range of request ids that the latest connection got.
+	lastOffset atomic.Int64
+	ended      atomic.Bool
+	closed     atomic.Bool
+	tasks      sync.WaitGroup
+	calls      openCalls
+	listener   listener
 }
 
-// Broken reports whether a request has failed in a way that may have broken the connection. Failures that a tool reports don't.
-func (s *Session) Broken() bool { return s.broken.Load() }
+func newSession(o Options, state State) *Session {
+	s := &Session{o: o, host: hostOf(o.URL)}
+	s.state.Store(&state)
+	s.lastOffset.Store(mathrand.Int64N(1 << 30)) // another process may have requests open in the same session
+	return s
+}
 
-// Connect connects to a server, and blocks until both have agreed on a revision of the protocol. ctx limits only that.
+// Connect opens a session, and blocks until both sides have agreed on a revision of the protocol. ctx limits only that.
 func Connect(ctx context.Context, o Options) (*Session, error) {
-	capabilities := new(sdk.ClientCapabilities) // neither sampling nor roots: a server gets answers from no model, and sees no files
-	if o.Questions {
-		capabilities.Elicitation = &sdk.ElicitationCapabilities{Form: &sdk.FormElicitationCapabilities{}}
-	}
-	var changed func(context.Context, *sdk.ToolListChangedRequest)
-	if o.Command != nil && o.ToolsChanged != nil {
-		changed = func(context.Context, *sdk.ToolListChangedRequest) { o.ToolsChanged() }
-	}
-	client := sdk.NewClient(&sdk.Implementation{Name: "agentos", Version: o.Version}, &sdk.ClientOptions{
-		Capabilities:           capabilities,
-		MultiRoundTrip:         &sdk.MultiRoundTripOptions{Disabled: true},
-		ToolListChangedHandler: changed,
-	})
-	client.AddReceivingMiddleware(refuse)
-	client.AddSendingMiddleware(withoutQuestions)
-	s := &Session{host: "The server"}
-	var transport sdk.Transport
+	s, x := newSession(o, State{}), new(exchange)
+	transport := s.streamable(s.roundTrip)
 	if o.Command != nil {
 		transport = &sdk.CommandTransport{Command: o.Command, MaxLineLength: MaxMessage}
-	} else {
-		s.http = &roundTripper{client: o.Client, headers: o.Headers}
-		transport = &sdk.StreamableClientTransport{
-			Endpoint: o.URL, HTTPClient: &http.Client{Transport: s.http}, MaxRetries: reconnects, DisableStandaloneSSE: true, MaxEventSize: MaxMessage,
+	}
+	c, err := s.handshake(x.attach(ctx), transport, "")
+	x.finished.Store(true)
+	if err != nil {
+		_, coded := errors.AsType[*fault.Error](err)
+		err = s.explain(ctx, x, err, "connect")
+		if coded || !x.suggestsSSE() {
+			return nil, err
 		}
-		s.host = hostOf(o.URL)
+		return connectSSE(ctx, o, err)
 	}
-	var err error
-	if s.session, err = client.Connect(ctx, transport, nil); err != nil {
-		return nil, s.explain(ctx, err, "connect")
-	}
-	if s.http != nil {
-		s.http.refused.Store(false) // a server may refuse the newer revision
+	revision := c.client.InitializeResult().ProtocolVersion
+	switch {
+	case o.Command != nil:
+		s.share(c, State{Connection: rand.Text()})
+	case revision >= statelessRevision:
+		s.share(c, State{})
+	default:
+		s.state.Store(&State{ID: c.client.ID(), Revision: revision})
+		_ = c.client.Close() // roundTrip keeps that from ending the session
 	}
 	return s, nil
 }
 
-// refuse answers all requests of a server with an error, except those that only check the connection.
-func refuse(next sdk.MethodHandler) sdk.MethodHandler {
-	return func(ctx context.Context, method string, req sdk.Request) (sdk.Result, error) {
-		if method == "ping" || strings.HasPrefix(method, "notifications/") {
-			return next(ctx, method, req)
-		}
-		return nil, &jsonrpc.Error{Code: jsonrpc.CodeMethodNotFound, Message: "this client does not support " + method}
+// connectSSE tries the HTTP+SSE transport for a server that has refused streamable HTTP with the
+// error first.
+func connectSSE(ctx context.Context, o Options, first error) (*Session, error) {
+	ctx, cancel := context.WithTimeout(ctx, sseHandshakeTimeout)
+	defer cancel()
+	s := newSession(o, State{})
+	s.sse = true
+	s.sseBudget.Store(MaxMessage)
+	c, err := s.handshake(ctx, &sdk.SSEClientTransport{
+		Endpoint: o.URL, HTTPClient: &http.Client{Transport: roundTripFunc(s.roundTrip)}, MaxEventSize: MaxMessage,
+	}, sessionRevision)
+	if coded, ok := errors.AsType[*fault.Error](err); ok {
+		return nil, coded
+	} else if err != nil {
+		return nil, first
 	}
+	s.share(c, State{Connection: rand.Text()})
+	return s, nil
 }
 
-// Close ends the connection, and the command if there is one. It may block for some seconds.
-func (s *Session) Close() error { return s.session.Close() }
+// Resume continues the session with state.ID, which any process may have opened. It sends nothing:
+// if the server has ended the session, the first call returns ErrEnded.
+func Resume(o Options, state State) *Session { return newSession(o, state) }
 
-// Wait blocks until the connection has ended.
-func (s *Session) Wait() error { return s.session.Wait() }
-
-// Tool is the definition of a tool, as its server gives it.
-type Tool struct {
-	Name        string          `json:"name"`
-	Description string          `json:"description"`
-	InputSchema json.RawMessage `json:"input_schema"`
+// share makes c the connection for all requests.
+func (s *Session) share(c *connection, state State) {
+	s.shared = c
+	s.state.Store(&state)
+	s.tasks.Go(func() {
+		_ = c.client.Wait()
+		s.ended.Store(true)
+	})
 }
 
-// Tools returns the definitions of the server's tools, of which there may be MaxTools.
-func (s *Session) Tools(ctx context.Context) ([]Tool, error) {
-	var all []Tool
-	var params sdk.ListToolsParams
-	size := 0
-	for range maxPages {
-		page, err := s.session.ListTools(ctx, &params)
-		if err != nil {
-			return nil, s.explain(ctx, err, "list its tools")
-		}
-		for _, t := range page.Tools {
-			schema, err := json.Marshal(t.InputSchema)
-			if err != nil {
-				return nil, fault.New(fault.Unavailable, "%s describes the tool %.100q by a schema that is no JSON.", s.host, t.Name).Because(err)
-			}
-			size += len(t.Name) + len(t.Description) + len(schema)
-			all = append(all, Tool{Name: t.Name, Description: t.Description, InputSchema: schema})
-		}
-		if len(all) > MaxTools || size > MaxMessage {
-			break
-		}
-		if page.NextCursor == "" {
-			return all, nil
-		}
-		params.Cursor = page.NextCursor
+// State returns what identifies the session.
+func (s *Session) State() State {
+	if state := *s.state.Load(); state.ID != "" || state.Connection != "" {
+		return state
 	}
-	return nil, fault.New(fault.PayloadTooLarge, "%s has more than %d tools, describes them in more than %d bytes, or lists them on more than %d pages.", s.host, MaxTools, MaxMessage, maxPages)
+	return State{}
 }
 
-// Call calls a tool, whose input is a JSON object, and returns its output as JSON: its structured content if there is some, otherwise what
-// its only text says, otherwise the list of its parts. A failure that the tool reports is fault.InvalidRequest. After
-// fault.Unavailable and fault.Timeout the call may have had its effect. The error is a *Question if the server wants to know something first.
-func (s *Session) Call(ctx context.Context, name string, input json.RawMessage) (json.RawMessage, error) {
-	return s.call(ctx, &sdk.CallToolParams{Name: name, Arguments: input})
+// Ended reports whether the session is known to be over, so that no further call can succeed.
+func (s *Session) Ended() bool { return s.ended.Load() }
+
+// Closed reports whether Close or Detach was called.
+func (s *Session) Closed() bool { return s.closed.Load() }
+
+// Wait blocks until the command of the session has ended.
+func (s *Session) Wait() error { return s.shared.client.Wait() }
+
+// Close cancels the open calls and ends the session, and the command if there is one. It may block
+// for some seconds. No call may begin after it.
+func (s *Session) Close() error {
+	err := s.Detach()
+	if s.State().ID == "" || s.ended.Swap(true) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), noticeTimeout)
+	defer cancel()
+	_, err = s.probe(ctx, http.MethodDelete, s.o.URL, "")
+	return err
+}
+
+// Detach is like Close, but leaves a session that can be resumed open at its server.
+func (s *Session) Detach() (err error) {
+	s.closed.Store(true)
+	s.calls.cancelAll()
+	s.listener.close()
+	if s.shared != nil {
+		err = s.shared.client.Close()
+	}
+	s.tasks.Wait()
+	return err
 }

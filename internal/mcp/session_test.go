@@ -69,8 +69,8 @@ func TestSession(t *testing.T) {
 			if err != nil || len(tools) != 1 || tools[0].Name != "find" || tools[0].Description != "Finds a customer." || !strings.Contains(string(tools[0].InputSchema), `"mail":{"type":"string"}`) {
 				t.Fatalf("tools %+v, %v", tools, err)
 			}
-			if out, err := s.Call(t.Context(), "find", json.RawMessage(`{"mail":"a@b"}`)); err != nil || string(out) != `{"customer":"a@b","number":9007199254740993}` {
-				t.Errorf("output %s, %v", out, err)
+			if out, err := s.Call(t.Context(), "find", json.RawMessage(`{"mail":"a@b"}`)); err != nil || string(out.Output) != `{"customer":"a@b","number":9007199254740993}` {
+				t.Errorf("output %s, %v", out.Output, err)
 			}
 			if _, err := s.Call(t.Context(), "find", json.RawMessage(`{"mail":"nobody"}`)); !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Message != "no such customer" {
 				t.Errorf("a failure of the tool: %v", err)
@@ -86,17 +86,24 @@ func TestSession(t *testing.T) {
 func TestSession_Call_outputs(t *testing.T) {
 	for result, want := range map[string]string{
 		`{"content":[]}`: `null`,
-		`{"content":[{"type":"text","text":"hello"}]}`:                                                                                        `"hello"`,
-		`{"content":[{"type":"text","text":"{\"a\":1}"}]}`:                                                                                    `{"a":1}`,
-		`{"content":[{"type":"text","text":"x"}],"structuredContent":[1,2]}`:                                                                  `[1,2]`,
+		`{"content":[{"type":"text","text":"hello"}]}`:                       `"hello"`,
+		`{"content":[{"type":"text","text":"{\"a\":1}"}]}`:                   `{"a":1}`,
+		`{"content":[{"type":"text","text":"x"}],"structuredContent":[1,2]}`: `[{"type":"text","text":"x"},{"type":"structured","value":[1,2]}]`,
+		// Text that only repeats structured content is left out, and the members keep their order.
+		`{"content":[{"type":"text","text":"{\"a\": 2, \"b\": 1}"}],"structuredContent":{"b":1,"a":2}}`:                `{"b":1,"a":2}`,
+		`{"content":[{"type":"text","text":"x"},{"type":"text","text":"y"}],"structuredContent":{"result":["x","y"]}}`: `{"result":["x","y"]}`,
+		`{"content":[{"type":"text","text":"<x>"}],"structuredContent":null}`:                                          `"<x>"`,
+		`{"content":[{"type":"image","data":"AA/A"}],"structuredContent":{"q":"\"","data":"AA\/A"}}`:                   `[{"type":"image","bytes":3},{"type":"structured","value":{"q":"\"","data":"(3 bytes)"}}]`,
+		`{"content":[{"type":"video","uri":"a:b"},{"type":"text","text":"x"}]}`:                                        `[{"type":"video","uri":"a:b"},{"type":"text","text":"x"}]`,
+
 		`{"content":[{"type":"text","text":"x"},{"type":"image","data":"AAAA","mimeType":"image/png"}]}`:                                      `[{"type":"text","text":"x"},{"type":"image","mime_type":"image/png","bytes":3}]`,
 		`{"content":[{"type":"resource","resource":{"uri":"a:b","text":"t"}},{"type":"resource_link","uri":"a:c","name":"n"}]}`:               `[{"type":"resource","text":"t","uri":"a:b"},{"type":"link","uri":"a:c","name":"n"}]`,
 		`{"content":[{"type":"resource","resource":{"uri":"a:b","blob":"AAAA","mimeType":"x/y"}},{"type":"audio","data":"","mimeType":"z"}]}`: `[{"type":"resource","uri":"a:b","mime_type":"x/y","bytes":3},{"type":"audio","mime_type":"z"}]`,
 	} {
 		server := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{Name: "t", Call: func(http.ResponseWriter, *http.Request, mcpserver.Call) any { return json.RawMessage(result) }})
 		s := mustConnect(t, mcp.Options{URL: server.URL})
-		if out, err := s.Call(t.Context(), "t", json.RawMessage(`{}`)); err != nil || string(out) != want {
-			t.Errorf("%s\n gives %s, %v\n  want %s", result, out, err, want)
+		if out, err := s.Call(t.Context(), "t", json.RawMessage(`{}`)); err != nil || string(out.Output) != want {
+			t.Errorf("%s\n gives %s, %v\n  want %s", result, out.Output, err, want)
 		}
 	}
 }

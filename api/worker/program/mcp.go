@@ -1,16 +1,21 @@
 package program
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/worker"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/retry"
@@ -20,11 +25,14 @@ import (
 type Options struct {
 	// Command starts a server that speaks over its standard input and output.
 	Command []string
-	// URL is the address of a server that speaks streamable HTTP, and Headers are sent to it.
+	// URL is the address of a server that speaks HTTP, and Headers are sent to it.
 	URL     string
 	Headers map[string]string
 	// Version is that of this program, for the server.
 	Version string
+	// MaxSessions is how many runs keep a session; 0 means 16 for a command and 1,000 for a URL.
+	// Beyond it, the session that has been idle longest is ended.
+	MaxSessions int
 	// Report, if set, is told when the server has died, with the reason, and with nil when it is back.
 	Report func(error)
 }
@@ -44,133 +52,214 @@ const (
 	// The pauses before a server is started again: the first and the longest.
 	firstPause = time.Second
 	maxPause   = 30 * time.Second
+	// The defaults of Options.MaxSessions.
+	defaultProcesses = 16
+	defaultSessions  = 1000
 )
 
-// Server is an MCP server that makes the calls of a tool worker.
+// Server is an MCP server that makes the calls of a tool worker. Each run has a session of its own.
+// With a command, that is a process of its own, and one spare process is kept ready for the next run.
 type Server struct {
-	o     Options
-	said  *tail // what the command wrote to its standard error
-	tasks sync.WaitGroup
-	stop  context.CancelFunc
-	// stale has room for one: the server says that its tools have changed.
-	stale chan struct{}
+	o        Options
+	sessions *mcp.Pool
+	stateful atomic.Bool // the server has been seen to have sessions
+	tasks    sync.WaitGroup
+	stop     context.CancelFunc
+	// spare delivers a process that no run has used. It is nil for a server over HTTP.
+	spare chan *mcp.Session
+	// stale has room for one session in which the tools may have changed.
+	stale chan *mcp.Session
 
 	mu      sync.Mutex
-	session *mcp.Session // nil while the server is down
-	failure error        // why it is
+	down    bool // the last attempt to start or reach the server has failed
 	offers  []client.ToolOffer
 	left    []string
-	changed chan struct{} // closed when one of these changes
+	changed chan struct{} // closed when the offers change
 }
 
-// Start starts a server, or connects to it, and reads the definitions of its tools. From then on it is started again when it dies, until Close.
+var _ worker.Sessions = (*Server)(nil)
+
+// Start starts a server, or connects to it, and reads the definitions of its tools. Close it at the end.
 func Start(ctx context.Context, o Options) (*Server, error) {
 	if o.Report == nil {
 		o.Report = func(error) {}
 	}
-	s := &Server{o: o, said: &tail{most: maxErrors}, stale: make(chan struct{}, 1), changed: make(chan struct{})}
-	if err := s.connect(ctx); err != nil {
+	s := &Server{o: o, stale: make(chan *mcp.Session, 1), changed: make(chan struct{})}
+	first, err := s.connect(ctx, true)
+	if err != nil {
+		s.tasks.Wait()
 		return nil, err
 	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stop = stop
-	s.tasks.Go(func() { s.run(running) })
 	s.tasks.Go(func() { s.follow(running) })
+	if len(o.Command) == 0 {
+		s.sessions = mcp.NewPool(cmp.Or(o.MaxSessions, defaultSessions))
+		_ = first.Close()
+		return s, nil
+	}
+	s.sessions, s.spare = mcp.NewPool(cmp.Or(o.MaxSessions, defaultProcesses)), make(chan *mcp.Session)
+	s.tasks.Go(func() { s.keepSpare(running, first) })
 	return s, nil
 }
 
-// Close ends the server.
+// Close ends all sessions and processes. No call may be in progress.
 func (s *Server) Close() {
 	s.stop()
-	session, _, _ := s.now()
-	if session != nil {
-		_ = session.Close()
-	}
+	s.sessions.Close()
 	s.tasks.Wait()
-	if last, _, _ := s.now(); last != nil && last != session { // it was just started again
-		_ = last.Close()
-	}
 }
 
-func (s *Server) run(ctx context.Context) {
-	for pause := firstPause; ctx.Err() == nil; {
-		session, _, _ := s.now()
-		began := time.Now()
-		err := session.Wait()
-		if ctx.Err() != nil {
-			return
+// keepSpare offers a started process on s.spare, and starts another when that is taken or has died.
+func (s *Server) keepSpare(ctx context.Context, process *mcp.Session) {
+	for pause := firstPause; ; {
+		taken := false
+		if process != nil {
+			began, died, spare := time.Now(), make(chan struct{}), process
+			s.tasks.Go(func() { _ = spare.Wait(); close(died) })
+			select {
+			case s.spare <- process:
+				taken = true
+			case <-died:
+			case <-ctx.Done():
+				_ = process.Close()
+			}
+			if taken || time.Since(began) > maxPause {
+				pause = firstPause
+			}
 		}
-		if err == nil {
-			err = errors.New("it ended")
-		}
-		if time.Since(began) > maxPause {
-			pause = firstPause
-		}
-		err = errors.New(s.said.say(fmt.Sprintf("The server has stopped: %v.", err)))
-		for s.set(nil, err, nil, nil); err != nil; pause = min(2*pause, maxPause) {
-			s.o.Report(err)
+		if !taken {
 			if !retry.Wait(ctx, nil, pause) {
 				return
 			}
-			if err = s.connect(ctx); err != nil {
-				s.set(nil, err, nil, nil)
-			}
+			pause = min(2*pause, maxPause)
 		}
-		s.o.Report(nil)
+		var err error
+		if process, err = s.connect(ctx, true); ctx.Err() == nil {
+			s.report(err)
+		}
 	}
 }
 
-// follow reads the tools again whenever the server says that they have changed.
+// report passes on a failure of the server, and the first success after it, for which it returns true.
+func (s *Server) report(err error) (back bool) {
+	s.mu.Lock()
+	back, s.down = s.down && err == nil, err != nil
+	s.mu.Unlock()
+	if err != nil || back {
+		s.o.Report(err)
+	}
+	return back
+}
+
+// follow reads the tools again whenever they may have changed.
 func (s *Server) follow(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.stale:
+		case session := <-s.stale:
+			if session != nil {
+				_ = s.list(ctx, session) // if that fails, the server offers what it did before
+			} else if session, err := s.connect(ctx, true); err == nil {
+				_ = session.Close()
+			}
 		}
-		session, _, _ := s.now()
-		if session == nil {
-			continue // they are read when it's back
-		}
-		listing, cancel := context.WithTimeout(ctx, startTime)
-		tools, err := session.Tools(listing)
-		if cancel(); err != nil {
-			continue // the server has died, or offers what it did before
-		}
-		offers, left := offersOf(tools)
-		s.mu.Lock()
-		if s.session == session {
-			s.offers, s.left = offers, left
-			s.tell()
-		}
-		s.mu.Unlock()
 	}
 }
 
-// connect starts the server and reads its tools.
-func (s *Server) connect(ctx context.Context) error {
+// toolsChanged has the tools read again in a session, or in a new one if that is nil.
+func (s *Server) toolsChanged(session *mcp.Session) {
+	select {
+	case s.stale <- session:
+	default:
+	}
+}
+
+// list reads the server's tools.
+func (s *Server) list(ctx context.Context, session *mcp.Session) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	o := mcp.Options{URL: s.o.URL, Headers: s.o.Headers, Version: s.o.Version, Client: &http.Client{CheckRedirect: sameHost}, ToolsChanged: func() {
-		retry.Signal(s.stale)
-	}}
-	if len(s.o.Command) > 0 {
-		o.Command = newCommand(context.WithoutCancel(ctx), s.o.Command)
-		s.said = &tail{most: maxErrors}
-		o.Command.Stderr = s.said
-	}
-	session, err := mcp.Connect(ctx, o)
-	if err != nil {
-		return errors.New(s.said.say(err.Error()))
-	}
 	tools, err := session.Tools(ctx)
 	if err != nil {
-		_ = session.Close()
-		return errors.New(s.said.say(err.Error()))
+		return err
 	}
 	offers, left := offersOf(tools)
-	s.set(session, nil, offers, left)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.left = left; !reflect.DeepEqual(offers, s.offers) {
+		close(s.changed)
+		s.offers, s.changed = offers, make(chan struct{})
+	}
 	return nil
+}
+
+// connect opens a session, for which it starts the command if there is one. With list, it also reads the tools.
+func (s *Server) connect(ctx context.Context, list bool) (*mcp.Session, error) {
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	o := mcp.Options{
+		URL: s.o.URL, Headers: s.o.Headers, Version: s.o.Version, Client: &http.Client{CheckRedirect: sameHost}, ToolsChanged: s.toolsChanged,
+	}
+	said := &tail{most: maxErrors}
+	if len(s.o.Command) > 0 {
+		o.Command = newCommand(context.WithoutCancel(ctx), s.o.Command)
+		o.Command.Stderr = said
+	}
+	session, err := mcp.Connect(ctx, o)
+	if err == nil && list {
+		if err = s.list(ctx, session); err != nil {
+			_ = session.Close()
+		}
+	}
+	if err != nil {
+		return nil, errors.New(said.say(err.Error()))
+	}
+	if session.State() != (mcp.State{}) {
+		s.stateful.Store(true)
+	}
+	if o.Command != nil {
+		s.tasks.Go(func() {
+			err := session.Wait()
+			_ = syscall.Kill(-o.Command.Process.Pid, syscall.SIGTERM) // what it has started, such as a browser
+			if !session.Closed() {
+				s.report(errors.New(said.say(fmt.Sprintf("The server has stopped: %v.", cmp.Or(err, errors.New("it ended"))))))
+			}
+		})
+	}
+	return session, nil
+}
+
+// open returns a session that no run has used. While the server is down, it waits.
+func (s *Server) open(ctx context.Context) (*mcp.Session, error) {
+	var failure error
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		select {
+		case process := <-s.spare:
+			if !process.Ended() {
+				return process, nil
+			}
+		default:
+		}
+		session, err := s.connect(ctx, false)
+		if err != nil && ctx.Err() != nil {
+			return nil, cmp.Or(failure, err)
+		}
+		if s.report(err) && s.spare == nil {
+			s.toolsChanged(nil)
+		}
+		if err == nil {
+			return session, nil
+		}
+		failure = err
+		select {
+		case process := <-s.spare: // the command may refuse to run twice at a time
+			return process, nil
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, failure
+		}
+	}
 }
 
 // sameHost follows redirects as usual, but not to another host: the headers may be credentials.
@@ -196,28 +285,6 @@ func offersOf(tools []mcp.Tool) (offers []client.ToolOffer, left []string) {
 	return offers, left
 }
 
-func (s *Server) set(session *mcp.Session, failure error, offers []client.ToolOffer, left []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.session, s.failure = session, failure
-	if session != nil {
-		s.offers, s.left = offers, left
-	}
-	s.tell()
-}
-
-// tell wakes whoever waits for a change. s.mu is held.
-func (s *Server) tell() {
-	close(s.changed)
-	s.changed = make(chan struct{})
-}
-
-func (s *Server) now() (session *mcp.Session, changed <-chan struct{}, failure error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.session, s.changed, s.failure
-}
-
 // Offers returns the server's tools, for worker.Options. changed is closed when they may have changed.
 func (s *Server) Offers() (offers []client.ToolOffer, changed <-chan struct{}) {
 	s.mu.Lock()
@@ -232,44 +299,64 @@ func (s *Server) LeftOut() []string {
 	return s.left
 }
 
-// Call makes a call, for worker.Options. While the server is down, the call waits for it. If the server dies during the call, whether that had
-// its effect is unknown.
-func (s *Server) Call(ctx context.Context, c client.FetchedCall) (json.RawMessage, error) {
-	for {
-		session, changed, failure := s.now()
-		if session != nil {
-			return s.call(ctx, session, c)
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return nil, &client.CallError{Code: "dependency_unavailable", Message: "The call was not made: " + failure.Error()}
-		}
+// Call implements worker.Sessions. If the server dies during the call, whether that had its effect is unknown.
+func (s *Server) Call(ctx context.Context, c client.FetchedCall) (worker.Result, error) {
+	result, lost, err := s.call(ctx, &c)
+	if lost && s.spare == nil { // the server may have been replaced
+		s.toolsChanged(nil)
 	}
-}
-
-func (s *Server) call(ctx context.Context, session *mcp.Session, c client.FetchedCall) (json.RawMessage, error) {
-	output, err := session.Call(ctx, c.Name, c.Input)
-	if err == nil || ctx.Err() != nil {
-		return output, err
+	out := worker.Result{Output: result.Output, Images: result.Images, SessionLost: lost}
+	if err == nil {
+		return out, nil
 	}
 	e := fault.Of(err)
-	out := &client.CallError{Message: e.Message}
-	if e.Code == fault.Unavailable || e.Code == fault.Timeout {
-		out.Code = "outcome_unknown"
-		s.check(session)
+	switch {
+	case errors.Is(err, mcp.ErrUnsent):
+		return out, &client.CallError{Code: string(fault.Unavailable), Message: "The call was not made: " + err.Error()}
+	case ctx.Err() != nil:
+		return out, err
+	case e.Code == fault.Unavailable || e.Code == fault.Timeout:
+		return out, &client.CallError{Code: "outcome_unknown", Message: e.Message}
+	case e.Code == fault.RateLimited:
+		return out, &client.CallError{Code: string(e.Code), Message: e.Message}
 	}
-	return nil, out
+	return out, &client.CallError{Message: e.Message}
 }
 
-// check ends a session over HTTP that doesn't work any more, so that a new one is made. A command says itself when it has died.
-func (s *Server) check(session *mcp.Session) {
-	if len(s.o.Command) > 0 {
-		return
+// errStateful says that a server which had no sessions has one now.
+var errStateful = errors.New("program: the server has sessions")
+
+// call makes a call in the session of its run. Runs share a connection only if it has no session.
+func (s *Server) call(ctx context.Context, c *client.FetchedCall) (result mcp.Result, lost bool, err error) {
+	source, shared := mcp.Source{Connect: s.open}, mcp.Key{}
+	if !s.stateful.Load() {
+		result, _, err = s.sessions.Call(ctx, shared, source, func(session *mcp.Session) (mcp.Result, error) {
+			if session.State() != (mcp.State{}) {
+				return mcp.Result{}, errStateful
+			}
+			return session.Call(ctx, c.Name, c.Input)
+		})
+		if err != nil { // the server may have been replaced, so the next call connects again
+			s.sessions.End(shared)
+		}
+		if !errors.Is(err, errStateful) {
+			return result, false, err
+		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	if _, err := session.Tools(ctx); err != nil {
-		_ = session.Close()
-	}
+	return s.sessions.Call(ctx, mcp.Key{RunID: c.RunID}, source, func(session *mcp.Session) (mcp.Result, error) {
+		return session.Call(ctx, c.Name, c.Input)
+	})
 }
+
+// Runs implements worker.Sessions.
+func (s *Server) Runs() (runIDs []string, stateful bool) {
+	for _, key := range s.sessions.Keys() {
+		if key.RunID != "" {
+			runIDs = append(runIDs, key.RunID)
+		}
+	}
+	return runIDs, s.stateful.Load()
+}
+
+// End implements worker.Sessions.
+func (s *Server) End(runID string) { s.sessions.End(mcp.Key{RunID: runID}) }

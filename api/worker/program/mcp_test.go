@@ -24,6 +24,7 @@ func TestMain(m *testing.M) {
 }
 
 // serveGrowing is an MCP server on standard input and output that offers another tool after each call, and says so.
+// A call of pid only returns its process id.
 func serveGrowing() {
 	tools := []string{`{"name":"grow","inputSchema":{"type":"object"}}`}
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
@@ -41,6 +42,10 @@ func serveGrowing() {
 		case "tools/list":
 			result = `{"tools":[` + strings.Join(tools, ",") + `]}`
 		case "tools/call":
+			if strings.Contains(in.Text(), `"name":"pid"`) {
+				result = fmt.Sprintf(`{"content":[{"type":"text","text":"%d"}]}`, os.Getpid())
+				break
+			}
 			tools = append(tools, fmt.Sprintf(`{"name":"tool%d","inputSchema":{"type":"object"}}`, len(tools)))
 			fmt.Println(`{"jsonrpc":"2.0","method":"notifications/tools/list_changed"}`)
 			result = `{"content":[{"type":"text","text":"grown"}]}`
@@ -62,8 +67,8 @@ func TestServer_Offers_changed(t *testing.T) {
 	defer s.Close()
 	for want := 2; want < 4; want++ {
 		_, changed := s.Offers()
-		if out, err := s.Call(t.Context(), client.FetchedCall{Name: "grow", Input: json.RawMessage(`{}`)}); err != nil || string(out) != `"grown"` {
-			t.Fatalf("%s, %v", out, err)
+		if out, err := s.Call(t.Context(), client.FetchedCall{Name: "grow", Input: json.RawMessage(`{}`)}); err != nil || string(out.Output) != `"grown"` {
+			t.Fatalf("%s, %v", out.Output, err)
 		}
 		select {
 		case <-changed:

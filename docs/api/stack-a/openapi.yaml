@@ -5317,6 +5317,8 @@ components:
             reason: {type: string, maxLength: 4096, description: "With a decision: why."}
             output: {description: "Any JSON, at most 256 KiB."}
             error: {$ref: "#/components/schemas/CallError"}
+            session_lost: {type: boolean, description: "From a tool worker: the call was made in a new session, because the run's former one is gone."}
+            images: {type: array, items: {type: string, format: byte}, description: "From a tool worker: the images that `output` describes."}
     WaitingCall:
       type: object
       required: [tool_call_id, tool_id, needs]
@@ -5992,6 +5994,17 @@ components:
         status: {type: string, enum: [ok, error, timeout, denied]}
         output: {description: Any JSON; null when there is none.}
         truncated: {type: boolean, description: The output was longer than 256 KiB; here is its beginning.}
+        session_lost: {type: boolean, description: "The call was made in a new session with its MCP server, because the run's former one is gone."}
+        images:
+          type: array
+          description: Files with the images that the output describes. They are deleted when the run ends.
+          items:
+            type: object
+            required: [file_id]
+            properties:
+              file_id: {$ref: "../common.yaml#/components/schemas/Id"}
+              media_type: {type: string}
+              bytes: {type: integer, format: int64}
         duration_ms: {type: integer, format: int64, minimum: 0}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         by: {type: string, description: Who gave the outcome when it came from outside.}
@@ -6739,6 +6752,12 @@ components:
               description: The tools of the MCP server behind the worker, sent at the start and after a change.
               maxItems: 128
               items: {$ref: "#/components/schemas/ToolOffer"}
+            sessions:
+              type: array
+              nullable: true
+              description: The runs for which the worker keeps a session. A worker that sends this gets all further calls of its runs.
+              maxItems: 1000
+              items: {$ref: "../common.yaml#/components/schemas/Id"}
     ToolOffer:
       type: object
       required: [name]
@@ -6763,6 +6782,7 @@ components:
       properties:
         calls: {type: array, items: {$ref: "#/components/schemas/FetchedCall"}}
         canceled: {type: array, description: Which of `holding` nobody waits for any more., items: {$ref: "../common.yaml#/components/schemas/Id"}}
+        ended: {type: array, description: Which of `sessions` have ended., items: {$ref: "../common.yaml#/components/schemas/Id"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 

@@ -1,0 +1,20 @@
+package payload
+
+import "github.com/nexixai/agentos/model"
+
+// Attachments is what the outcome of a call to an MCP server has beside its output or error.
+type Attachments struct {
+	// SessionLost is set if the call was made in a new session, because the run's former one is gone.
+	SessionLost bool `json:"session_lost,omitempty"`
+	// Images are files with the images that the output describes. They are deleted when the run ends.
+	Images []model.File `json:"images,omitempty"`
+}
+
+// note returns what a model reads before the outcome.
+func (a *Attachments) note() string {
+	if !a.SessionLost {
+		return ""
+	}
+	return "[The session with this tool's server was lost, and this call was made in a new session. " +
+		"What earlier calls had set up in the old one is gone.]\n"
+}

@@ -1,0 +1,91 @@
+package run
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Attached is what a tool worker sends beside the output or error of a call.
+type Attached struct {
+	// SessionLost is set if the call was made in a new session, because the run's former one is gone.
+	SessionLost bool `json:"session_lost,omitempty"`
+	// Images has the bytes of the images that the output describes.
+	Images [][]byte `json:"images,omitempty"`
+}
+
+// attachments moves what is attached to r out of it, and stores the images.
+func (s *Service) attachments(ctx context.Context, by tenancy.Actor, c *storedCall, r *Resolve) (a payload.Attachments) {
+	attached := r.Attached
+	if r.Attached = (Attached{}); c.Needs != NeedsResult || !c.open() {
+		return a
+	}
+	a.SessionLost = attached.SessionLost && feature.ToolSessions.Check(ctx, s.store, storage.Read{}) == nil
+	if r.Output != nil {
+		a.Images = s.SaveToolImages(ctx, by, c.RunID, attached.Images)
+	}
+	return a
+}
+
+// SaveToolImages stores the first images of a tool's result as files that end with the run. Images
+// that no model takes or that can't be stored are left out: the output describes them anyway, and
+// the call has had its effect.
+func (s *Service) SaveToolImages(ctx context.Context, by tenancy.Actor, runID string, images [][]byte) (saved []model.File) {
+	if len(images) == 0 || s.files == nil || feature.ToolImages.Check(ctx, s.store, storage.Read{}) != nil {
+		return nil
+	}
+	by.Idem = nil // the request's key doesn't stand for one file
+	args := toolImagesArgs{TenantID: by.Auth.TenantID, RunID: runID}
+	for _, data := range images {
+		mediaType := http.DetectContentType(data)
+		if !file.IsImage(mediaType) || len(saved) == model.MaxToolImages {
+			continue
+		}
+		upload := file.Upload{Name: "tool-image", MediaType: mediaType, Size: int64(len(data)), Body: bytes.NewReader(data), OfRun: true}
+		f, _, _, err := s.files.Create(ctx, by, upload)
+		if err != nil {
+			s.log.Info("a tool's image isn't stored", zap.String("tenant_id", args.TenantID), zap.String("run_id", runID), zap.Error(err))
+			break
+		}
+		saved, args.FileIDs = append(saved, model.File{ID: f.ID, MediaType: f.MediaType, Bytes: f.Bytes}), append(args.FileIDs, f.ID)
+	}
+	if len(saved) == 0 {
+		return nil
+	}
+	if _, _, err := s.commands.toolImages.Do(ctx, s.store, "", args); err != nil {
+		return nil // the files expire like unused uploads
+	}
+	return saved
+}
+
+type toolImagesArgs struct {
+	TenantID string   `json:"tenant_id"`
+	RunID    string   `json:"run_id"`
+	FileIDs  []string `json:"file_ids"`
+}
+
+// evalToolImages ties files to a run, whose end deletes them.
+func evalToolImages(tx storage.Tx, a toolImagesArgs) (none struct{}, err error) {
+	st, err := readState(tx, keys{a.TenantID, a.RunID})
+	if err != nil {
+		return none, err
+	}
+	if err := file.Keep(tx, a.TenantID, a.RunID, a.FileIDs); err != nil {
+		return none, err
+	}
+	if st.Status.Final() {
+		return none, file.Release(tx, a.TenantID, a.RunID)
+	}
+	st.HasFiles = true
+	st.save(tx)
+	return none, nil
+}
