@@ -24,6 +24,8 @@ type Message struct {
 	Files []File `json:"files,omitempty"`
 	// Restored lists the values that policy has restored in Content.
 	Restored []Restored `json:"-"`
+	// Cache are the caller's cache marks in this message, in order.
+	Cache []CacheMark `json:"-"`
 }
 
 // VendorState is what the vendor of an assistant message wants back, unchanged, when the conversation continues: its own ids of tool
@@ -52,6 +54,8 @@ type Tool struct {
 	InputSchema json.RawMessage `json:"input_schema,omitempty"`
 	// Strict requires arguments to follow InputSchema exactly.
 	Strict bool `json:"strict,omitempty"`
+	// Cache is the caller's cache mark after this tool, or "".
+	Cache CacheTTL `json:"-"`
 }
 
 // Requirements restrict which routes a call may take. Zero means no restriction.
@@ -80,6 +84,8 @@ type ChatRequest struct {
 	// ReasoningEffort says how long a model should think, in its vendor's words, such as "low". Backends without such a setting ignore it.
 	ReasoningEffort string          `json:"reasoning_effort,omitempty"`
 	ResponseFormat  json.RawMessage `json:"response_format,omitempty"`
+	// Recurring means that later calls will have the same instructions. The gateway sets it for runs.
+	Recurring bool `json:"-"`
 }
 
 // Delta is one fragment of a streamed answer.
@@ -107,6 +113,8 @@ type Usage struct {
 	CachedInputTokens int64 `json:"cached_input_tokens,omitempty"`
 	// CacheWriteTokens is the part of InputTokens that the backend wrote to its cache, at a price of its own.
 	CacheWriteTokens int64 `json:"cache_write_tokens,omitempty"`
+	// LongCacheWriteTokens is the part of CacheWriteTokens that is cached for CacheLong. It only affects the cost.
+	LongCacheWriteTokens int64 `json:"-"`
 	// ReasoningTokens is the part of OutputTokens that the model used for thinking.
 	ReasoningTokens int64 `json:"reasoning_tokens,omitempty"`
 	// CostNUSD is the cost of the call in nano-dollars.
@@ -154,6 +162,8 @@ type Info struct {
 	ContextWindowTokens int64    `json:"context_window_tokens,omitempty"`
 	Tiers               []string `json:"tiers,omitempty"`
 	Created             int64    `json:"-"` // Unix seconds
+	// Unpriced is set in the API's lists for a model without a price, which costs the default price.
+	Unpriced bool `json:"unpriced,omitempty"`
 	// Placeholder is set for models that only stand in for real ones. They serve a tier only for tenants who may use no real model of it.
 	Placeholder bool `json:"-"`
 }

@@ -51,8 +51,9 @@ func (g *Gateway) prepare(ctx context.Context, caller Caller, asked *ChatRequest
 }
 
 func (g *Gateway) newCall(ctx context.Context, caller Caller, req *ChatRequest, rules Rules, outcome PolicyOutcome) *chatCall {
-	if req.ModelRef == "" || req.RequestID == "" {
+	if req.ModelRef == "" || req.RequestID == "" || caller.RunID != "" {
 		copied := *req
+		copied.Recurring = req.Recurring || caller.RunID != ""
 		if copied.ModelRef == "" {
 			copied.ModelRef = DefaultModelRef
 		}

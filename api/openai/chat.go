@@ -69,7 +69,9 @@ func (c *Chat) decodeMessages(o *object) {
 	}
 	if len(c.req.Messages) == 0 {
 		o.fail("messages", "A chat needs at least one message.")
+		return
 	}
+	markEnd(o, &c.req.Messages[len(c.req.Messages)-1])
 }
 
 func decodeMessage(o *object) (m model.Message) {
@@ -83,8 +85,9 @@ func decodeMessage(o *object) (m model.Message) {
 	}
 	text, hasContent := o.take("content")
 	if hasContent {
-		m.Content = decodeContent(o, text)
+		m.Content = decodeContent(o, text, &m)
 	}
+	markEnd(o, &m)
 	o.into("name", &m.Name)
 	if m.Role == "assistant" {
 		decodeAssistant(o, &m)
@@ -110,6 +113,7 @@ func decodeAssistant(o *object, m *model.Message) {
 	for _, raw := range o.objects("tool_calls") {
 		call := decodeCall(raw)
 		m.ToolCalls = append(m.ToolCalls, call)
+		markEnd(raw, m)
 		more[call.ID] = raw.members
 	}
 	o.refuse("tool_call_id", "function_call", "audio")
@@ -138,8 +142,8 @@ func decodeCall(o *object) (call model.ToolCall) {
 	return call
 }
 
-// decodeContent reads the content of a message: a string, or a list of parts that are all text.
-func decodeContent(o *object, raw json.RawMessage) (text string) {
+// decodeContent reads the content of a message: a string, or a list of parts that are all text. Their cache marks go into m.
+func decodeContent(o *object, raw json.RawMessage, m *model.Message) (text string) {
 	if raw[0] != '[' {
 		o.decode(o.name("content"), raw, &text)
 		return text
@@ -153,6 +157,8 @@ func decodeContent(o *object, raw json.RawMessage) (text string) {
 		if !part.into("text", &more) {
 			part.fail("text", "%s is missing.", part.name("text"))
 		}
+		anchorMark(m, len(text), more)
+		markEnd(part, m)
 		text += more
 	}
 	return text

@@ -1,6 +1,7 @@
 package openai
 
 import (
+	"cmp"
 	"regexp"
 
 	"github.com/nexixai/agentos/model"
@@ -48,7 +49,7 @@ func decodeTool(o *object) (t model.Tool) {
 	if !toolName.MatchString(t.Name) {
 		f.fail("name", "A function's name has 1 to 64 letters, digits, '_' and '-'.")
 	}
-	t.ID = t.Name
+	t.ID, t.Cache = t.Name, cmp.Or(o.cacheTTL(), f.cacheTTL())
 	if parameters, ok := f.take("parameters"); ok {
 		if parameters[0] != '{' {
 			f.fail("parameters", "%s is a JSON Schema, an object.", f.name("parameters"))

@@ -57,6 +57,15 @@ func (r *Record) complete(listed []model.Info, known Known) []model.Info {
 	return list
 }
 
+// maxOutput returns the output limit that a public list has for a model, or 0.
+func (r *Record) maxOutput(name string) int64 {
+	if r.known == nil {
+		return 0
+	}
+	info, _ := r.known(r.Kind, name)
+	return info.MaxOutputTokens
+}
+
 // fill adds to m what a public list says. Servers list no capabilities, so the adapters guess them from the names.
 func fill(m *model.Info, k model.Info) {
 	if len(k.Capabilities) > 0 {

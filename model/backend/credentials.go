@@ -28,7 +28,9 @@ func (b *Backends) provider(r *Record) (model.Provider, error) {
 	if err != nil {
 		o.Key = func(context.Context, *transport.RefusedKey) (string, error) { return "", err }
 	}
-	return kinds()[r.Kind].build(o, r)
+	with := *r
+	with.known = b.o.Known
+	return kinds()[r.Kind].build(o, &with)
 }
 
 // key returns the source of a backend's key.

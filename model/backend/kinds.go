@@ -62,11 +62,11 @@ func openAI(o transport.Options, r *Record) (model.Provider, error) {
 }
 
 func anthropicMessages(o transport.Options, r *Record) (model.Provider, error) {
-	return anthropic.New(anthropic.Options{Options: o, Models: r.models(), AccessTokens: r.KeyCommand != ""})
+	return anthropic.New(anthropic.Options{Options: o, Models: r.models(), MaxOutput: r.maxOutput, AccessTokens: r.KeyCommand != ""})
 }
 
 func converse(o transport.Options, r *Record) (model.Provider, error) {
-	return bedrock.New(bedrock.Options{Options: o, Region: r.Region, Models: r.models()})
+	return bedrock.New(bedrock.Options{Options: o, Region: r.Region, Models: r.models(), MaxOutput: r.maxOutput})
 }
 
 func ollamaChat(o transport.Options, r *Record) (model.Provider, error) {

@@ -39,6 +39,8 @@ type Record struct {
 	First     []First   `json:"first,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
+
+	known Known // set while a provider is built
 }
 
 // First is a model that a backend listed.

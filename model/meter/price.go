@@ -139,9 +139,18 @@ func (p Price) cost(u model.Usage) int64 {
 	input := max(u.InputTokens, 0)
 	cached := min(max(u.CachedInputTokens, 0), input)
 	written := min(max(u.CacheWriteTokens, 0), input-cached)
+	long := min(max(u.LongCacheWriteTokens, 0), written)
+	longWrite := write
+	if write > p.InputNUSD { // vendors that charge for writes take twice the input price for an hour
+		longWrite = max(write, 2*min(p.InputNUSD, math.MaxInt64/2))
+	}
 	sum := int64(0)
 	for _, part := range []struct{ tokens, price int64 }{
-		{input - cached - written, p.InputNUSD}, {cached, p.CachedInputNUSD}, {written, write}, {u.OutputTokens, p.OutputNUSD},
+		{input - cached - written, p.InputNUSD},
+		{cached, p.CachedInputNUSD},
+		{written - long, write},
+		{long, longWrite},
+		{u.OutputTokens, p.OutputNUSD},
 	} {
 		c := perMillion(part.tokens, part.price)
 		if sum > math.MaxInt64-c {

@@ -103,6 +103,10 @@ func readConverseBlocks(r *request, i int, role string, raw map[string]any) *ref
 			if at(m, "reasoningContent", "reasoningText", "signature") != sign(r.service.Name, text) {
 				return refuse("messages.%d.content.%d: Invalid `signature` in `thinking` block", i, k)
 			}
+		case at(m, "cachePoint", "type") == "default":
+			if k == 0 || at(blocks[k-1], "reasoningContent") != nil {
+				return refuse("messages.%d.content.%d: a cache point needs a block before it that is not reasoning", i, k)
+			}
 		default:
 			return refuse("messages.%d.content.%d: the block is unknown or of the other role", i, k)
 		}
@@ -119,6 +123,9 @@ func readConverseBlocks(r *request, i int, role string, raw map[string]any) *ref
 func readConverseTools(r *request) *refusal {
 	tools, _ := at(r.body, "toolConfig", "tools").([]any)
 	for _, t := range tools {
+		if at(t, "cachePoint", "type") == "default" {
+			continue
+		}
 		name, _ := at(t, "toolSpec", "name").(string)
 		schema := at(t, "toolSpec", "inputSchema", "json")
 		if schema == nil {

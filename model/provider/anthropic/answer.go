@@ -86,6 +86,9 @@ func (a *answer) add(e *event) (bool, error) {
 		if e.Delta.StopReason == "pause_turn" { // only tools that the service runs itself can lead to this, and none are offered
 			return true, a.client.Error(transport.Failure{Reason: "it interrupted its answer"})
 		}
+		if turns.Garbled(e.Delta.StopReason) {
+			return true, a.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's answer was malformed: " + e.Delta.StopReason})
+		}
 		a.stop = cmp.Or(e.Delta.StopReason, a.stop)
 	case "message_stop":
 		a.stop = cmp.Or(a.stop, "end_turn")

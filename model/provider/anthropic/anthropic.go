@@ -31,6 +31,8 @@ type Options struct {
 	transport.Options
 	// Models says more about models than the server does, or something else. A model that the server doesn't list is added.
 	Models []model.Info
+	// MaxOutput returns a model's output limit from a public list, or 0; nil knows none.
+	MaxOutput func(model string) int64
 	// AccessTokens means that the key may be an OAuth access token, which is sent as a bearer token.
 	AccessTokens bool
 }
@@ -141,6 +143,15 @@ func (p *Provider) learnLimits(list []model.Info) {
 		limits[list[i].Model] = list[i].MaxOutputTokens
 	}
 	p.limits.Store(&limits)
+}
+
+// outputLimit returns the longest answer of a model, or 0 if that isn't known.
+func (p *Provider) outputLimit(name string) int64 {
+	limit := (*p.limits.Load())[name]
+	if limit == 0 && p.o.MaxOutput != nil {
+		return p.o.MaxOutput(name)
+	}
+	return limit
 }
 
 // Embed implements model.Provider. Anthropic has no embedding models.

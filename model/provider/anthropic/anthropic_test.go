@@ -256,7 +256,7 @@ func TestChat_ForeignHistory(t *testing.T) {
 	const id, name = "call_94032f1bc1e9cf901ccd", "files_read_"
 	sent := bodies()[0]
 	if !strings.Contains(sent, `"input":{"invalid_arguments":"[1"}`) || strings.Count(sent, name) != 2 || strings.Contains(sent, "hm") || strings.Contains(sent, "functions.x") ||
-		field(t, sent, "system") != `[{"type":"text","text":"Be kind."}]` || field(t, sent, "max_tokens") != "4096" || field(t, sent, "tool_choice") != `{"type":"none"}` {
+		field(t, sent, "system") != `[{"type":"text","text":"Be kind.","cache_control":{"type":"ephemeral"}}]` || field(t, sent, "max_tokens") != "4096" || field(t, sent, "tool_choice") != `{"type":"none"}` {
 		t.Errorf("sent %s", sent)
 	}
 }

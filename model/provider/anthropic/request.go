@@ -15,18 +15,18 @@ import (
 const dialect = "anthropic"
 
 type request struct {
-	Model         string        `json:"model"`
-	MaxTokens     int64         `json:"max_tokens"`
-	System        []*textBlock  `json:"system,omitempty"`
-	Messages      []message     `json:"messages"`
-	Tools         []tool        `json:"tools,omitempty"`
-	ToolChoice    *toolChoice   `json:"tool_choice,omitempty"`
-	Temperature   *float64      `json:"temperature,omitempty"`
-	TopP          *float64      `json:"top_p,omitempty"`
-	StopSequences []string      `json:"stop_sequences,omitempty"`
-	OutputConfig  *outputConfig `json:"output_config,omitempty"`
-	Thinking      *thinking     `json:"thinking,omitempty"`
-	Stream        bool          `json:"stream"`
+	Model         string           `json:"model"`
+	MaxTokens     int64            `json:"max_tokens"`
+	System        []*textBlock     `json:"system,omitempty"`
+	Messages      []message        `json:"messages"`
+	Tools         []tool           `json:"tools,omitempty"`
+	ToolChoice    *toolChoice      `json:"tool_choice,omitempty"`
+	Temperature   *float64         `json:"temperature,omitempty"`
+	TopP          *float64         `json:"top_p,omitempty"`
+	StopSequences []string         `json:"stop_sequences,omitempty"`
+	OutputConfig  *outputConfig    `json:"output_config,omitempty"`
+	Thinking      *quirks.Thinking `json:"thinking,omitempty"`
+	Stream        bool             `json:"stream"`
 }
 
 type message struct {
@@ -35,21 +35,17 @@ type message struct {
 }
 
 type textBlock struct {
-	Type  string        `json:"type"`
-	Text  string        `json:"text"`
-	Cache *cacheControl `json:"cache_control,omitempty"`
-}
-
-// cacheControl asks the service to keep everything up to its block in the cache for a few minutes.
-type cacheControl struct {
-	Type string `json:"type"`
+	Type  string              `json:"type"`
+	Text  string              `json:"text"`
+	Cache *turns.CacheControl `json:"cache_control,omitempty"`
 }
 
 // fileBlock is an image or a document.
 type fileBlock struct {
-	Type   string     `json:"type"`
-	Title  string     `json:"title,omitempty"` // of a document
-	Source fileSource `json:"source"`
+	Type   string              `json:"type"`
+	Title  string              `json:"title,omitempty"` // of a document
+	Source fileSource          `json:"source"`
+	Cache  *turns.CacheControl `json:"cache_control,omitempty"`
 }
 
 type fileSource struct {
@@ -58,8 +54,8 @@ type fileSource struct {
 	Data      []byte `json:"data"` // becomes base64
 }
 
-func attach(f *model.File) fileBlock {
-	b := fileBlock{Type: "image", Source: fileSource{"base64", f.MediaType, f.Data}}
+func attach(f *model.File, cache *turns.CacheControl) fileBlock {
+	b := fileBlock{Type: "image", Source: fileSource{"base64", f.MediaType, f.Data}, Cache: cache}
 	if f.Input() == model.InputFile {
 		b.Type, b.Title = "document", f.Name
 	}
@@ -67,25 +63,27 @@ func attach(f *model.File) fileBlock {
 }
 
 type toolUse struct {
-	Type  string          `json:"type"`
-	ID    string          `json:"id"`
-	Name  string          `json:"name"`
-	Input json.RawMessage `json:"input"`
+	Type  string              `json:"type"`
+	ID    string              `json:"id"`
+	Name  string              `json:"name"`
+	Input json.RawMessage     `json:"input"`
+	Cache *turns.CacheControl `json:"cache_control,omitempty"`
 }
 
 type toolResult struct {
-	Type      string        `json:"type"`
-	ToolUseID string        `json:"tool_use_id"`
-	Content   string        `json:"content,omitempty"`
-	IsError   bool          `json:"is_error,omitempty"`
-	Cache     *cacheControl `json:"cache_control,omitempty"`
+	Type      string              `json:"type"`
+	ToolUseID string              `json:"tool_use_id"`
+	Content   string              `json:"content,omitempty"`
+	IsError   bool                `json:"is_error,omitempty"`
+	Cache     *turns.CacheControl `json:"cache_control,omitempty"`
 }
 
 type tool struct {
-	Name        string          `json:"name"`
-	Description string          `json:"description,omitempty"`
-	InputSchema json.RawMessage `json:"input_schema"`
-	Strict      bool            `json:"strict,omitempty"`
+	Name        string              `json:"name"`
+	Description string              `json:"description,omitempty"`
+	InputSchema json.RawMessage     `json:"input_schema"`
+	Strict      bool                `json:"strict,omitempty"`
+	Cache       *turns.CacheControl `json:"cache_control,omitempty"`
 }
 
 type toolChoice struct {
@@ -104,13 +102,10 @@ type outputFormat struct {
 	Schema json.RawMessage `json:"schema"`
 }
 
-type thinking struct {
-	Type string `json:"type"`
-}
-
 // encode translates a request into the form that the model wants. limit is the model's longest answer, 0 if it isn't known.
 func encode(name string, req *model.ChatRequest, limit int64, f quirks.Form, names *turns.Names) *request {
-	system, list := turns.Arrange(req.Messages, dialect)
+	plan := f.CachePlan(req, true)
+	system, list := plan.Arrange(req.Messages, dialect)
 	if limit <= 0 {
 		limit = fallbackOutput
 	}
@@ -119,8 +114,8 @@ func encode(name string, req *model.ChatRequest, limit int64, f quirks.Form, nam
 	if closed, ok := f.Answer(req.ResponseFormat, &system); ok {
 		body.OutputConfig = &outputConfig{Format: &outputFormat{"json_schema", closed}}
 	}
-	if len(system) > 0 {
-		body.System = []*textBlock{say(strings.Join(system, "\n\n"))}
+	for _, p := range plan.System(req.Messages, system) {
+		body.System = append(body.System, &textBlock{"text", p.Text, turns.NewCacheControl(p.Cache)})
 	}
 	body.Temperature, body.TopP = f.Sampling(req)
 	body.think(req, f)
@@ -129,44 +124,25 @@ func encode(name string, req *model.ChatRequest, limit int64, f quirks.Form, nam
 	}
 	body.end(f)
 	body.offer(req, list, f, names)
-	if len(req.Tools) > 0 && !f.NoCaching {
-		body.cache()
+	for i := range req.Tools {
+		body.Tools[i].Cache = turns.NewCacheControl(plan.Tool(i))
 	}
 	return body
 }
 
-// think says how long the model should think. Many models only do so if they are asked to, and then take neither a temperature nor a tool
-// that they must use.
+// think says how long the model should think. Many models only do so if they are asked to.
 func (r *request) think(req *model.ChatRequest, f quirks.Form) {
-	effort := req.ReasoningEffort
-	switch {
-	case req.ToolChoice != "" && req.ToolChoice != "auto" && req.ToolChoice != "none" && effort != "none" && !f.NotThinking:
-	case f.NotThinking, effort == "none" && !f.NoEffort:
-		r.Thinking = &thinking{"disabled"}
-	case effort != "" && effort != "none" && !f.NoEffort:
-		if r.OutputConfig == nil {
-			r.OutputConfig = &outputConfig{}
-		}
-		r.Thinking, r.OutputConfig.Effort, r.Temperature, r.TopP = &thinking{"adaptive"}, quirks.Effort(effort), nil, nil
+	var effort string
+	if r.Thinking, effort = f.Thinking(req, r.MaxTokens); r.Thinking.On() {
+		r.Temperature, r.TopP = nil, nil
+	}
+	if effort != "" {
+		r.OutputConfig = cmp.Or(r.OutputConfig, &outputConfig{})
+		r.OutputConfig.Effort = effort
 	}
 }
 
 func say(text string) *textBlock { return &textBlock{Type: "text", Text: text} }
-
-// cache marks the conversation and, for others with the same beginning, the instructions. Writing to the cache costs a quarter more than
-// ordinary input and reading a tenth, so it pays from the second call on, and whoever offers tools will call again with the results.
-func (r *request) cache() {
-	for _, s := range r.System {
-		s.Cache = &cacheControl{"ephemeral"}
-	}
-	content := r.Messages[len(r.Messages)-1].Content
-	switch last := content[len(content)-1].(type) {
-	case *textBlock:
-		last.Cache = &cacheControl{"ephemeral"}
-	case *toolResult:
-		last.Cache = &cacheControl{"ephemeral"}
-	}
-}
 
 func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
 	m := message{Role: "user"}
@@ -174,19 +150,19 @@ func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
 		m.Role = "assistant"
 	}
 	for _, p := range t.Parts {
-		switch {
+		switch cache := turns.NewCacheControl(p.Cache); {
 		case p.Own != nil:
 			if !f.NoReasoning {
 				m.Content = append(m.Content, p.Own)
 			}
 		case p.Call != nil:
-			m.Content = append(m.Content, toolUse{"tool_use", p.Call.ID, names.Sent(p.Call.Name), turns.Arguments(p.Call.Arguments)})
+			m.Content = append(m.Content, toolUse{"tool_use", p.Call.ID, names.Sent(p.Call.Name), turns.Arguments(p.Call.Arguments), cache})
 		case p.Result != nil:
-			m.Content = append(m.Content, &toolResult{Type: "tool_result", ToolUseID: p.Result.ID, Content: p.Result.Text, IsError: p.Result.Missing})
+			m.Content = append(m.Content, &toolResult{Type: "tool_result", ToolUseID: p.Result.ID, Content: p.Result.Text, IsError: p.Result.Missing, Cache: cache})
 		case p.File != nil:
-			m.Content = append(m.Content, attach(p.File))
+			m.Content = append(m.Content, attach(p.File, cache))
 		default:
-			m.Content = append(m.Content, say(p.Text))
+			m.Content = append(m.Content, &textBlock{"text", p.Text, cache})
 		}
 	}
 	if len(m.Content) == 0 { // there was only reasoning

@@ -8,7 +8,10 @@ type usage struct {
 	CacheWrite *int64 `json:"cache_creation_input_tokens"`
 	CacheRead  *int64 `json:"cache_read_input_tokens"`
 	Output     *int64 `json:"output_tokens"`
-	Details    *struct {
+	Writes     *struct {
+		Long int64 `json:"ephemeral_1h_input_tokens"`
+	} `json:"cache_creation"`
+	Details *struct {
 		Thinking int64 `json:"thinking_tokens"`
 	} `json:"output_tokens_details"`
 }
@@ -30,6 +33,9 @@ func (a *answer) count(u usage) {
 		if c.from != nil {
 			*c.to = min(max(*c.from, 0), maxTokens)
 		}
+	}
+	if u.Writes != nil {
+		m.LongCacheWriteTokens = min(max(u.Writes.Long, 0), m.CacheWriteTokens)
 	}
 	if u.Details != nil {
 		m.ReasoningTokens = min(max(u.Details.Thinking, 0), m.OutputTokens)

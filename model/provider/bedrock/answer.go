@@ -159,8 +159,8 @@ func (a *answer) end() error {
 
 // judge returns an error if the end reason means that the model failed.
 func (a *answer) judge() error {
-	if a.stop == "malformed_model_output" || a.stop == "malformed_tool_use" {
-		return a.client.Error(transport.Failure{Reason: "the model's answer was malformed"})
+	if turns.Garbled(a.stop) {
+		return a.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's answer was malformed: " + a.stop})
 	}
 	return nil
 }

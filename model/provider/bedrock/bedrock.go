@@ -30,6 +30,8 @@ type Options struct {
 	Region string
 	// Models says more about models than the service does, or something else. A model that it doesn't list is added.
 	Models []model.Info
+	// MaxOutput returns a model's output limit from a public list, or 0; nil knows none.
+	MaxOutput func(model string) int64
 }
 
 // Provider calls the service in one region. It is safe for concurrent use.

@@ -19,7 +19,7 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 		if streams(f) {
 			path = "/converse-stream"
 		}
-		return transport.Request{Path: "/model/" + escape(name) + path, Body: encode(name, req, f, &names), Header: http.Header{"Accept": {"*/*"}}}
+		return transport.Request{Path: "/model/" + escape(name) + path, Body: encode(name, req, p.outputLimit(name), f, &names), Header: http.Header{"Accept": {"*/*"}}}
 	}, messageOf)
 	if err != nil {
 		return nil, err

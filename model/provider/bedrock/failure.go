@@ -48,6 +48,8 @@ func refine(f transport.Failure, exception, message string) transport.Failure {
 		f.Kind = transport.KeyRefused
 		if strings.Contains(text, "access to the model") {
 			f.Kind = transport.NoModel
+		} else if strings.Contains(text, "prompt caching") {
+			f.Kind = transport.Invalid
 		}
 	case "validationexception":
 		f.Kind = transport.Invalid

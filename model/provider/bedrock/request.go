@@ -21,7 +21,7 @@ type request struct {
 	ToolConfig      *toolConfig   `json:"toolConfig,omitempty"`
 	OutputConfig    *outputConfig `json:"outputConfig,omitempty"`
 	// Additional are parameters in the model's own format.
-	Additional map[string]any `json:"additionalModelRequestFields,omitempty"`
+	Additional *claudeFields `json:"additionalModelRequestFields,omitempty"`
 
 	files int // in Messages
 }
@@ -46,6 +46,7 @@ type block struct {
 	Reasoning  *reasoning  `json:"reasoningContent,omitempty"`
 	Image      *media      `json:"image,omitempty"`
 	Document   *media      `json:"document,omitempty"`
+	Cache      *cachePoint `json:"cachePoint,omitempty"`
 }
 
 // media is an image or a document. Only documents have a name.
@@ -104,6 +105,7 @@ type toolConfig struct {
 	Choice map[string]any `json:"toolChoice,omitempty"`
 }
 
+// tool has one of its fields.
 type tool struct {
 	Spec struct {
 		Name        string `json:"name"`
@@ -112,7 +114,8 @@ type tool struct {
 			JSON json.RawMessage `json:"json"`
 		} `json:"inputSchema"`
 		Strict bool `json:"strict,omitempty"`
-	} `json:"toolSpec"`
+	} `json:"toolSpec,omitzero"`
+	Cache *cachePoint `json:"cachePoint,omitempty"`
 }
 
 type outputConfig struct {
@@ -127,22 +130,28 @@ type outputConfig struct {
 	} `json:"textFormat"`
 }
 
-// encode translates a request into the form that the model wants.
-func encode(name string, req *model.ChatRequest, f quirks.Form, names *turns.Names) *request {
-	system, list := turns.Arrange(req.Messages, dialect)
+// encode translates a request into the form that the model wants. limit is the bound for a request without one.
+func encode(name string, req *model.ChatRequest, limit *int64, f quirks.Form, names *turns.Names) *request {
+	plan := cachePlan(name, req, f)
+	system, list := plan.Arrange(req.Messages, dialect)
 	body := &request{}
 	if closed, ok := f.Answer(req.ResponseFormat, &system); ok {
 		body.OutputConfig = &outputConfig{}
 		format := &body.OutputConfig.TextFormat
 		format.Type, format.Structure.JSONSchema.Name, format.Structure.JSONSchema.Schema = "json_schema", "answer", string(closed)
 	}
-	if len(system) > 0 {
-		body.System = []block{{Text: strings.Join(system, "\n\n")}}
+	for _, p := range plan.System(req.Messages, system) {
+		if body.System = append(body.System, block{Text: p.Text}); p.Cache != "" {
+			body.System = append(body.System, block{Cache: newCachePoint(p.Cache)})
+		}
 	}
-	body.InferenceConfig = inference{MaxTokens: f.Bound(req.MaxOutputTokens), StopSequences: quirks.Stops(req.Stop)}
+	body.InferenceConfig = inference{MaxTokens: f.Bound(cmp.Or(req.MaxOutputTokens, limit)), StopSequences: quirks.Stops(req.Stop)}
 	body.InferenceConfig.Temperature, body.InferenceConfig.TopP = f.Sampling(req)
-	if strings.Contains(name, "anthropic.claude") && !f.NoEffort {
-		body.think(req)
+	if isClaude(name) {
+		body.think(req, f)
+	}
+	if last := list[len(list)-1]; last.Assistant { // the model continues this text, so nothing may follow it
+		last.Parts[len(last.Parts)-1].Cache = ""
 	}
 	for _, t := range list {
 		body.add(t, f, names)
@@ -155,20 +164,8 @@ func encode(name string, req *model.ChatRequest, f quirks.Form, names *turns.Nam
 			body.Messages = append(body.Messages, message{"user", []any{block{Text: "Continue."}}})
 		}
 	}
-	body.offer(req, list, f, names)
+	body.offer(req, list, f, plan, names)
 	return body
-}
-
-// think says how long one of Anthropic's models should think. See package anthropic.
-func (r *request) think(req *model.ChatRequest) {
-	effort := req.ReasoningEffort
-	switch {
-	case effort == "none":
-		r.Additional = map[string]any{"thinking": map[string]string{"type": "disabled"}}
-	case effort != "" && (req.ToolChoice == "" || req.ToolChoice == "auto" || req.ToolChoice == "none"):
-		r.Additional = map[string]any{"thinking": map[string]string{"type": "adaptive"}, "output_config": map[string]string{"effort": quirks.Effort(effort)}}
-		r.InferenceConfig.Temperature, r.InferenceConfig.TopP = nil, nil
-	}
 }
 
 func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
@@ -199,6 +196,9 @@ func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
 		default:
 			m.Content = append(m.Content, block{Text: p.Text})
 		}
+		if p.Cache != "" {
+			m.Content = append(m.Content, block{Cache: newCachePoint(p.Cache)})
+		}
 	}
 	if documents && !said { // a message with documents needs a text
 		m.Content = append(m.Content, block{Text: "Here is the file."})
@@ -211,10 +211,10 @@ func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
 
 // offer adds the tools and how the model may use them. The service wants to know all tools in the conversation, and has no way to forbid
 // their use, but to say so in words.
-func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form, names *turns.Names) {
+func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form, plan turns.CachePlan, names *turns.Names) {
 	tools := req.Tools
 	if len(tools) == 0 || req.ToolChoice == "none" {
-		tools = nil
+		tools, plan = nil, turns.CachePlan{}
 		for _, name := range turns.Called(list) {
 			tools = append(tools, model.Tool{Name: name, Description: "No longer available: don't call it."})
 		}
@@ -223,11 +223,14 @@ func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form
 		return
 	}
 	r.ToolConfig = &toolConfig{}
-	for _, t := range tools {
+	for i, t := range tools {
 		var sent tool
 		sent.Spec.Name, sent.Spec.Description = names.Sent(t.Name), t.Description
 		sent.Spec.InputSchema.JSON, sent.Spec.Strict = f.Arguments(&t)
 		r.ToolConfig.Tools = append(r.ToolConfig.Tools, sent)
+		if ttl := plan.Tool(i); ttl != "" {
+			r.ToolConfig.Tools = append(r.ToolConfig.Tools, tool{Cache: newCachePoint(ttl)})
+		}
 	}
 	switch choice := cmp.Or(req.ToolChoice, "auto"); {
 	case choice == "auto" || choice == "none" || f.NoForcedTool:

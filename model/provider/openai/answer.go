@@ -268,6 +268,9 @@ func (b *builder) response() (*model.ChatResponse, error) {
 	if !interrupted(reason) && empty && interrupted(native) {
 		reason = native
 	}
+	if turns.Garbled(reason) || turns.Garbled(native) {
+		return b.partial(), b.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's answer was malformed"})
+	}
 	if interrupted(reason) {
 		return b.partial(), b.client.Error(transport.Failure{Reason: "it gave up its answer: " + reason})
 	}

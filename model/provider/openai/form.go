@@ -62,7 +62,7 @@ func mayLearn(status int) bool {
 // made up for (stop).
 var optional = []string{
 	"stop", "reasoning_effort", "temperature", "top_p", "seed", "parallel_tool_calls", "stream_options", "strict", "name",
-	reasoningContent, reasoningDetails, reasoning, "extra_content",
+	reasoningContent, reasoningDetails, reasoning, "extra_content", cacheParam,
 }
 
 // refusing are the words by which services say that they don't have a parameter, in contrast to a value that isn't valid.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 type function struct {
@@ -17,8 +18,9 @@ type function struct {
 }
 
 type offeredTool struct {
-	Type     string   `json:"type"`
-	Function function `json:"function"`
+	Type     string              `json:"type"`
+	Function function            `json:"function"`
+	Cache    *turns.CacheControl `json:"cache_control,omitempty"`
 }
 
 type chatRequest struct {
@@ -38,6 +40,8 @@ type chatRequest struct {
 	ResponseFormat      json.RawMessage `json:"response_format,omitempty"`
 	Stream              bool            `json:"stream,omitempty"`
 	StreamOptions       *streamOptions  `json:"stream_options,omitempty"`
+
+	longCache bool // a cache mark has the long lifetime
 }
 
 type streamOptions struct {
@@ -91,6 +95,7 @@ func (d *dialect) newRequest(name string, req *model.ChatRequest, f form, stream
 	}
 	d.addTools(body, req, has)
 	d.addFormat(body, req.ResponseFormat, f)
+	body.addCacheMarks(req, d.cachePlan(name, req, f))
 	return body
 }
 

@@ -37,6 +37,7 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 			cut = &stopper{words: req.Stop}
 		}
 		resp, err := p.chat(ctx, d, body, cut, sink)
+		body.countCache(resp)
 		if err == nil {
 			p.remember(ctx, name, req, f)
 		}

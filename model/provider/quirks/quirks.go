@@ -18,6 +18,9 @@ type Form struct {
 	UserLast     bool // the conversation has to end with the user
 	NoStream     bool // answers come in one piece
 	NoCaching    bool // the service isn't asked to keep the conversation in its cache
+	ShortCache   bool // cache marks have no lifetime of their own
+	// ThinkingBudget means that the model takes a number of tokens to think, instead of an effort.
+	ThinkingBudget bool
 	// MaxOutput is the largest bound that the model takes; 0 if it isn't known.
 	MaxOutput int64
 
@@ -57,7 +60,9 @@ func (f Form) Learn(reason string) (Form, bool) {
 	limit := overModel.FindStringSubmatch(reason)
 	context := overContext.FindStringSubmatch(reason)
 	switch {
-	case has("cache_control", "cachepoint", "prompt caching"):
+	case has("cach") && has("ttl") && !f.ShortCache:
+		f.ShortCache = true
+	case has("cache_control", "cachepoint", "cache point", "prompt caching"):
 		f.NoCaching = true
 	case limit != nil:
 		f.MaxOutput = number(limit[1] + limit[2])
@@ -81,10 +86,12 @@ func (f Form) Learn(reason string) (Form, bool) {
 		f.NoForcedTool = true
 	case has("schema", "grammar"):
 		f.NoGrammar = true
-	case has("effort", "adaptive", "thinking.type", "support thinking", "think value", "additionalmodelrequestfields"):
+	case has("effort", "adaptive") && !f.ThinkingBudget:
+		f.ThinkingBudget = true
+	case has("effort", "adaptive", "budget_tokens", "thinking.type", "thinking: ", "support thinking", "think value", "additionalmodelrequestfields"):
 		f.NoEffort = true
 	case has("output_config: "): // as a whole
-		f.NoFormat, f.NoEffort = true, true
+		f.NoFormat, f.ThinkingBudget = true, true
 	case has("output_config", "outputconfig", "output_format", "output format", "structured output", "textformat"):
 		f.NoFormat = true
 	case has("strict"):

@@ -15,10 +15,10 @@ func TestForm_Learn(t *testing.T) {
 		"Thinking may not be enabled when tool_choice forces tool use.":                                                                      {NoForcedTool: true},
 		"messages.1.content.0.type: Expected `thinking` or `redacted_thinking`, but found `tool_use`.":                                       {NotThinking: true},
 		"messages.3.content.1: `thinking` or `redacted_thinking` blocks in the latest assistant message cannot be modified.":                 {NoReasoning: true},
-		"output_config: Extra inputs are not permitted":                                                                                      {NoFormat: true, NoEffort: true},
+		"output_config: Extra inputs are not permitted":                                                                                      {NoFormat: true, ThinkingBudget: true},
 		"output_config.format: not supported by this model":                                                                                  {NoFormat: true},
-		"This model does not support the effort parameter.":                                                                                  {NoEffort: true},
-		"adaptive thinking is not supported on this model":                                                                                   {NoEffort: true},
+		"This model does not support the effort parameter.":                                                                                  {ThinkingBudget: true},
+		"adaptive thinking is not supported on this model":                                                                                   {ThinkingBudget: true},
 		`"thinking.type.disabled" is not supported for this model.`:                                                                          {NoEffort: true},
 		"tools.0.custom.strict: Extra inputs are not permitted":                                                                              {NoStrict: true},
 		"prompt is too long: 210000 tokens > 200000 maximum":                                                                                 {},
@@ -27,6 +27,9 @@ func TestForm_Learn(t *testing.T) {
 		got, learned := quirks.Form{}.Learn(reason)
 		if got != want || learned != (want != quirks.Form{}) {
 			t.Errorf("%q: %+v, %v", reason, got, learned)
+		}
+		if got.ThinkingBudget { // if the budget is refused too, the model decides
+			got.NoEffort = true
 		}
 		if _, again := got.Learn(reason); again {
 			t.Errorf("%q would be learned forever", reason)

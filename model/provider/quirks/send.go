@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
@@ -32,7 +33,7 @@ func (m *Memory) Send(
 			return resp, form, nil
 		}
 		var refusal *transport.Refusal
-		if !errors.As(err, &refusal) || refusal.Status != http.StatusBadRequest {
+		if !errors.As(err, &refusal) || !aboutForm(refusal.Status, reason(refusal)) {
 			return nil, form, err
 		}
 		next, learned := form.Learn(reason(refusal))
@@ -42,4 +43,10 @@ func (m *Memory) Send(
 		form = next
 	}
 	return nil, form, c.Odd("a new refusal for every form of the request")
+}
+
+// aboutForm reports whether a refusal can be about the form of a request. Bedrock answers 403 to cache
+// points for a model without a cache.
+func aboutForm(status int, reason string) bool {
+	return status == http.StatusBadRequest || status == http.StatusForbidden && strings.Contains(reason, "prompt caching")
 }

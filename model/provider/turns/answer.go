@@ -118,7 +118,20 @@ func (a *Answer) Response(dialect, stop string, usage *model.Usage) *model.ChatR
 	if stop != "" {
 		resp.FinishReason = FinishReason(stop, len(a.calls) > 0)
 	}
+	if resp.FinishReason == "content_filter" { // the vendor has stopped the model, perhaps within a call
+		resp.Message.ToolCalls = nil
+	}
 	return resp
+}
+
+// Garbled reports whether a vendor's word for why a model ended means that its answer is malformed.
+// The tool calls of such an answer must not be executed.
+func Garbled(stop string) bool {
+	switch strings.ToLower(stop) {
+	case "schema_enforcement_failed", "malformed_tool_use", "malformed_model_output":
+		return true
+	}
+	return false
 }
 
 // FinishReason translates a vendor's word for why a model ended its answer. After "length", the last tool call may be cut off.

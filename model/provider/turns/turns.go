@@ -14,13 +14,14 @@ type Turn struct {
 	Parts     []Part
 }
 
-// Part is one part of a turn. Exactly one of its fields is set.
+// Part is one part of a turn. Exactly one of its fields is set, apart from Cache.
 type Part struct {
 	Text   string
 	Call   *model.ToolCall // its ID is allowed by the service and unique in the conversation
 	Result *Result
 	File   *model.File     // an image or a PDF
 	Own    json.RawMessage // a block that the vendor wants back as it is
+	Cache  model.CacheTTL  // of a cache mark after the part; "" if there is none
 }
 
 // Result is the output of a tool.
@@ -42,6 +43,11 @@ const (
 // Arrange returns the system messages of a conversation, and its other messages as turns. dialect selects the vendor states whose blocks
 // become parts; those of other vendors are left out.
 func Arrange(messages []model.Message, dialect string) (system []string, list []Turn) {
+	return CachePlan{}.Arrange(messages, dialect)
+}
+
+// Arrange is like the function Arrange, and gives the parts their cache marks.
+func (p CachePlan) Arrange(messages []model.Message, dialect string) (system []string, list []Turn) {
 	a := arranger{dialect: dialect, results: map[string]*Result{}, ids: map[string]int{}}
 	for i := range messages {
 		m := &messages[i]
@@ -52,14 +58,19 @@ func Arrange(messages []model.Message, dialect string) (system []string, list []
 			}
 		case "assistant":
 			a.assistant(m)
+			a.mark(p.Message(i))
 		case "tool":
 			a.result(m)
+			a.mark(p.Message(i))
 		default:
 			for i := range m.Files {
 				t := a.user()
 				t.Parts = append(t.Parts, Part{File: &m.Files[i]})
 			}
-			a.say(m.Content)
+			for _, part := range p.Split(i, m.Content) {
+				a.say(part.Text)
+				a.mark(part.Cache)
+			}
 		}
 	}
 	switch {
