@@ -64,7 +64,7 @@ func (c *call) getBackend() error {
 func (c *call) modelsAt(name string) []model.Info {
 	for _, b := range c.s.o.Models.Backends() {
 		if b.Name == name && b.Models != nil {
-			return b.Models
+			return c.markUnpriced(b.Models)
 		}
 	}
 	return []model.Info{}
@@ -93,6 +93,7 @@ func (c *call) putBackend() error {
 		return err
 	}
 	done.Models = c.modelsAt(name)
+	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Models)...)
 	c.backendEdition(done.Description)
 	return c.result(index, nil, created(done.New), append([]member{{"backend", done.Description}}, warnings(done.Warnings)...)...)
 }

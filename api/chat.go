@@ -115,7 +115,8 @@ func (c *call) models(r storage.Read) ([]model.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.s.o.Models.Models(c.ctx(), t)
+	infos, err := c.s.o.Models.Models(c.ctx(), t)
+	return c.markUnpriced(infos), err
 }
 
 // listModels responds with the API's own format and OpenAI's format in one object.

@@ -23,6 +23,8 @@ type Model struct {
 	MaxOutputTokens     int64    `json:"max_output_tokens"`
 	ContextWindowTokens int64    `json:"context_window_tokens"`
 	Tiers               []string `json:"tiers"`
+	// Unpriced means that no price is known for the model, so that it costs the default price.
+	Unpriced bool `json:"unpriced,omitempty"`
 }
 
 // Models lists the models that the tenant may use.

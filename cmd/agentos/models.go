@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,6 +31,7 @@ func (a *app) modelsCommand() *cobra.Command {
 }
 
 func (a *app) modelsListCommand() *cobra.Command {
+	var unpriced []string
 	list := listing[client.Model]{
 		role: roleUser, plural: "models", from: (*client.Client).Models,
 		heads:  []string{"model", "backend", "can", "context", "tiers"},
@@ -39,6 +42,14 @@ func (a *app) modelsListCommand() *cobra.Command {
 				window = fmt.Sprint(m.ContextWindowTokens)
 			}
 			t.row(m.ID, m.Provider, m.Capabilities, window, m.Tiers)
+			if m.Unpriced && !slices.Contains(unpriced, plain(m.ID)) {
+				unpriced = append(unpriced, plain(m.ID))
+			}
+		},
+		end: func() {
+			if len(unpriced) > 0 {
+				a.say("warning: No price is known for %s. Calls are charged the default price of agentos models prices.", strings.Join(unpriced, ", "))
+			}
 		},
 	}
 	return &cobra.Command{

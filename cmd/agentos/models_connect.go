@@ -178,6 +178,9 @@ func modelLine(m client.Model) string {
 	if len(m.Tiers) > 0 {
 		parts = append(parts, "serves "+strings.Join(m.Tiers, ", "))
 	}
+	if m.Unpriced {
+		parts = append(parts, "no price")
+	}
 	return strings.Join(parts, "; ")
 }
 

@@ -1,8 +1,8 @@
-// Package known holds what a public list says about the models of common services: limits, capabilities and prices. Services rarely tell
-// these themselves. What a server or the operator says wins over it.
+// Package known holds what public lists say about the models of common services: limits, capabilities and prices. Services rarely tell
+// these themselves. What a server or the operator says wins over them.
 //
-// models.json is made from LiteLLM's list, which is published under the MIT licence (LICENSE-litellm). SOURCE.md says from which version,
-// and how to replace it.
+// models.json is made from three lists that are published under the MIT licence. SOURCE.md names them,
+// and says how to replace it.
 //
 // It imports model and model/meter.
 package known

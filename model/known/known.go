@@ -111,7 +111,7 @@ func kindOf(maker string) string {
 
 // What may surround a model's name, as key writes it.
 var (
-	region = regexp.MustCompile(`^(us-gov|us|eu|apac|ap|jp|au|ca|sa|global)-`)
+	region = regexp.MustCompile(`^(us-gov|us|eu|apac|ap|jp|au|ca|sa|in|global)-`)
 	date   = regexp.MustCompile(`-(\d{4}-\d{2}-\d{2}|\d{8}|\d{4})$`)
 )
 

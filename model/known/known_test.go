@@ -29,11 +29,17 @@ func TestKnown(t *testing.T) {
 		{"anthropic", "claude-sonnet-4-5-20250929", 200_000, 64_000, 3},
 		{"gemini", "models/gemini-2.5-pro", 1_048_576, 65_535, 1.25},
 		{"gemini", "gemini-3.1-pro", 1_048_576, 65_536, 2},
-		{"mistral", "mistral-medium-2099", 131_072, 0, 0.4},
+		{"mistral", "mistral-medium-2099", 131_072, 0, 1.5},
 		{"openrouter", "x-ai/grok-3", 131_072, 0, 3},
 		{"bedrock", "eu.anthropic.claude-sonnet-4-5-20250929-v1:0", 200_000, 64_000, 3.3},
 		{"bedrock", "sa.anthropic.claude-sonnet-4-5-20250929-v1:0", 200_000, 64_000, 3},
 		{"bedrock", "arn:aws:bedrock:eu-west-1:1:inference-profile/eu.anthropic.claude-sonnet-4-5-20250929-v1:0", 200_000, 64_000, 3.3},
+		{"anthropic", "claude-sonnet-5-5", 1_000_000, 128_000, 2},
+		{"bedrock", "eu.anthropic.claude-sonnet-5-5", 1_000_000, 128_000, 2.2},
+		{"bedrock", "global.anthropic.claude-sonnet-5", 1_000_000, 128_000, 2},
+		{"openrouter", "anthropic/claude-sonnet-5.5", 1_000_000, 128_000, 2},
+		{"azure", "gpt-5.5", 1_000_000, 128_000, 5},
+		{"openai", "gpt-6-luna", 1_050_000, 128_000, 0.1},
 		{"dashscope", "qwen3-max", 258_048, 65_536, 1.2},
 	} {
 		m, ok := known.Info(c.kind, c.name)
@@ -53,6 +59,21 @@ func TestKnown(t *testing.T) {
 	for _, kind := range []string{"groq", "openai", "nonsense"} {
 		if _, ok := known.Price(kind, "our-own"); ok {
 			t.Errorf("%s: a model that nobody knows has a price", kind)
+		}
+	}
+}
+
+// The nodes mark Claude's requests for the cache, so each service needs its prices for reads and writes.
+//
+// Requirements: B5.
+func TestKnown_CachePrices(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"claude-opus-4-6", "claude-opus-5", "claude-sonnet-4-6", "claude-sonnet-5", "claude-haiku-5-5"} {
+		for kind, prefix := range map[string]string{"anthropic": "", "bedrock": "us.anthropic.", "openrouter": "anthropic/"} {
+			p, ok := known.Price(kind, prefix+name)
+			if !ok || p.CachedInputNUSD*10 != p.InputNUSD || p.CacheWriteNUSD == nil || *p.CacheWriteNUSD*4 != p.InputNUSD*5 {
+				t.Errorf("%s at %s: %+v, %v", name, kind, p, ok)
+			}
 		}
 	}
 }

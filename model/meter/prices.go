@@ -75,6 +75,15 @@ func (p *Prices) use(stored cache.Records) {
 	}
 }
 
+// Has reports whether a model has a price of its own, in the list or a public one.
+func (p *Prices) Has(backend, name string) bool {
+	_, known := p.o.Meter.price(backend, name)
+	return known
+}
+
+// Default returns the price of the models that have none.
+func (p *Prices) Default() Price { return p.o.Meter.table.Load().Default }
+
 // Close stops following the store.
 func (p *Prices) Close() { p.cache.Close() }
 

@@ -76,6 +76,9 @@ func modelLine(raw json.RawMessage) (objectLine, bool) {
 	if m.ContextWindowTokens > 0 {
 		l.Gist = "up to " + count(m.ContextWindowTokens) + " tokens"
 	}
+	if m.Unpriced {
+		l.Tags = append(l.Tags, "no price known")
+	}
 	return l, false
 }
 

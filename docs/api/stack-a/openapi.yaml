@@ -7585,6 +7585,7 @@ components:
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         tiers: {type: array, items: {type: string}, description: The tiers that it serves.}
+        unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
     ModelSettings:
       type: object
       description: What an operator says about a model. It wins over what the server and the public lists say.

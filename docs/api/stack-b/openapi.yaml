@@ -1212,6 +1212,7 @@ components:
         unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
+        unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
         tiers:
           type: array
           description: Of the tiers that the tenant may use, those that the model serves; absent when it serves none.

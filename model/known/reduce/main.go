@@ -1,14 +1,16 @@
-// Command reduce makes models.json and SOURCE.md of package known from a copy of LiteLLM's public list of models:
+// Command reduce makes models.json of package known from copies of three public lists. SOURCE.md of
+// that package says where to get them.
 //
-//	go run ./model/known/reduce -version 1.82.6 -date 2026-03-22 model_prices_and_context_window.json
+//	go run ./model/known/reduce -litellm FILE -litellm-date DAY -genai FILE -catwalk DIRECTORY -date DAY
 //
-// The list is part of the package litellm, and of its repository. Only models that can chat or embed are kept, of the services that
-// can be connected by name or that offer models of their own, unless they were deprecated at the list's date.
+// Only models that can chat or embed are kept, of the services that can be connected by name or that
+// offer models of their own, unless they are deprecated.
 package main
 
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -39,63 +41,68 @@ type entry struct {
 	Deprecated string   `json:"deprecation_date"`
 }
 
+// sources are the paths of the lists, and their days as YYYY-MM-DD.
+type sources struct{ litellm, litellmDate, genai, catwalk, date string }
+
 func main() {
-	version := flag.String("version", "", "version of the package litellm that holds the list")
-	date := flag.String("date", "", "day of that version, as YYYY-MM-DD")
-	to := flag.String("to", "model/known", "directory of the package known")
+	var s sources
+	flag.StringVar(&s.litellm, "litellm", "", "LiteLLM's model_prices_and_context_window.json")
+	flag.StringVar(&s.litellmDate, "litellm-date", "", "day of that list, as YYYY-MM-DD")
+	flag.StringVar(&s.genai, "genai", "", "the data of genai-prices, as JSON")
+	flag.StringVar(&s.catwalk, "catwalk", "", "Catwalk's directory internal/providers/configs")
+	flag.StringVar(&s.date, "date", "", "day on which the prices hold, as YYYY-MM-DD")
+	to := flag.String("to", "model/known/models.json", "the file to write")
 	flag.Parse()
-	if flag.NArg() != 1 || *version == "" || *date == "" {
-		flag.Usage()
-		os.Exit(2)
+	models, err := s.read()
+	if err == nil {
+		err = models.write(*to)
 	}
-	if err := reduce(flag.Arg(0), *version, *date, *to); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "reduce:", err)
 		os.Exit(1)
 	}
 }
 
-func reduce(path, version, date, to string) error {
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		return err
+func (s sources) read() (list, error) {
+	litellm, err1 := os.ReadFile(s.litellm)
+	genai, err2 := os.ReadFile(s.genai)
+	litellmDay, err3 := time.Parse(time.DateOnly, s.litellmDate)
+	day, err4 := time.Parse(time.DateOnly, s.date)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
+		return nil, err
 	}
-	day, err := time.Parse(time.DateOnly, date)
+	base, err := modelsOf(litellm, litellmDay)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	models, err := modelsOf(raw, day)
-	if err != nil {
-		return err
+	models := list{}
+	for _, name := range slices.Sorted(maps.Keys(base)) {
+		models[key(name)] = &named{name, base[name]}
 	}
+	if err := errors.Join(models.addGenAI(genai, s.litellmDate, day), models.addCatwalk(s.catwalk, day)); err != nil {
+		return nil, err
+	}
+	models.inherit()
+	return models, nil
+}
+
+// write writes one model a line, so that changes can be read.
+func (l list) write(path string) error {
 	var out bytes.Buffer
 	before := "{\n"
-	for _, name := range slices.Sorted(maps.Keys(models)) { // one model a line, so that changes can be read
-		line, err := json.Marshal(models[name])
+	for _, m := range slices.SortedFunc(maps.Values(l), func(a, b *named) int { return strings.Compare(a.name, b.name) }) {
+		line, err := json.Marshal(m.Entry)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(&out, "%s%q: %s", before, name, line)
+		fmt.Fprintf(&out, "%s%q: %s", before, m.name, line)
 		before = ",\n"
 	}
 	out.WriteString("\n}\n")
-	source := fmt.Sprintf(`# Source of models.json
-
-| what | |
-|---|---|
-| list | model_prices_and_context_window.json of LiteLLM (BerriAI) |
-| version | litellm %s, %s |
-| licence | MIT, see LICENSE-litellm |
-| models | %d |
-
-It is made by `+"`go run ./model/known/reduce`"+`, which says how. Don't edit it: operators correct limits and prices in their own lists.
-`, version, date, len(models))
-	if err := os.WriteFile(to+"/SOURCE.md", []byte(source), 0o644); err != nil {
-		return err
-	}
-	return os.WriteFile(to+"/models.json", out.Bytes(), 0o644)
+	return os.WriteFile(path, out.Bytes(), 0o644)
 }
 
-// modelsOf returns the models to keep, by kind/model.
+// modelsOf returns the models to keep of LiteLLM's list, by kind/model.
 func modelsOf(raw []byte, day time.Time) (map[string]known.Entry, error) {
 	var listed map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &listed); err != nil {
