@@ -48,7 +48,7 @@ func (a *app) modelsListCommand() *cobra.Command {
 		},
 		end: func() {
 			if len(unpriced) > 0 {
-				a.say("warning: No price is known for %s. Calls are charged the default price of agentos models prices.", strings.Join(unpriced, ", "))
+				a.say("warning: No price is known for %s. Calls are charged the default price.", strings.Join(unpriced, ", "))
 			}
 		},
 	}

@@ -36,7 +36,7 @@ func TestCacheMarks(t *testing.T) {
 		b.Want(t, 200, "PUT", "/v1/agents/"+b.Agent, harness.JSON(
 			`{"agent":{"name":"talker","version":"3","status":"active","model_ref":%q,"instructions":"Talk.","tool_ids":[]}}`, b.ref()))
 		for turn := 1; turn <= 2; turn++ {
-			b.Journal(t, b.Ask(t, b.Agent, "hello", `"conversation_id":"talk"`))
+			b.Journal(t, b.Ask(t, b.Agent, "hello", `"conversation":{"id":"talk"}`))
 			want("a conversation without tools", turn)
 		}
 		b.Want(t, 200, "POST", "/v1/chat/completions", b.ask("", map[string]any{"messages": json.RawMessage(`[{"role":"user","content":[

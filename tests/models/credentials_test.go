@@ -74,7 +74,7 @@ func TestCommand_Credentials(t *testing.T) {
 
 	cli(0, "models", "prices", "--file", write("prices.json", `{"models":{"anthropic/*":{"input_usd_per_million":1,"output_usd_per_million":5}},
 		"default":{"input_usd_per_million":10,"output_usd_per_million":30}}`))
-	if out := cli(0, "models", "list"); strings.Contains(out, "price") {
+	if out := cli(0, "models", "list"); strings.Contains(out, "for anthropic/") {
 		t.Errorf("with a price: %s", out)
 	}
 	cli(0, "models", "show", "anthropic", "--output", "json")
