@@ -19,6 +19,7 @@ const (
 type candidate struct {
 	Info
 	req     *ChatRequest // after policy, and shortened if it was too long
+	whole   *ChatRequest // req before it was shortened
 	input   int64
 	exact   bool  // input is an exact count, not an estimate
 	counted bool  // input has been counted at all

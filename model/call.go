@@ -35,7 +35,7 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		}
 		result.Route.Backend, result.Route.Model, result.Route.FallbackUsed = m.Backend, m.Model, i > 0
 		var t *try
-		for t, err = c.attempt(ctx, callCtx, m, sink); c.shorter(&m, err); {
+		for t, err = c.attempt(ctx, callCtx, m, sink); c.shorter(&m, err) || m.dropToolImages(t, err); {
 			t, err = c.attempt(ctx, callCtx, m, sink)
 		}
 		if err == nil || t.spent() {
@@ -87,7 +87,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m candidate, sink func(
 	}
 	req := m.bounded()
 	if !e.inProcess {
-		loaded, release, err := c.g.loadFiles(callCtx, c.caller.Tenant.ID, req)
+		loaded, release, err := c.g.loadFiles(callCtx, c.caller.Tenant.ID, toolImagesAsUser(req))
 		if err != nil {
 			return t, err
 		}

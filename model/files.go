@@ -18,6 +18,8 @@ type File struct {
 	MediaType string `json:"media_type,omitempty"`
 	Bytes     int64  `json:"bytes,omitempty"`
 	Data      []byte `json:"-"`
+	// FromTool marks an image in a tool's result, whose description is complete. It is left out if a model can't take it.
+	FromTool bool `json:"-"`
 }
 
 // The kinds of input that not every model takes.
@@ -81,7 +83,7 @@ func (b *budget) take(f *File) bool {
 // describeFiles returns req with descriptions of the files that its messages refer to, and with the texts among them in the messages. The
 // latest messages come first; where the limits are reached, earlier ones only say that there was a file.
 func (g *Gateway) describeFiles(ctx context.Context, caller Caller, req *ChatRequest) (*ChatRequest, error) {
-	if !slices.ContainsFunc(req.Messages, func(m Message) bool { return len(m.Files) > 0 }) {
+	if !slices.ContainsFunc(req.Messages, hasFiles) {
 		return req, nil
 	}
 	if g.o.Files == nil {
@@ -92,15 +94,17 @@ func (g *Gateway) describeFiles(ctx context.Context, caller Caller, req *ChatReq
 	left, latest := budget{MaxFiles, MaxFileBytes, MaxFileText}, true
 	for i := len(copied.Messages) - 1; i >= 0; i-- {
 		m := &copied.Messages[i]
-		if len(m.Files) > 0 {
+		if len(m.Files) > 0 && !hasToolImages(*m) {
 			if err := g.describe(ctx, caller.Tenant.ID, m, &left, latest); err != nil {
 				return nil, err
 			}
 		}
 		latest = latest && m.Role != "user"
 	}
-	return &copied, nil
+	return left.takeToolImages(&copied), nil
 }
+
+func hasFiles(m Message) bool { return len(m.Files) > 0 }
 
 // describe completes the files of one message. Of the latest message, all are needed.
 func (g *Gateway) describe(ctx context.Context, tenantID string, m *Message, left *budget, needed bool) error {
@@ -144,7 +148,7 @@ func (g *Gateway) describe(ctx context.Context, tenantID string, m *Message, lef
 func (r *ChatRequest) inputs() (kinds []string) {
 	for i := range r.Messages {
 		for j := range r.Messages[i].Files {
-			if kind := r.Messages[i].Files[j].Input(); !slices.Contains(kinds, kind) {
+			if kind := r.Messages[i].Files[j].Input(); !r.Messages[i].Files[j].FromTool && !slices.Contains(kinds, kind) {
 				kinds = append(kinds, kind)
 			}
 		}
@@ -170,9 +174,11 @@ func (g *Gateway) govern(ctx context.Context, caller Caller, rules Rules, asked 
 		return nil, PolicyOutcome{}, err
 	}
 	req, outcome, err := screen(&caller, rules, asked)
-	if r, ok := rules.(FileRules); ok && err == nil && len(req.inputs()) > 0 {
-		if blocked, err := r.Files(); err != nil {
+	if r, ok := rules.(FileRules); ok && err == nil && slices.ContainsFunc(req.Messages, hasFiles) {
+		if blocked, err := r.Files(); err != nil && len(req.inputs()) > 0 {
 			return req, blocked, err
+		} else if err != nil {
+			req = withToolImages(req, 0)
 		}
 	}
 	return req, outcome, err

@@ -114,11 +114,13 @@ func screen(caller *Caller, rules Rules, asked *ChatRequest) (*ChatRequest, Poli
 
 // candidateFor returns the call at m, trimmed like the run's previous call.
 func (c *chatCall) candidateFor(m Info) candidate {
-	b := candidate{Info: m, req: c.req}
+	b := candidate{Info: m, req: c.req, whole: c.req}
 	if c.caller.RunID == "" {
 		return b
 	}
 	room := c.room(m, true)
+	b.req = toolImagesFor(c.req, m, room)
+	b.whole = b.req
 	if h := c.caller.History; h != nil && h.Cut.Fits(room) {
 		b.cut = h.Cut
 	}
@@ -133,7 +135,7 @@ func (c *chatCall) trim(b *candidate, budget int) {
 	if task < 0 {
 		return
 	}
-	history := c.req.Messages[start:]
+	history := b.whole.Messages[start:]
 	if b.cut = BuildContext(history, task, b.cut, budget); b.cut != (Cut{Room: b.cut.Room}) {
 		copied := *c.req
 		copied.Messages = slices.Concat(c.req.Messages[:start], b.cut.Apply(history, task))

@@ -68,6 +68,7 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 		c.status = StatusError
 	}
 	c.answer = &model.Message{Role: "tool", ToolCallID: s.turns.callID(body.CallID), Name: string(c.Name), Content: s.forModel(c, body)}
+	c.answer.Files = body.ImagesForModel()
 	if body.Error != nil {
 		s.recordEffect(c, body.Error)
 		s.unreported = s.unreported || body.Error.Uncertain()

@@ -10,6 +10,15 @@ type Attachments struct {
 	Images []model.File `json:"images,omitempty"`
 }
 
+// ImagesForModel returns the images as files of a tool message.
+func (a *Attachments) ImagesForModel() (files []model.File) {
+	for _, f := range a.Images {
+		f.FromTool = true
+		files = append(files, f)
+	}
+	return files
+}
+
 // note returns what a model reads before the outcome.
 func (a *Attachments) note() string {
 	if !a.SessionLost {
