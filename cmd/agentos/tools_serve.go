@@ -30,7 +30,7 @@ type serveFlags struct {
 	idempotent           bool
 	timeout              time.Duration
 	parallel, sessions   int
-	fallbacks            []string
+	fallbacks, only      []string
 }
 
 func (a *app) toolsServeCommand() *cobra.Command {
@@ -65,6 +65,7 @@ The key needs the scope tools:serve, which the roles tenant_worker and tenant_ad
 	flags.BoolVar(&f.idempotent, "idempotent", false, "calls may be made again if their worker is lost, if the tool is defined now")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long a call may take, if the tool is defined now; 30s when left out")
 	flags.IntVar(&f.parallel, "parallel", 4, "how many calls to make at a time")
+	flags.StringArrayVar(&f.only, "mcp-tool", nil, "serve only this tool of the MCP server; may be repeated")
 	flags.IntVar(&f.sessions, "max-sessions", 0, "how many runs keep a session with the MCP server; 16 with --mcp and 1000 with --mcp-url when left out")
 	flags.StringArrayVar(&f.fallbacks, "fallback-url", nil, "URL of another node, to ask when that of --api-url doesn't answer; may be repeated")
 	return cmd
@@ -84,6 +85,8 @@ func (f *serveFlags) check() error {
 		return usage("--parallel has to be 1 or more")
 	case f.sessions < 0 || f.sessions > 0 && f.command != "":
 		return usage("--max-sessions is for an MCP server, and has to be 1 or more")
+	case len(f.only) > 0 && f.command != "":
+		return usage("--mcp-tool is for an MCP server")
 	case f.schema != "" && f.command == "":
 		return usage("--input-schema is for --command; an MCP server describes its tools itself")
 	case f.headerFile != "" && f.mcpURL == "":
@@ -208,7 +211,7 @@ func (a *app) answering(ctx context.Context, nodes []*client.Client, toolID stri
 
 // startServer starts the MCP server of --mcp, or connects to that of --mcp-url.
 func (a *app) startServer(ctx context.Context, f *serveFlags) (*program.Server, error) {
-	o := program.Options{URL: f.mcpURL, Version: version, MaxSessions: f.sessions, Report: func(err error) {
+	o := program.Options{URL: f.mcpURL, Version: version, Only: f.only, MaxSessions: f.sessions, Report: func(err error) {
 		if err != nil {
 			a.say("%s; starting it again", plain(err.Error()))
 			return
@@ -232,7 +235,13 @@ func (a *app) startServer(ctx context.Context, f *serveFlags) (*program.Server, 
 		return nil, fmt.Errorf("MCP server: %w", err)
 	}
 	if left := s.LeftOut(); len(left) > 0 {
-		a.say("warning: too many or too large to be served: %s", plain(strings.Join(left, ", ")))
+		a.say("warning: too many or too large to be served: %s; choose tools with --mcp-tool", plain(strings.Join(left, ", ")))
+	}
+	offers, _ := s.Offers()
+	for _, name := range f.only {
+		if !slices.ContainsFunc(offers, func(o client.ToolOffer) bool { return o.Name == name }) {
+			a.say("warning: --mcp-tool %s is not among the tools that are served", plain(name))
+		}
 	}
 	return s, nil
 }

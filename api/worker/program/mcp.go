@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,8 @@ type Options struct {
 	Headers map[string]string
 	// Version is that of this program, for the server.
 	Version string
+	// Only, if not empty, has the names of the tools to serve.
+	Only []string
 	// MaxSessions is how many runs keep a session; 0 means 16 for a command and 1,000 for a URL.
 	// Beyond it, the session that has been idle longest is ended.
 	MaxSessions int
@@ -183,6 +186,9 @@ func (s *Server) list(ctx context.Context, session *mcp.Session) error {
 	tools, err := session.Tools(ctx)
 	if err != nil {
 		return err
+	}
+	if len(s.o.Only) > 0 {
+		tools = slices.DeleteFunc(tools, func(t mcp.Tool) bool { return !slices.Contains(s.o.Only, t.Name) })
 	}
 	offers, left := offersOf(tools)
 	s.mu.Lock()

@@ -2,14 +2,18 @@ package program_test
 
 import (
 	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/worker/program"
+	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 // Each run has a process of its own, which ends with the run. A run that has lost its process, by a
@@ -57,4 +61,58 @@ func TestServer_Call_processPerRun(t *testing.T) {
 	awaitExit(a)
 	pidOf("run_a", true)
 	pidOf("run_a", false)
+}
+
+// A tool that is named is served, however many come before it.
+func TestServer_Offers_only(t *testing.T) {
+	many := make([]mcpserver.Tool, 300)
+	for i := range many {
+		many[i].Name = "t" + strconv.Itoa(i)
+	}
+	server := mcpserver.Start(t, mcpserver.Latest, many...)
+	s, err := program.Start(t.Context(), program.Options{URL: server.URL, Only: []string{"t299"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if offers, _ := s.Offers(); len(offers) != 1 || offers[0].Name != "t299" || len(s.LeftOut()) > 0 {
+		t.Errorf("it offers %+v, and leaves out %v", offers, s.LeftOut())
+	}
+}
+
+// Runs share a connection to a server without sessions. Once that server has some, each run gets its own.
+func TestServer_Call_serverGainsSessions(t *testing.T) {
+	var replaced atomic.Bool
+	before := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{Name: "count", Call: func(http.ResponseWriter, *http.Request, mcpserver.Call) any {
+		return mcpserver.Text("0")
+	}})
+	after := mcpserver.StartStateful(t, mcpserver.StatefulOptions{})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if replaced.Load() {
+			after.ServeHTTP(w, r)
+		} else {
+			before.ServeHTTP(w, r)
+		}
+	}))
+	defer front.Close()
+	s, err := program.Start(t.Context(), program.Options{URL: front.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	count := func(runID string) string {
+		result, _ := s.Call(t.Context(), client.FetchedCall{RunID: runID, Name: "count", Input: json.RawMessage(`{}`)})
+		return string(result.Output)
+	}
+	if got := count("run_a") + count("run_b"); got != "00" {
+		t.Errorf("without sessions, the runs count %q", got)
+	}
+	if runIDs, stateful := s.Runs(); stateful || len(runIDs) > 0 {
+		t.Errorf("runs %v are tied to this worker", runIDs)
+	}
+	replaced.Store(true)
+	count("run_a") // it is refused for lack of a session
+	if got := count("run_a") + count("run_b") + count("run_a"); got != "112" {
+		t.Errorf("with sessions, the runs count %q", got)
+	}
 }
