@@ -44,6 +44,7 @@ func TestPrivacy(t *testing.T) {
 	t.Run("deny rules", func(t *testing.T) { deniedContent(t, denied) })
 	t.Run("redaction", func(t *testing.T) { redactedContent(t, redacted) })
 	redactedRetry(t, redacted) // not a subtest: the node that it starts again goes on
+	t.Run("restored values", func(t *testing.T) { restoredValues(t, redacted) })
 	t.Run("the stricter setting applies", func(t *testing.T) { stricterJournal(t, stricter) })
 	t.Run("memory", func(t *testing.T) { partnerMemory(t, stricter) })
 }
