@@ -18,8 +18,8 @@ const maxShortened = 7
 type History struct {
 	// Pinned is how many messages after the system messages are always sent.
 	Pinned int
-	// Task is the index of the task in the history.
-	Task int
+	// Earlier is how many messages of the history belong to earlier runs. Task is the index of the task.
+	Earlier, Task int
 	// Cut is that of the previous call.
 	Cut Cut
 }
@@ -93,22 +93,18 @@ func (c *Caller) locate(messages []Message) (start, task int) {
 	return start, task
 }
 
-// screen applies the rules to a request. If they block that of a run, the messages before its task
-// that they block are replaced by notes: the rules may be stricter than those of earlier turns.
+// screen applies the rules to a request. If they block that of a run, the messages of earlier runs
+// that they block are replaced by notes: the rules may be stricter than those of these runs.
 func screen(caller *Caller, rules Rules, asked *ChatRequest) (*ChatRequest, PolicyOutcome, error) {
 	req, outcome, err := rules.Request(asked)
-	if err == nil {
-		return req, outcome, nil
-	}
-	start, task := caller.locate(asked.Messages)
-	if task < 0 || !fault.Is(err, fault.PolicyBlocked) {
+	h := caller.History
+	if err == nil || h == nil || h.Pinned+h.Earlier == 0 || !fault.Is(err, fault.PolicyBlocked) {
 		return req, outcome, err
 	}
-	if caller.History != nil {
-		start, task = start-caller.History.Pinned, task+caller.History.Pinned
-	}
+	start, task := caller.locate(asked.Messages)
+	from, to := max(start-h.Pinned, 0), start+min(h.Earlier, max(task, 0))
 	copied := *asked
-	copied.Messages = slices.Concat(asked.Messages[:start], WithoutBlocked(rules, asked.Messages[start:], task))
+	copied.Messages = slices.Concat(asked.Messages[:from], WithoutBlocked(rules, asked.Messages[from:], to-from))
 	return rules.Request(&copied)
 }
 

@@ -129,8 +129,11 @@ func (w *worker) callModel() (Outcome, error) {
 // sink returns a function that forwards fragments of an answer, or nil if the run isn't streamed.
 func (w *worker) sink(ref string) func(model.Delta) error {
 	deltas := w.r.o.Deltas
-	if deltas == nil || !w.work.Request.Options.StreamEvents || w.state.context.summarizing {
+	if deltas == nil || !w.work.Request.Options.StreamEvents {
 		return nil
+	}
+	if w.state.context.summarizing { // requested like the run's other calls, but no part of its answer
+		return func(model.Delta) error { return nil }
 	}
 	d := event.Delta{
 		TenantID: w.work.TenantID, AgentID: w.work.AgentID, RunID: w.work.RunID,

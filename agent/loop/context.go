@@ -60,7 +60,7 @@ func (s *State) addMessages(request *model.ChatRequest) *model.History {
 	summary := c.SummaryMessages()
 	request.Messages = slices.Concat(s.messages[:c.start], summary, s.messages[c.start:])
 	c.ReplaceSuspects(request.Messages[c.start+len(summary):])
-	return &model.History{Pinned: len(summary), Task: len(s.plan.History), Cut: c.Cut}
+	return &model.History{Pinned: len(summary), Earlier: c.Earlier(), Task: len(s.plan.History), Cut: c.Cut}
 }
 
 // recordCut remembers what an answered call has left out, and returns it for the journal.
@@ -87,11 +87,11 @@ func (s *State) correction() payload.Text {
 // unanswered messages of earlier turns, and if so withdraws them. Another agent's model may have
 // taken those files, and a turn that was canceled may never have been checked.
 func (s *State) withdrawSuspects(failed *payload.ModelCompleted) bool {
-	c, task := &s.context, len(s.plan.History)
+	c := &s.context
 	refused := run.RefusesContent(failed.Error) && failed.Usage.OutputTokens == 0
-	if !refused || c.summarizing || !c.HasSuspects(s.messages[c.start:], task) {
+	if !refused || c.summarizing || !c.HasSuspects(s.messages[c.start:]) {
 		return false
 	}
-	c.Suspects = task
+	c.Suspects = c.Earlier()
 	return true
 }

@@ -64,10 +64,11 @@ func (s *State) prepareSummary(cut model.Cut) Action {
 	}
 	const wordBytes = 10 // rather too many, so that the summary is seldom cut
 	messages = append(messages, model.Message{Role: "user", Content: fmt.Sprintf(summaryRequest, s.summaryBytes()/wordBytes)})
+	task := len(messages) - len(pinned) - 2
 	return Action{
 		Kind:    PrepareModel,
 		Request: &model.ChatRequest{RequestID: s.plan.Source.ID(id.Request), ModelRef: s.plan.ModelRef, Messages: messages},
-		History: &model.History{Pinned: len(pinned), Task: len(messages) - len(pinned) - 2},
+		History: &model.History{Pinned: len(pinned), Earlier: task, Task: task},
 	}
 }
 

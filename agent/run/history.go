@@ -79,7 +79,7 @@ type historyLoader struct {
 func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 	var turns []*transcript
 	blocked := false // whether policy has refused a call whose new messages included the end of this run
-	for previous := l.of.Previous; previous != "" && l.of.Earlier-int64(len(turns)) != l.oldest(); {
+	for previous := l.of.Previous; previous != "" && l.needs(l.of.Earlier-1-int64(len(turns))); {
 		one, t, err := l.read(previous)
 		if err != nil && !unreadable(err) {
 			return History{}, err
@@ -108,16 +108,10 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 	return l.join(turns), nil
 }
 
-// oldest returns the index of the oldest run that is needed, or -1 if all are.
-func (l *historyLoader) oldest() int64 {
-	switch c := l.context; {
-	case c == nil || c.Turns.Run == 0:
-		return -1
-	case c.Summarized != nil:
-		return min(c.Turns.Run, c.Summarized.Run)
-	default:
-		return c.Turns.Run
-	}
+// needs reports whether the run with this index is kept, or has yet to be summarised.
+func (l *historyLoader) needs(run int64) bool {
+	c := l.context
+	return c == nil || c.Turns.Run == 0 || run >= c.Turns.Run || c.Summarized != nil && run >= c.Summarized.Run
 }
 
 // read returns one earlier run, without reading more of it than the model is going to get.

@@ -40,6 +40,7 @@ type transcript struct {
 	accepted        int            // how many of the messages a model has answered
 	suspect         bool           // the others are still there, and might be refused
 	failure         *payload.Error // of the run
+	modelFailed     bool           // a backend got the latest call, and failed
 	summary         string         // the latest
 
 	calls    []payload.ToolCall // of the latest answer, until all have their outcomes
@@ -115,6 +116,7 @@ func (t *transcript) fold(v *event.View) error {
 	}
 	switch body := body.(type) {
 	case *payload.ModelCompleted:
+		t.modelFailed = body.Error != nil && body.Route != nil && body.Error.Code != fault.RateLimited
 		if body.Error == nil && body.Output != nil {
 			t.accepted = len(t.messages)
 			t.add(body.Output.ForModel())
@@ -193,22 +195,23 @@ func RefusesContent(e *payload.Error) bool {
 func (t *transcript) blocked() bool { return t.failure != nil && t.failure.Code == fault.PolicyBlocked }
 
 // replaceRefused replaces what may have made the run fail. If there are files, they are the likely
-// cause, and the texts stay as suspects.
+// cause, and the texts stay as suspects. Some servers don't refuse a broken file, but fail on it.
 func (t *transcript) replaceRefused() {
-	if t.failure == nil || !RefusesContent(t.failure) {
+	if t.failure == nil {
 		return
 	}
-	unanswered := t.messages[t.accepted:]
-	if !slices.ContainsFunc(unanswered, func(m model.Message) bool { return len(m.Files) > 0 }) {
-		if t.failure.Code != fault.UnsupportedCapability { // every model takes text
-			t.replaceUnanswered(refusedNote)
+	unanswered, refused := t.messages[t.accepted:], RefusesContent(t.failure)
+	switch hasFiles := slices.ContainsFunc(unanswered, func(m model.Message) bool { return len(m.Files) > 0 }); {
+	case hasFiles && (refused || t.modelFailed):
+		for i := range unanswered {
+			removeFiles(&unanswered[i], refusedFilesNote)
 		}
-		return
+		if refused {
+			t.messages[len(t.messages)-1] = model.Message{Role: "assistant", Content: refusedAnswer}
+		}
+	case refused && t.failure.Code != fault.UnsupportedCapability: // every model takes text
+		t.replaceUnanswered(refusedNote)
 	}
-	for i := range unanswered {
-		removeFiles(&unanswered[i], refusedFilesNote)
-	}
-	t.messages[len(t.messages)-1] = model.Message{Role: "assistant", Content: refusedAnswer}
 }
 
 // replaceUnanswered replaces the messages that no model has answered by a note. Any of them might

@@ -90,12 +90,20 @@ func (w *Window) position(i int, former payload.Position) payload.Position {
 	return payload.Position{Run: w.Dropped + int64(run), Message: i - w.starts[run]}
 }
 
-// HasSuspects reports whether the messages before the task have something that could be why a call
+// Earlier returns how many of the messages belong to earlier runs.
+func (w *Window) Earlier() int {
+	if len(w.starts) == 0 {
+		return 0
+	}
+	return w.starts[len(w.starts)-1]
+}
+
+// HasSuspects reports whether the earlier runs in history have something that could be why a call
 // is refused: a file, or a message that no model has accepted.
-func (w *Window) HasSuspects(history []model.Message, task int) bool {
-	from := min(max(w.Suspects, w.Cut.Turns), task)
+func (w *Window) HasSuspects(history []model.Message) bool {
+	from := min(w.Suspects, w.Earlier())
 	return len(w.unanswered) > 0 && slices.Max(w.unanswered) >= from ||
-		slices.ContainsFunc(history[from:task], func(m model.Message) bool { return len(m.Files) > 0 })
+		slices.ContainsFunc(history[from:w.Earlier()], func(m model.Message) bool { return len(m.Files) > 0 })
 }
 
 // ReplaceSuspects replaces the suspects in history by notes, in place.

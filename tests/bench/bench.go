@@ -49,6 +49,7 @@ func (b *bench) measures() []measure {
 		{"idle", b.idleStreams, true},
 		{"restart", b.restart, true},
 		{"console", b.console, true},
+		{"conversation", b.conversation, true},
 		{"create3", b.createThree, true},
 		{"runs3", b.completeThree, true},
 		{"forward", b.forward, false},

@@ -54,7 +54,7 @@ func run() error {
 	flag.IntVar(&b.idle, "idle", 4000, "idle streams to hold")
 	flag.StringVar(&b.json, "json", "", "also write the figures to this file")
 	flag.StringVar(&b.profile, "profile", "", "write a CPU profile of the node under 64 callers to this file")
-	flag.StringVar(&b.only, "only", "", "take these measures only, of create, creates, run, runs, fan, idle, restart, console, create3, runs3, forward, watch2, raft, gossip, growth, redaction")
+	flag.StringVar(&b.only, "only", "", "take these measures only, of create, creates, run, runs, fan, idle, restart, console, conversation, create3, runs3, forward, watch2, raft, gossip, growth, redaction")
 	flag.Parse()
 	stage := &harness.Stage{}
 	defer stage.Close()
