@@ -111,7 +111,8 @@ func TestGateway_Policy(t *testing.T) {
 			t.Errorf("the stream was %q and %q", text, args)
 		}
 		if o := got.PolicyOutcome; o.Decision != model.Redacted || len(o.Redactions) != 3 || o.Redactions[0].Path != "input.messages[0].content" ||
-			o.Redactions[1].Path != "output.message.content" || o.Redactions[2].Path != "output.message.tool_calls[0].arguments.to" || len(o.Reasons) != 1 {
+			o.Redactions[1].Path != "output.message.content" || o.Redactions[2].Path != "output.message.tool_calls[0].arguments.to" ||
+			len(o.Reasons) != 2 || o.Reasons[1] != model.ReasonMarkedCall {
 			t.Errorf("outcome %+v", o)
 		}
 		if !got.Usage.Estimated || got.Usage.OutputTokens == 0 || got.Usage.CostNUSD == 0 {
