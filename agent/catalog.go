@@ -227,6 +227,12 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 	if err := c.executable(ctx, t.waits(), feature.WaitingRuns); err != nil {
 		return nil, false, 0, err
 	}
+	if err := t.checkSeparateApprover(); err != nil {
+		return nil, false, 0, err
+	}
+	if err := c.executable(ctx, t.usesSeparateApprover(), feature.SeparateApprover); err != nil {
+		return nil, false, 0, err
+	}
 	t.Offers, t.LeftOut, t.Server = nil, nil, ""
 	if c.prepare != nil {
 		if err := c.prepare(ctx, &t); err != nil {
@@ -234,6 +240,9 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 		}
 	}
 	if err := c.awaitLogin(&t, c.pin(ctx, &t)); err != nil {
+		return nil, false, 0, err
+	}
+	if err := t.checkApprovalNames(); err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := c.commands.putTool.Do(ctx, c.store, id.New(id.Command), putTool{By: by.ForTenant(), Tool: t})
@@ -275,7 +284,11 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 	if t.Kind != mcp {
 		return nil, 0, fault.New(fault.Conflict, "%s is no server: its definition is what was put.", toolID).With("field", "tool_id")
 	}
+	former := t.Offers
 	if err := c.pin(ctx, t); err != nil {
+		return nil, 0, err
+	}
+	if err := t.checkApprovalNames(); err != nil && t.offersMoreThan(former) { // it may have been renamed
 		return nil, 0, err
 	}
 	done, index, err := c.commands.refreshTool.Do(ctx, c.store, id.New(id.Command), refreshTool{
@@ -290,9 +303,9 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 // ToolWarnings returns what may keep a stored tool from working, for the person who put it.
 func (c *Catalog) ToolWarnings(ctx context.Context, t *Tool) []string {
 	if c.warnings == nil {
-		return nil
+		return t.unknownToolWarnings()
 	}
-	return c.warnings(ctx, t)
+	return append(t.unknownToolWarnings(), c.warnings(ctx, t)...)
 }
 
 // DeleteTool deletes one of the tenant's own tools, or returns fault.NotFound.

@@ -37,6 +37,8 @@ type serverConfig struct {
 	Tools map[string]struct {
 		Idempotent *bool  `json:"idempotent"`
 		Approval   string `json:"approval"`
+
+		SeparateApprover *bool `json:"separate_approver"`
 	} `json:"tools"`
 }
 
@@ -54,6 +56,7 @@ func (t *Tool) Offered() []Tool {
 		one := Tool{
 			ID: o.ToolID, TenantID: t.TenantID, Name: ToolName(o.ToolID), Kind: t.Kind, Description: o.Description, InputSchema: o.InputSchema,
 			Idempotent: t.Idempotent, Approval: t.Approval, WaitMS: t.WaitMS, Server: t.ID,
+			SeparateApprover: t.SeparateApprover,
 		}
 		own := config.Tools[o.Name]
 		if own.Idempotent != nil {
@@ -61,6 +64,9 @@ func (t *Tool) Offered() []Tool {
 		}
 		if own.Approval != "" {
 			one.Approval = own.Approval
+		}
+		if own.SeparateApprover != nil {
+			one.SeparateApprover = *own.SeparateApprover
 		}
 		members["name"], _ = json.Marshal(o.Name) // strings and raw messages always encode
 		one.Config, _ = json.Marshal(members)

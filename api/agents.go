@@ -16,7 +16,7 @@ import (
 
 func agents(c *call) resource[agent.Agent, agent.Agent] {
 	return resource[agent.Agent, agent.Agent]{
-		noun: "agent", plural: "agents", param: "agent_id",
+		noun: "agent", plural: "agents", param: "agent_id", approvals: true,
 		get: c.s.o.Catalog.GetAgent, list: c.s.o.Catalog.ListAgents, put: c.s.o.Catalog.PutAgent,
 		delete: func(ctx context.Context, by tenancy.Actor, agentID string) (uint64, error) {
 			index, err := c.s.o.Catalog.DeleteAgent(ctx, by, agentID)

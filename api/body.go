@@ -59,6 +59,9 @@ func (c *call) decode(raw []byte, v any) error {
 	if err != nil {
 		return err
 	}
+	if len(unknown) > 0 {
+		c.keepUnknown("", raw, v)
+	}
 	return c.common(&e)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 
+	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -44,6 +45,9 @@ type call struct {
 	handed bool
 	// ignored are paths of members of the body that mean nothing here.
 	ignored []string
+	// unknown has these members with their values, if the handler has set keepsUnknown.
+	unknown      []approval.Member
+	keepsUnknown bool
 	// editions are the preconditions of the change: see tenancy.By.
 	editions string
 	status   int

@@ -72,8 +72,16 @@ func normalizeSelector(s *run.Selector) error {
 
 // forwardRun creates a run on a target that matches the caller's selector.
 func (c *call) forwardRun() error {
+	c.keepsUnknown = true
 	req, agentID, create, err := c.readForward()
 	if err != nil {
+		return err
+	}
+	c.keepUnknown("forward.run_request", req.Run, &create)
+	if err := c.checkMisplacedApproval(); err != nil {
+		return err
+	}
+	if err := c.checkRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval); err != nil {
 		return err
 	}
 	switch {
@@ -137,6 +145,11 @@ func (c *call) acceptRun() error {
 	}
 	if agentID == run.CheckAgent {
 		if err := c.s.o.Checks.AllowRun(c.peer.peering.ID); err != nil {
+			return err
+		}
+	}
+	if o := req.Origin; o != nil && o.CheckApprovals {
+		if err := c.checkRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval); err != nil {
 			return err
 		}
 	}

@@ -36,5 +36,8 @@ func (c *call) part(path string, raw []byte, v any) error {
 	for _, name := range unknown {
 		c.ignored = append(c.ignored, path+"."+name)
 	}
+	if len(unknown) > 0 {
+		c.keepUnknown(path, raw, v)
+	}
 	return strictjson.Within(path, err)
 }

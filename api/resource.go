@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
@@ -34,6 +35,8 @@ type resource[T, V any] struct {
 	updated func(*V) time.Time
 	// warnings, if set, returns what may be wrong with a stored object.
 	warnings func(*V) []string
+	// approvals is set where somebody may mean to ask for approvals: a misplaced setting is refused.
+	approvals bool
 }
 
 func get[T, V any](of func(*call) resource[T, V]) func(*call) error {
@@ -64,6 +67,7 @@ func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 			return err
 		}
 		var v T
+		c.keepsUnknown = r.approvals
 		if err := c.object(r.noun, &v); err != nil {
 			return err
 		}
@@ -79,6 +83,9 @@ func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 			if err := r.check(&v); err != nil {
 				return err
 			}
+		}
+		if err := c.checkMisplacedApproval(); err != nil {
+			return err
 		}
 		stored, isNew, index, err := r.put(c.ctx(), c.actor(), v)
 		if err != nil {
@@ -157,6 +164,11 @@ func (c *call) object(noun string, v any) error {
 	delete(body, noun)
 	others := slices.Sorted(maps.Keys(body))
 	c.ignored = append(c.ignored, others[:min(len(others), strictjson.MaxUnknown)]...)
+	for _, name := range others {
+		if c.keepsUnknown && !slices.Contains(derived, name) {
+			c.unknown = append(c.unknown, approval.Member{Path: name, Value: body[name]})
+		}
+	}
 	if !ok || string(raw) == "null" {
 		return fault.Invalid(noun, `The body is {"%s": {…}}.`, noun)
 	}

@@ -14,7 +14,14 @@ func (c *call) createRun() error {
 		return err
 	}
 	var req run.Request
+	c.keepsUnknown = true
 	if err := c.body(&req); err != nil {
+		return err
+	}
+	if err := c.checkMisplacedApproval(); err != nil {
+		return err
+	}
+	if err := c.checkRequiredApprovals("", agentID, req.Tooling.RequireApproval); err != nil {
 		return err
 	}
 	switch {

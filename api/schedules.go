@@ -15,6 +15,8 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 		noun: "schedule", plural: "schedules", param: "schedule_id", get: s.Get, list: s.List, put: s.Put, delete: s.Delete,
 		updated: func(v *schedule.Schedule) time.Time { return v.UpdatedAt },
 		owner:   func(v *schedule.Schedule) (id, tenantID *string) { return &v.ID, &v.TenantID },
+
+		approvals: true, check: c.checkScheduleApprovals, warnings: (*schedule.Schedule).Warnings,
 	}
 }
 

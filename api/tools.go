@@ -17,7 +17,7 @@ import (
 
 func tools(c *call) resource[agent.Tool, agent.Tool] {
 	return resource[agent.Tool, agent.Tool]{
-		noun: "tool", plural: "tools", param: "tool_id",
+		noun: "tool", plural: "tools", param: "tool_id", approvals: true,
 		get: func(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error) {
 			t, index, err := c.s.o.Catalog.GetTool(ctx, r, tenantID, toolID)
 			return redacted(t), index, err
@@ -41,6 +41,9 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		updated: func(v *agent.Tool) time.Time { return v.UpdatedAt },
 		owner:   func(t *agent.Tool) (id, tenantID *string) { return &t.ID, &t.TenantID },
 		check: func(t *agent.Tool) error {
+			if err := checkIndentedApproval(t); err != nil {
+				return err
+			}
 			switch {
 			case !id.ValidTool(t.ID):
 				return fault.Invalid("tool_id", "A tool id must be 'tool.' and a dotted name.")

@@ -27,7 +27,14 @@ var _ = register(feature{
 	directives: []directive{{6, func(d *draw) string { return d.effectCall(refundTool) }}},
 	shape: func(d *draw, r *request) {
 		if d.chance(10) {
-			r.create.Tooling = &client.Tooling{RequireApproval: []string{oneOf(d, payTool, stockTool, childTool(0))}}
+			tools := []string{payTool} // one that doesn't exist is refused
+			if d.has("workers") {
+				tools = append(tools, stockTool)
+			}
+			if d.has("children") {
+				tools = append(tools, childTool(0))
+			}
+			r.create.Tooling = &client.Tooling{RequireApproval: []string{oneOf(d, tools...)}}
 		}
 	},
 	onEvent:  recordDecision,

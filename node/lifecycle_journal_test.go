@@ -77,6 +77,8 @@ type journalEvent struct {
 		ToolID     string          `json:"tool_id"`
 		ChildRunID string          `json:"child_run_id"`
 		Decision   string          `json:"decision"`
+		By         string          `json:"by"`
+		Input      json.RawMessage `json:"input"`
 		Status     string          `json:"status"`
 		Output     json.RawMessage `json:"output"`
 		Calls      []openCall      `json:"calls"`

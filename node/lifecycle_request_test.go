@@ -121,6 +121,8 @@ type user struct {
 	keyID   string
 	retired bool // its key may be revoked
 	revoked tick // when it certainly was
+
+	principalID string
 }
 
 // users holds the current principals of the busy tenants.
@@ -146,7 +148,7 @@ func (w *world) user(org, index int) (u *user, ok bool) {
 	if !w.accepted(err) {
 		return nil, false
 	}
-	u = &user{client: o.client(key.Secret), keyID: key.ID}
+	u = &user{client: o.client(key.Secret), keyID: key.ID, principalID: key.PrincipalID}
 	put(&all.current, [2]int{org, index}, u)
 	return u, true
 }

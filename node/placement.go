@@ -17,6 +17,8 @@ func gatedFeatures() map[string]feature.Feature {
 		"output_schema":  feature.RemoteSchemas,
 		"run_limits":     feature.RunLimits,
 		"subcontracting": feature.Subcontracting,
+
+		"edited_approvals": feature.EditedApprovals,
 	}
 }
 

@@ -290,6 +290,7 @@ func (n *Node) openAgents(context.Context) error {
 		Peerings:          forward.Grants{},
 		InputValue:        w.tools.InputValue,
 		CheckAnswer:       w.tools.CheckAnswer,
+		CheckToolInput:    n.checkEditedInput,
 		CheckOutputSchema: n.checkOutputSchema,
 		Resumed:           w.running.Resumed,
 		Logger:            n.log.Named("run"),

@@ -66,6 +66,9 @@ func digest(t *agent.Tool, input json.RawMessage) string {
 		sum := sha256.Sum256(part)
 		h.Write(sum[:])
 	}
+	if t.SeparateApprover {
+		h.Write([]byte{1})
+	}
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
@@ -88,8 +91,8 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 	}
 	if needsApproval {
 		open.Digest = digest(t, c.Arguments)
-		if c.decided == nil || s.plan.Approvals.Given[c.CallID] != open.Digest { // or the tool has changed since
-			open.Needs = run.NeedsApproval
+		if c.decided == nil || s.plan.Approvals.Given[c.CallID] != digest(t, c.shown) { // or the tool has changed since
+			open.Needs, open.SeparateApprover = run.NeedsApproval, t.SeparateApprover
 			return open, nil
 		}
 	}
@@ -186,6 +189,9 @@ func (s *State) park(now time.Time, action Action) Action {
 			waits := payload.WaitingCall{CallID: w.ID, ToolID: w.ToolID, Needs: string(w.Needs), Until: w.Until, ChildRunID: w.ChildRunID}
 			if len(w.Input) <= maxAsked {
 				waits.Input = w.Input
+			}
+			if w.Needs == run.NeedsApproval {
+				s.describeApproval(c, &waits)
 			}
 			waiting.Calls = append(waiting.Calls, waits)
 		}

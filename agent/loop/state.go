@@ -243,9 +243,7 @@ func (s *State) fold(e *Entry) {
 	case *payload.ToolCallCompleted:
 		s.foldOutput(body)
 	case *payload.ToolCallDecided:
-		if c := s.call(body.CallID); c != nil {
-			c.decided, c.outside = body, nil
-		}
+		s.foldDecision(body)
 	case *payload.ToolCallAnswered:
 		s.foldReply(body)
 	case *payload.CancelRequested:

@@ -24,6 +24,7 @@ type toolCall struct {
 	outside   *run.WaitingCall // set while somebody else is to give the outcome
 	running   bool             // this worker is making the call
 	question
+	edit
 	answer *model.Message // the outcome as the model reads it
 	status string         // of the step
 }
@@ -68,12 +69,13 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 		c.status = StatusError
 	}
 	c.answer = &model.Message{Role: "tool", ToolCallID: s.turns.callID(body.CallID), Name: string(c.Name), Content: s.forModel(c, body)}
+	c.answer.Content = payload.WithEdit(c.edited, c.answer.Content)
 	c.answer.Files = body.ImagesForModel()
 	if body.Error != nil {
 		s.recordEffect(c, body.Error)
 		s.unreported = s.unreported || body.Error.Uncertain()
 	}
-	if c.ToolCall == s.plan.OnlyCall {
+	if s.plan.OnlyCall != nil {
 		s.foldOnlyOutput(body)
 	}
 	if s.find(func(c *toolCall) bool { return c.answer == nil }) != nil {

@@ -191,6 +191,8 @@ type ToolCallDecided struct {
 	Decision string `json:"decision"` // approve or deny
 	By       Text   `json:"by"`       // a principal id
 	Reason   *Text  `json:"reason"`
+	// Input replaces the input of the call, if the approver has edited it.
+	Input json.RawMessage `json:"input,omitempty"`
 }
 
 // ToolCallAnswered is the payload of tool.call.answered. The call goes on with the answer, for which its tool has asked.
@@ -219,6 +221,8 @@ type WaitingCall struct {
 	ParentCallID string `json:"parent_call_id,omitempty"`
 	// Input is what the tool asks, if it has asked something by itself, or the input of a call below.
 	Input json.RawMessage `json:"input,omitempty"`
+	// SeparateApprover says that the requester of the call may not approve it.
+	SeparateApprover bool `json:"separate_approver,omitempty"`
 }
 
 // RunForwarded is the payload of run.forwarded.

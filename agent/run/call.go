@@ -49,6 +49,12 @@ type Call struct {
 	First bool `json:"first,omitempty"`
 	// ChildRunID is the run that has to end first, if the call needs one.
 	ChildRunID string `json:"child_run_id,omitempty"`
+	// SeparateApprover says that the requester may not approve the call.
+	SeparateApprover bool `json:"separate_approver,omitempty"`
+	// Editable says that an approval may replace Input. Only lists have it.
+	Editable bool `json:"editable,omitempty"`
+	// Refused is why the executor of a forwarded run has refused the last outcome that was given here.
+	Refused *CallError `json:"refused,omitempty"`
 	// Resolved is nil while the call waits.
 	Resolved *Resolution `json:"resolved,omitempty"`
 }
@@ -61,6 +67,7 @@ type Resolution struct {
 	Reason   string          `json:"reason,omitempty"`   // of the decision
 	Output   json.RawMessage `json:"output,omitempty"`
 	Error    *CallError      `json:"error,omitempty"`
+	Input    json.RawMessage `json:"input,omitempty"` // as the approver has edited it
 }
 
 // The decisions on a call that needs an approval.
@@ -245,7 +252,7 @@ func (st *state) archiveContinued(tx storage.Tx) error {
 	room := MaxPayload
 	for _, c := range calls {
 		if err == nil && room > 0 && !c.open() && (c.Resolved.Decision == Approve || c.answered()) {
-			room -= len(c.Input) + len(c.Resolved.Reason) + 1<<10
+			room -= len(c.Input) + len(c.Resolved.Input) + len(c.Resolved.Reason) + 1<<10
 			err = st.archiveCall(tx, c)
 		}
 	}

@@ -62,6 +62,10 @@ func describeCalls(r storage.Reader, tenantID, rootID string, calls []Call) erro
 			requesters[c.RunID] = by
 		}
 		c.RequestedBy = by
+		if c.Needs == NeedsApproval {
+			_, err := keys{tenantID, c.RunID}.checkEditable(r)
+			c.Editable = err == nil
+		}
 	}
 	if rootID == "" || len(calls) == 0 {
 		return nil

@@ -22,6 +22,9 @@ type Constraints struct {
 	MultiHopWaiting bool
 	// Limited says that a run above it, or its grant, limits its tokens or its cost.
 	Limited bool
+	// Author is the principal who has stored the request, if another one may send it. Both count
+	// as requesters of the run's calls.
+	Author string
 
 	child bool // the run is created by a call of an agent
 }
@@ -38,7 +41,7 @@ func (a *Assignment) constraints() Constraints {
 func (r *Request) Detach(storedBy *tenancy.Auth) (Constraints, error) {
 	policy, err := tighten(storedBy.PolicyContext, r.PolicyContext)
 	r.PolicyContext = nil
-	return Constraints{Policy: policy}, err
+	return Constraints{Policy: policy, Author: storedBy.Principal.ID}, err
 }
 
 // name returns the origin as Constraints.Origin has it.

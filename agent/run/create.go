@@ -152,7 +152,7 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 	rec := record{
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
-		Chain: meta.chain(),
+		Chain: meta.chain(), Author: meta.Author,
 	}
 	body := *req
 	body.IdempotencyKey = ""

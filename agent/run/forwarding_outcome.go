@@ -13,7 +13,7 @@ import (
 // sendOutcome keeps the outcome of a call for the run's relay, which sends it.
 func (st *state) sendOutcome(tx storage.Tx, c *storedCall, o Resolution, _ string) error {
 	o.At = tx.Now().UTC()
-	c.Resolved = &o
+	c.Resolved, c.Refused = &o, nil
 	if err := st.saveCall(tx, c); err != nil {
 		return err
 	}
@@ -46,6 +46,8 @@ func (st *state) unsentOutcomes(r storage.Reader) (unsent []Call, err error) {
 type reopenArgs struct {
 	Lease
 	CallID string `json:"tool_call_id"`
+	// Why is the executor's refusal, if it is known.
+	Why *CallError `json:"why,omitempty"`
 }
 
 // evalReopen lets a call wait again whose outcome the executor doesn't take.
@@ -61,13 +63,13 @@ func evalReopen(tx storage.Tx, a reopenArgs) (none struct{}, err error) {
 		if err := st.callsChanged(tx); err != nil {
 			return err
 		}
-		c.Resolved = nil
+		c.Resolved, c.Refused = nil, a.Why
 		return st.saveCall(tx, c)
 	})
 }
 
 // ReopenCall lets a call of a forwarded run wait again, because the executor has refused the outcome that it was given here.
-func (s *Service) ReopenCall(ctx context.Context, l Lease, callID string) error {
-	_, _, err := s.commands.reopen.Do(ctx, s.store, "", reopenArgs{Lease: l, CallID: callID})
+func (s *Service) ReopenCall(ctx context.Context, l Lease, callID string, why *CallError) error {
+	_, _, err := s.commands.reopen.Do(ctx, s.store, "", reopenArgs{Lease: l, CallID: callID, Why: why})
 	return err
 }

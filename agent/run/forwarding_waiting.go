@@ -136,6 +136,7 @@ func (st *state) keepRemoteCall(tx storage.Tx, f *Forwarding, w *payload.Waiting
 	}
 	c := storedCall{Call: Call{
 		ID: w.CallID, ToolID: w.ToolID, Needs: Needs(w.Needs), RunID: st.runID, AgentID: st.AgentID, Input: json.RawMessage("{}"), RequestedAt: tx.Now(), Until: w.Until,
+		SeparateApprover: w.SeparateApprover,
 	}}
 	if id.Valid(w.ParentCallID) {
 		c.ParentCallID = w.ParentCallID
@@ -158,12 +159,18 @@ func (st *state) keepRemoteCall(tx storage.Tx, f *Forwarding, w *payload.Waiting
 // lookBack is how many events there may be between a model's answer and the wait for the calls in it.
 const lookBack = 256
 
-// argumentsOf returns the input of a call in the latest answer of the model, or an empty object.
+// argumentsOf returns the input of a call in the latest answer of the model, as its approvers have
+// left it, or an empty object.
 func (st *state) argumentsOf(r storage.Reader, callID string) (json.RawMessage, error) {
 	for n := st.Sequence; n > 0 && st.Sequence-n < lookBack; n-- {
 		v, err := st.readEvent(r, n)
 		if err != nil && !unreadable(err) {
 			return nil, err
+		}
+		if err == nil && event.Type(v.Type) == event.ToolCallDecided {
+			if p := decodePayload[payload.ToolCallDecided](&v); p.CallID == callID && len(p.Input) > 0 {
+				return p.Input, nil
+			}
 		}
 		if err != nil || event.Type(v.Type) != event.ModelCompleted {
 			continue
@@ -192,6 +199,8 @@ func (st *state) followCall(tx storage.Tx, t event.Type, body []byte, at time.Ti
 		CallID   string       `json:"tool_call_id"`
 		Decision string       `json:"decision"`
 		By       payload.Text `json:"by"`
+
+		Input json.RawMessage `json:"input"`
 	}
 	if json.Unmarshal(body, &o) != nil { // it says nothing about a call that waits
 		return false, nil
@@ -208,7 +217,7 @@ func (st *state) followCall(tx storage.Tx, t event.Type, body []byte, at time.Ti
 		switch {
 		case c.ID == o.CallID && !c.Journaled:
 			if c.Journaled = true; c.Resolved == nil || !strings.HasPrefix(string(o.By), c.Resolved.By+"@") { // somebody else was first
-				c.Resolved = &Resolution{By: string(o.By), At: at.UTC(), Decision: o.Decision}
+				c.Resolved = &Resolution{By: string(o.By), At: at.UTC(), Decision: o.Decision, Input: o.Input}
 			}
 			if err := st.archiveCall(tx, c); err != nil {
 				return false, err

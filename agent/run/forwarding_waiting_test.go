@@ -156,7 +156,7 @@ func TestLetGo_Unsent(t *testing.T) {
 		t.Errorf("to send: %+v", f.Outcomes)
 	}
 	r.letGo(false)
-	if err := r.runs.ReopenCall(t.Context(), r.lease, "tcall_1"); err != nil {
+	if err := r.runs.ReopenCall(t.Context(), r.lease, "tcall_1", nil); err != nil {
 		t.Fatal(err)
 	}
 	r.letGo(true)

@@ -109,6 +109,7 @@ func (st *state) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 		room -= size
 		lifted := payload.WaitingCall{
 			CallID: c.alias(), ToolID: c.ToolID, Needs: string(c.Needs), Until: c.Until, Input: c.Input, ParentCallID: c.parentCallID,
+			SeparateApprover: c.SeparateApprover,
 		}
 		if c.Needs == NeedsAnswer {
 			lifted.ToolID = agent.Ask
@@ -164,6 +165,7 @@ func (st *state) liftCalls(tx storage.Tx, eventID string) error {
 	for _, c := range own { // the origin has their inputs from the event that parked the run
 		w.Calls = append(w.Calls, payload.WaitingCall{
 			CallID: c.ID, ToolID: c.ToolID, Needs: string(c.Needs), Until: c.Until, ChildRunID: c.ChildRunID,
+			SeparateApprover: c.SeparateApprover,
 		})
 	}
 	body, err := payload.Encode(&w)

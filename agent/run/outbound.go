@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
@@ -216,8 +217,17 @@ func (s *Service) screenOutcome(ctx context.Context, k keys, needs Needs, r *Res
 	if r.Error != nil {
 		texts = append(texts, r.Error.Code, r.Error.Message)
 	}
+	if r.Input != nil {
+		if err := o.check("the edited input", nil, r.Input); err != nil {
+			return err
+		}
+	}
 	if err := o.check("the call's outcome", texts, r.Output); err != nil || o.redacting == nil {
 		return err
+	}
+	if r.Input != nil && !approval.SameInput(o.redacting.RedactJSON(r.Input), r.Input) { // the tool would get the marks
+		return fault.New(fault.PolicyBlocked, "The run's route would redact the edited input; remove what it redacts, or deny the call.").
+			With("field", "resolve.input")
 	}
 	r.redact(o.redacting)
 	return r.validate(needs) // replacements can be longer than the originals

@@ -23,6 +23,8 @@ type OpenCall struct {
 	StepID string          `json:"step_id,omitempty"`
 	SpanID string          `json:"span_id,omitempty"`
 	Digest string          `json:"digest,omitempty"`
+	// SeparateApprover says that the requester may not approve the call.
+	SeparateApprover bool `json:"separate_approver,omitempty"`
 	// Until is when the call ends by itself; zero if only the run's deadline bounds it.
 	Until time.Time `json:"until,omitzero"`
 	// EffectID is what a tool recognises a repetition by, if it isn't the call's own id.
@@ -48,6 +50,7 @@ func (st *state) register(tx storage.Tx, calls []OpenCall) error {
 		}
 		stored := storedCall{StepID: c.StepID, SpanID: c.SpanID, Digest: c.Digest, EffectID: c.EffectID, Served: c.Served, Question: c.Question, Call: Call{
 			ID: c.ID, ToolID: c.ToolID, Needs: c.Needs, RunID: st.runID, AgentID: st.AgentID, Input: c.Input, RequestedAt: now,
+			SeparateApprover: c.SeparateApprover,
 		}}
 		if former != nil && former.Resolved.Decision == Approve && c.Needs != NeedsApproval {
 			stored.Approved = former.Resolved
@@ -168,7 +171,7 @@ func (st *state) resolve(tx storage.Tx, c *storedCall, o Resolution, eventID str
 }
 
 func (c *storedCall) decided() *payload.ToolCallDecided {
-	p := &payload.ToolCallDecided{CallID: c.ID, Decision: c.Resolved.Decision, By: payload.Text(c.Resolved.By)}
+	p := &payload.ToolCallDecided{CallID: c.ID, Decision: c.Resolved.Decision, By: payload.Text(c.Resolved.By), Input: c.Resolved.Input}
 	if c.Resolved.Reason != "" {
 		p.Reason = new(payload.Text(c.Resolved.Reason))
 	}

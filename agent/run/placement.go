@@ -79,6 +79,8 @@ type Target struct {
 	MultiHop bool `json:"subcontracting,omitempty"`
 	// Approving says that this organisation's people may also approve calls there.
 	Approving bool `json:"calls_approve,omitempty"`
+	// EditedApprovals says that the peer applies the input of an approval.
+	EditedApprovals bool `json:"edited_approvals,omitempty"`
 	// LostAfterMS is how long the peer may be silent before the run is given up; 0 waits until the run's own deadline.
 	LostAfterMS int64 `json:"lost_after_ms,omitempty"`
 	// Terms are the terms that the route has accepted for the peer's offer; nil if there are none.

@@ -25,6 +25,8 @@ type record struct {
 	Key           string          `json:"key,omitempty"` // of the idempotency record
 	// Origin is Constraints.Origin. Releases up to 7bed3b09 store it only for children.
 	Origin string `json:"origin,omitempty"`
+	// Author is Constraints.Author.
+	Author string `json:"author,omitempty"`
 	// Chain is nil unless a max_hops from above binds the run.
 	Chain *chain `json:"chain,omitempty"`
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -25,6 +26,10 @@ type Resolve struct {
 	Reason   string          `json:"reason,omitempty"`
 	Output   json.RawMessage `json:"output,omitempty"`
 	Error    *CallError      `json:"error,omitempty"`
+	// Input replaces the input of a call that is approved.
+	Input json.RawMessage `json:"input,omitempty"`
+	// Unknown are the members of the request that have no meaning.
+	Unknown []approval.Member `json:"-"`
 	Attached
 }
 
@@ -82,6 +87,9 @@ func (s *Service) ResolveCall(ctx context.Context, by tenancy.Actor, runID, call
 		return nil, 0, err
 	}
 	done, index, err := s.commands.resolve.Do(ctx, s.store, "", *args)
+	if err == nil {
+		err = s.AwaitVerdict(ctx, args, index)
+	}
 	if err != nil {
 		return nil, index, err
 	}
@@ -122,6 +130,9 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 		return nil, fault.New(fault.Forbidden, "This call needs an %s, and the credential lacks the scope %s.", needs, scope).With("scope", string(scope))
 	}
 	if err := r.validate(needs); err != nil {
+		return nil, err
+	}
+	if err := s.prepareApproval(ctx, k, stored, &r); err != nil {
 		return nil, err
 	}
 	if err := s.screenOutcome(ctx, k, needs, &r); err != nil {
@@ -179,7 +190,12 @@ func evalResolve(tx storage.Tx, a Resolving) (Call, error) {
 		}
 		return c.Call, nil
 	}
-	o := Resolution{By: a.By.Principal, Decision: r.Decision, Reason: r.Reason, Output: r.Output, Error: r.Error}
+	if r.Decision == Approve && c.SeparateApprover {
+		if err := st.checkApprover(tx, a.By.Principal); err != nil {
+			return Call{}, err
+		}
+	}
+	o := Resolution{By: a.By.Principal, Decision: r.Decision, Reason: r.Reason, Output: r.Output, Error: r.Error, Input: r.Input}
 	c.Attachments.Images, c.Attachments.SessionLost = a.Attachments.Images, c.Attachments.SessionLost || a.Attachments.SessionLost
 	resolve := st.resolve
 	if st.Remote.out() {
@@ -192,6 +208,9 @@ func evalResolve(tx storage.Tx, a Resolving) (Call, error) {
 	details := map[string]any{"tool_call_id": c.ID, "tool_id": c.ToolID, "needs": string(c.Needs)}
 	if r.Decision != "" {
 		details["decision"] = r.Decision
+	}
+	if r.Input != nil {
+		details["edited"] = true
 	}
 	return c.Call, a.By.Audit(tx, "call.resolve", "run/"+a.RunID, details)
 }
@@ -255,5 +274,6 @@ func errLate(r storage.Reader, st *state, callID string) error {
 // same reports whether r is the outcome that o records.
 func (o *Resolution) same(r *Resolve) bool {
 	sameError := o.Error == nil && r.Error == nil || o.Error != nil && r.Error != nil && *o.Error == *r.Error
-	return o.Decision == r.Decision && o.Reason == r.Reason && bytes.Equal(o.Output, r.Output) && sameError
+	return o.Decision == r.Decision && o.Reason == r.Reason && bytes.Equal(o.Output, r.Output) && sameError &&
+		approval.SameInput(o.Input, r.Input)
 }

@@ -52,6 +52,8 @@ type Options struct {
 	Peerings   Peerings
 	// CheckAnswer, if set, checks an answer against the schema in the input of its call.
 	CheckAnswer func(input, output json.RawMessage) error
+	// CheckToolInput, if set, checks the input of an approval against the schema of its tool.
+	CheckToolInput func(ctx context.Context, tenantID, toolID string, input json.RawMessage) error
 	// InputValue, if set, checks the text of an input against an agent's input schema.
 	InputValue func(schema json.RawMessage, text string) (json.RawMessage, error)
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
@@ -86,6 +88,7 @@ type Service struct {
 	answers    func(input, output json.RawMessage) error
 	schemas    func(schema json.RawMessage) error
 	values     func(schema, value json.RawMessage) error
+	toolInput  func(ctx context.Context, tenantID, toolID string, input json.RawMessage) error
 	log        *zap.Logger
 	reconciler *reconciler
 	review     *leader.Task
@@ -109,6 +112,7 @@ func New(o Options) *Service {
 		fetches: newFetches(o.Store), rulesets: o.Rulesets, principals: o.Principals, peerings: o.Peerings,
 	}
 	s.filePolicy, s.values, s.inputValue = o.FilePolicy, o.CheckValue, o.InputValue
+	s.toolInput = o.CheckToolInput
 	s.review = s.startReview()
 	return s
 }

@@ -2,6 +2,7 @@ package run
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,6 +47,8 @@ type transcript struct {
 	calls    []payload.ToolCall // of the latest answer, until all have their outcomes
 	outcomes map[string]string  // by the calls' ids
 	begun    map[string]bool    // by the ids of calls that may have had their effect
+
+	edits map[string]json.RawMessage // the inputs that approvers have edited, by the calls' ids
 }
 
 // read collects the messages of a run.
@@ -104,6 +107,14 @@ func (t *transcript) fold(v *event.View) error {
 	switch event.Type(v.Type) {
 	case event.ModelRequested:
 		t.foldCorrection(v)
+		return nil
+	case event.ToolCallDecided:
+		if p := decodePayload[payload.ToolCallDecided](v); len(p.Input) > 0 {
+			if t.edits == nil {
+				t.edits = make(map[string]json.RawMessage)
+			}
+			t.edits[p.CallID] = p.Input
+		}
 		return nil
 	case event.ModelCompleted, event.ToolCallRequested, event.ToolCallCompleted, event.RunCompleted, event.RunFailed, event.RunCanceled:
 	default:
@@ -165,10 +176,12 @@ func (t *transcript) close() {
 		default:
 			outcome = "Canceled: the run ended before the call was made."
 		}
+		outcome = payload.WithEdit(t.edits[c.CallID], outcome)
 		t.add(model.Message{Role: "tool", ToolCallID: c.CallID, Name: string(c.Name), Content: outcome})
 	}
 	t.calls = nil
 	clear(t.outcomes)
+	clear(t.edits)
 }
 
 // end adds answer, unless the run has its answer: many models refuse two messages of the user in a row.

@@ -121,7 +121,7 @@ func (w *withholding) toolCall(v *event.View) any {
 		p := decodePayload[payload.ToolCallDecided](v)
 		out := payload.ToolCallDecided{CallID: p.CallID, Decision: p.Decision, By: w.principal(p.By)}
 		if w.byOrigin(string(p.By)) {
-			out.Reason = p.Reason
+			out.Reason, out.Input = p.Reason, p.Input
 		}
 		return out
 	case event.ToolCallAnswered:
@@ -160,7 +160,7 @@ func (w *withholding) waiting(v *event.View) (payload.RunWaiting, error) {
 		case Needs(c.Needs) == NeedsAnswer: // a tool that asks something by itself stays unnamed, and so do its arguments
 			shown.ToolID, shown.Input = agent.Ask, c.Input
 		case Needs(c.Needs) == NeedsApproval && w.approves:
-			shown.ToolID, shown.Input = c.ToolID, c.Input
+			shown.ToolID, shown.Input, shown.SeparateApprover = c.ToolID, c.Input, c.SeparateApprover
 		}
 		if shown.ToolID == c.ToolID && c.ToolID != withheldTool && len(c.Input) == 0 {
 			arguments, err := then.argumentsOf(w.r, c.CallID)

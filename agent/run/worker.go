@@ -38,6 +38,8 @@ type Assignment struct {
 	Waited bool
 	// Limited is set if a limit on tokens or cost binds the run and its children, and Priced if a peer pays for it.
 	Limited, Priced bool
+	// Child is set if a call of another run has created the run.
+	Child bool
 
 	startedRemotely bool
 	chain           *chain
@@ -113,6 +115,7 @@ func (st *state) assignment(r storage.Reader) (a Assignment, err error) {
 		CorrelationID: rec.CorrelationID, CreatedAt: timeOf(rec.CreatedMS), Deadline: timeOf(st.DeadlineMS),
 		Origin: rec.Origin, Waited: st.hasWaited(time.Now()), startedRemotely: st.Remote.out() && st.StartedMS != 0,
 	}
+	a.Child = st.ParentID != ""
 	a.Auth.HomeTenantID, a.chain = rec.HomeTenantID, rec.Chain
 	if st.HasAccount {
 		account, err := st.readAccount(r)

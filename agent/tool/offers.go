@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
@@ -16,7 +17,7 @@ import (
 const (
 	maxOffers      = 128
 	maxOffersSize  = 256 << 10
-	maxLeftOut     = 128
+	maxLeftOutSize = 128 << 10
 	maxOfferText   = 4 << 10
 	maxNameOfModel = 64 // the model vendors' limit
 )
@@ -31,36 +32,63 @@ func (s *Set) Offers(ctx context.Context, t *agent.Tool) ([]agent.Offer, []agent
 	if err != nil {
 		return nil, nil, err
 	}
-	offers, left := s.divide(t.ID, tools)
+	offers, left := s.divide(t.ID, tools, t.NamedTools())
 	return offers, left, nil
 }
 
-// divide turns the definitions of a server into those that are stored.
-func (s *Set) divide(serverID string, tools []mcp.Tool) (offers []agent.Offer, left []agent.LeftOut) {
+// divide turns the definitions of a server into those that are stored, in the server's order. If not
+// all fit, those whose names are in wanted, which is sorted, take precedence.
+func (s *Set) divide(serverID string, tools []mcp.Tool, wanted []string) (offers []agent.Offer, left []agent.LeftOut) {
 	names := map[string]string{agent.ToolName(serverID): "the server itself"}
-	size := 0
-	for _, t := range tools {
-		text, cut := CutText(t.Description, maxOfferText)
-		if cut {
-			text += "…"
-		}
-		o := agent.Offer{ToolID: serverID + "." + t.Name, Name: t.Name, Description: strings.ToValidUTF8(text, "\uFFFD"), InputSchema: t.InputSchema}
-		if trivial(o.InputSchema) {
-			o.InputSchema = json.RawMessage(`{"type":"object"}`)
-		}
-		why := s.unfit(&o, names)
-		if size += len(o.Name) + len(o.Description) + len(o.InputSchema); why == "" && (len(offers) == maxOffers || size > maxOffersSize) {
-			why = fmt.Sprintf("a server can offer %d tools, described in %d bytes together", maxOffers, maxOffersSize)
-		}
-		if why == "" {
-			names[agent.ToolName(o.ToolID)] = t.Name
-			offers = append(offers, o)
-		} else if len(left) < maxLeftOut {
-			name, _ := CutText(t.Name, 200)
-			left = append(left, agent.LeftOut{Name: name, Reason: why})
+	full := fmt.Sprintf("a server can offer %d tools, described in %d bytes together; those named in config.tools come first",
+		maxOffers, maxOffersSize)
+	isWanted := func(i int) bool { _, found := slices.BinarySearch(wanted, tools[i].Name); return found }
+	all, reasons := make([]agent.Offer, len(tools)), make([]string, len(tools))
+	count, size := 0, 0
+	for _, first := range []bool{true, false} {
+		for i := range tools {
+			if isWanted(i) != first {
+				continue
+			}
+			o := offerOf(serverID, &tools[i])
+			own := len(o.Name) + len(o.Description) + len(o.InputSchema)
+			if reasons[i] = s.unfit(&o, names); reasons[i] == "" && (count == maxOffers || size+own > maxOffersSize) {
+				reasons[i] = full
+			}
+			if reasons[i] == "" {
+				names[agent.ToolName(o.ToolID)] = o.Name
+				all[i], count, size = o, count+1, size+own
+			}
 		}
 	}
+	room, unlisted := maxLeftOutSize, 0
+	for i, why := range reasons {
+		name, _ := CutText(tools[i].Name, 200)
+		switch {
+		case why == "":
+			offers = append(offers, all[i])
+		case room > 0 || isWanted(i) && room > -maxLeftOutSize:
+			left, room = append(left, agent.LeftOut{Name: name, Reason: why}), room-len(name)-len(why)
+		default:
+			unlisted++
+		}
+	}
+	if unlisted > 0 {
+		left = append(left, agent.LeftOut{Name: "…", Reason: fmt.Sprintf("%d more tools are left out", unlisted)})
+	}
 	return offers, left
+}
+
+func offerOf(serverID string, t *mcp.Tool) agent.Offer {
+	text, cut := CutText(t.Description, maxOfferText)
+	if cut {
+		text += "…"
+	}
+	o := agent.Offer{ToolID: serverID + "." + t.Name, Name: t.Name, Description: strings.ToValidUTF8(text, "\uFFFD"), InputSchema: t.InputSchema}
+	if trivial(o.InputSchema) {
+		o.InputSchema = json.RawMessage(`{"type":"object"}`)
+	}
+	return o
 }
 
 // unfit returns why a tool of a server can't be used here, or "". names has the names by which models know those that can.

@@ -39,6 +39,8 @@ type ServerConfig struct {
 type ServerTool struct {
 	Idempotent *bool  `json:"idempotent,omitempty"`
 	Approval   string `json:"approval,omitempty"`
+	// SeparateApprover says whether the requester of a call may not approve it.
+	SeparateApprover *bool `json:"separate_approver,omitempty"`
 }
 
 // ServerOptions configures a Server. Client is required.

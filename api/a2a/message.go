@@ -209,14 +209,17 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 			return "", err
 		}
 	}
-	asker := run.ID
+	call := client.OpenCall{ID: callID, RunID: run.ID}
 	if i := slices.IndexFunc(open, func(c client.OpenCall) bool { return c.ID == callID }); i >= 0 {
-		asker = open[i].RunID
+		call = open[i]
 	}
-	_, err = q.api.ResolveCall(ctx, asker, callID, outcome)
+	if err := m.checkApproval(&call, &outcome); err != nil {
+		return "", err
+	}
+	_, err = q.api.ResolveCall(ctx, call.RunID, callID, outcome)
 	if text := m.text(); fault.Is(err, fault.InvalidRequest) && len(outcome.Output) > 0 && json.Valid([]byte(text)) {
 		// The question's schema may want a number, and many clients only have words.
-		_, err = q.api.ResolveCall(ctx, asker, callID, client.Resolve{Output: json.RawMessage(text)})
+		_, err = q.api.ResolveCall(ctx, call.RunID, callID, client.Resolve{Output: json.RawMessage(text)})
 	}
 	return run.ID, err
 }

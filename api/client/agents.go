@@ -96,6 +96,8 @@ type Tool struct {
 	Approval    string          `json:"approval,omitempty"` // never or always
 	WaitMS      int64           `json:"wait_ms,omitempty"`  // how long a call waits for its outcome from outside at most
 	Config      json.RawMessage `json:"config,omitempty"`
+	// SeparateApprover says that the requester of a call may not approve it.
+	SeparateApprover bool `json:"separate_approver,omitempty"`
 	// Offers are the tools of an MCP server as they were when the tenant last accepted them, and LeftOut those that can't be used. The node
 	// sets both. In lists, the offers have no input schema.
 	Offers  []OfferedTool `json:"offers,omitempty"`

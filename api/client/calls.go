@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // OpenCall is a tool call whose outcome comes from outside: somebody approves it or answers, or a time comes.
@@ -29,6 +31,12 @@ type OpenCall struct {
 	// First is set, in a list filtered by run, on an approval or a question if no call of that kind
 	// has had its outcome in that run or below it. So it can't have replaced another one.
 	First bool `json:"first"`
+	// SeparateApprover says that the requester may not approve the call.
+	SeparateApprover bool `json:"separate_approver,omitempty"`
+	// Editable says that an approval may replace Input. Only lists have it.
+	Editable bool `json:"editable,omitempty"`
+	// Refused is why the executor of a forwarded run has refused the last outcome; nil if it hasn't.
+	Refused *CallError `json:"refused,omitempty"`
 }
 
 // Requester is whoever created a call's run, or the topmost run above it.
@@ -51,6 +59,8 @@ type Resolve struct {
 	Reason   string          `json:"reason,omitempty"`   // of the decision
 	Output   json.RawMessage `json:"output,omitempty"`
 	Error    *CallError      `json:"error,omitempty"`
+	// Input replaces the whole input of a call that is approved. It has to fit the tool's schema.
+	Input json.RawMessage `json:"input,omitempty"`
 	// SessionLost is set by a tool worker that made the call in a new session, because the run's former one is gone.
 	SessionLost bool `json:"session_lost,omitempty"`
 	// Images has the bytes of the images that a tool worker's Output describes.
@@ -92,5 +102,26 @@ func (c *Client) Calls(f CallFilter) *List[OpenCall] {
 
 // ResolveCall gives a call its outcome. Giving the same one again is harmless.
 func (c *Client) ResolveCall(ctx context.Context, runID, callID string, r Resolve) (*OpenCall, error) {
+	if r.Decision == "approve" && len(r.Input) > 0 {
+		if err := c.checkEditable(ctx, runID, callID); err != nil {
+			return nil, err
+		}
+	}
 	return change[OpenCall](ctx, c, http.MethodPost, "call", "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", map[string]any{"resolve": r}, runID, callID)
+}
+
+// checkEditable refuses an edit of a waiting call that isn't listed as editable. A node of an earlier
+// release would ignore the edit and approve the original input.
+func (c *Client) checkEditable(ctx context.Context, runID, callID string) error {
+	for call, err := range c.Calls(CallFilter{Needs: "approval", RunID: runID}).All(ctx) {
+		if err != nil {
+			return err
+		}
+		if call.ID == callID && !call.Editable {
+			return fault.New(fault.UnsupportedCapability, "The input of this call can't be edited, because this cluster "+
+				"or the organisation that has the run isn't upgraded yet; approve the call as it is, or deny it.").
+				With("missing", []string{"edited_approvals"})
+		}
+	}
+	return nil
 }

@@ -26,6 +26,9 @@ func (a *app) callsCommand() *cobra.Command {
 				until = v.Until
 			}
 			soon = soon || v.Until == nil && until != nil && time.Until(*until) < 10*time.Minute
+			if v.Refused != nil {
+				a.say("the last outcome for %s was refused: %s", plain(v.ID), plain(v.Refused.Message))
+			}
 			organization, user := requester(&v)
 			t.row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, organization, user, readableJSON(string(v.Input)))
 		},
@@ -53,18 +56,29 @@ func (a *app) callsCommand() *cobra.Command {
 }
 
 func (a *app) decideCommand(decision, short string) *cobra.Command {
-	var reason string
+	var reason, input string
 	cmd := &cobra.Command{
 		Use: decision + " RUN [CALL]", Short: short, Long: short + ".\n\n" + callIDHelp,
 		Example: "  agentos calls " + decision + " run_01J...\n" +
 			"  agentos calls " + decision + " run_01J... tcall_01J... --reason 'Checked with the customer.'",
 		Args: optionalCall(1, "a run id, and optionally the id of one of its calls"),
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-			runID, callID, err := findCall(cmd.Context(), c, args, "approval", "agentos calls "+decision+" %s %s")
+			outcome, hint := client.Resolve{Decision: decision, Reason: reason}, "agentos calls "+decision+" %s %s"
+			if cmd.Flags().Changed("input") {
+				text, err := a.readText(input)
+				if err != nil {
+					return err
+				}
+				if outcome.Input = json.RawMessage(text); !json.Valid(outcome.Input) || strings.TrimSpace(text) == "null" {
+					return usage("--input has to be JSON with all arguments of the call")
+				}
+				hint += " --input 'JSON'"
+			}
+			runID, callID, err := findCall(cmd.Context(), c, args, "approval", hint)
 			if err != nil {
 				return err
 			}
-			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Decision: decision, Reason: reason})
+			v, err := c.ResolveCall(cmd.Context(), runID, callID, outcome)
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.output" {
 				return &codedError{code: exitUsage, err: errors.New("the call needs an answer, and no decision"), hint: "agentos calls answer " + runID + " " + callID + " 'ANSWER'"}
 			}
@@ -75,6 +89,10 @@ func (a *app) decideCommand(decision, short string) *cobra.Command {
 		}),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why; the model reads it")
+	if decision == "approve" {
+		cmd.Flags().StringVar(&input, "input", "", "make the call with this JSON instead of the model's input; - for standard input")
+		cmd.Example += "\n  agentos calls approve run_01J... --input '{\"order\": 4711, \"amount\": 50}'"
+	}
 	return cmd
 }
 
@@ -193,6 +211,9 @@ func (a *app) printCall(c *conn, v *client.OpenCall) error {
 				outcome = r.Error.Message
 			}
 			t.row("outcome", outcome)
+			if r.Input != nil {
+				t.row("edited input", readableJSON(string(r.Input)))
+			}
 			t.row("reason", r.Reason)
 			t.row("by", fmt.Sprintf("%s at %s", r.By, cell(r.At)))
 		}

@@ -290,6 +290,9 @@ func detail(kind string, raw json.RawMessage) string {
 		text = fmt.Sprintf("%s %s in %d ms %s", p.ToolID, p.Status, p.DurationMS, absent(p.Output))
 	case "tool.call.decided":
 		text = strings.TrimSuffix(fmt.Sprintf("%s by %s: %s", p.Decision, p.By, p.Reason), ": ")
+		if len(p.Input) > 0 {
+			text += " (input edited)"
+		}
 	case "tool.call.answered":
 		text = fmt.Sprintf("%s by %s", absent(p.Output), p.By)
 	case "run.waiting":

@@ -47,6 +47,9 @@ func toolRows(t *table, v *client.Tool) {
 	if v.Approval != "" {
 		t.row("approval", v.Approval)
 	}
+	if v.SeparateApprover {
+		t.row("approver", "not the requester")
+	}
 	t.row("description", v.Description)
 	if v.Kind != "mcp" || v.Server != "" {
 		t.row("input schema", string(v.InputSchema))

@@ -83,6 +83,7 @@ With --agent, the tool tool.NAME calls an agent. That agent gets the files of th
 	f.StringVar(&headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE a line; their values are never shown")
 	f.StringVar(&v.Description, "description", "", "what it is for; models see that of an agent, but not that of a server")
 	f.StringVar(&v.Approval, "approval", "", "always: each call needs a person's approval")
+	f.BoolVar(&v.SeparateApprover, "separate-approver", false, "with --approval always: the requester of a call may not approve it")
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
 	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
 	agent.register(cmd)

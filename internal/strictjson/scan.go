@@ -42,6 +42,7 @@ type scanner struct {
 	floats  []span // integers written with a fraction or an exponent
 	unknown []string
 	visit   func(name, raw []byte)
+	ignored func(path string, raw []byte)
 	strict  bool  // a name that the target doesn't have is an error
 	wrong   error // the first value that the target can't hold, which only matters if the rest is JSON
 }
@@ -265,6 +266,9 @@ func (s *scanner) object(t *shape, depth int) error {
 		begin := s.i
 		if err := s.value(field, depth+1); err != nil {
 			return err
+		}
+		if is != known && s.ignored != nil {
+			s.ignored(s.place(), s.b[begin:s.i])
 		}
 		if depth == 1 && s.visit != nil {
 			s.visit(name, s.b[begin:s.i])

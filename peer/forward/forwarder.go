@@ -27,7 +27,7 @@ type Runs interface {
 	RecordAck(ctx context.Context, l run.Lease, late *run.LateResult) error
 	LetGo(ctx context.Context, l run.Lease, after uint64) (gone bool, err error)
 	Deadline(ctx context.Context, l run.Lease) (time.Time, error)
-	ReopenCall(ctx context.Context, l run.Lease, callID string) error
+	ReopenCall(ctx context.Context, l run.Lease, callID string, why *run.CallError) error
 	Release(ctx context.Context, leases ...run.Lease) error
 }
 

@@ -34,6 +34,10 @@ func (c *Commands) evalResolve(tx storage.Tx, a resolveArgs) (run.Call, error) {
 // Resolve gives a call of a run its outcome, at the request of the peer that forwarded the run. by must own the run (Owns).
 func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
 	call, index, err := e.resolve(ctx, by, runID, callID, r, correlationID)
+	if err != nil && fault.Of(err).Details["reason"] == run.SeparateApprover {
+		// Without a scope, origins take 403 for a withdrawn grant and send the approval again and again.
+		err = fault.Of(err).With("scope", string(tenancy.CallsApprove))
+	}
 	call, err = e.o.Runs.ResolvedForPeer(ctx, by.Auth.TenantID, runID, call, err)
 	return call, index, err
 }
@@ -51,6 +55,9 @@ func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string
 		return nil, 0, err
 	}
 	call, index, err := e.o.Commands.resolve.Do(ctx, e.o.Store, id.New(id.Command), resolveArgs{Token: tokenOf(by), PeeringID: by.Peering.ID, Outcome: *outcome})
+	if err == nil {
+		err = e.o.Runs.AwaitVerdict(ctx, outcome, index)
+	}
 	if lifted != nil {
 		call = lifted.Show(&call)
 	}
@@ -75,7 +82,7 @@ func (r *relay) sendOutcomes(it *run.Forward) {
 // sendOutcome sends one outcome until the executor has answered, or the relay ends.
 func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 	o, target, tries := c.Resolved, it.Target(), 0
-	body, err := storage.Encode(map[string]run.Resolve{"resolve": {Decision: o.Decision, Reason: o.Reason, Output: o.Output, Error: o.Error}})
+	body, err := storage.Encode(map[string]run.Resolve{"resolve": {Decision: o.Decision, Reason: o.Reason, Output: o.Output, Error: o.Error, Input: o.Input}})
 	if err != nil {
 		r.log().Error("the outcome of a call can't be encoded", zap.Error(err))
 		return
@@ -109,7 +116,7 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
 		case refused && no.permanent():
 			r.log().Warn("a peer doesn't take the outcome of a call, which waits again", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
-			return r.f.o.Runs.ReopenCall(r.ctx, r.lease, c.ID)
+			return r.f.o.Runs.ReopenCall(r.ctx, r.lease, c.ID, &run.CallError{Code: string(no.code), Message: no.message})
 		default:
 			r.log().Info("the outcome of a call could not be sent to the peer yet", zap.String("tool_call_id", c.ID), zap.Error(err))
 			return err
@@ -135,7 +142,7 @@ func (r *relay) watchDecision(it *run.Forward, callID string) {
 		if !slices.ContainsFunc(now.Outcomes, func(c run.Call) bool { return c.ID == callID }) {
 			return
 		}
-		if r.needsApproval(it, callID, tries) && r.f.o.Runs.ReopenCall(r.ctx, r.lease, callID) == nil {
+		if r.needsApproval(it, callID, tries) && r.f.o.Runs.ReopenCall(r.ctx, r.lease, callID, nil) == nil {
 			r.log().Warn("a decision was refused beyond the peer, and its call waits again",
 				zap.String("organization", it.Target().Organization), zap.String("tool_call_id", callID))
 			return

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // callCard is a call that waits, with the buttons that resolve it.
@@ -21,6 +24,14 @@ type callCard struct {
 	Given            string // the input
 	// Answer is what somebody has written already, when it didn't fit.
 	Answer string
+	// Editor is the text in which an approver edits the input, or "" if that isn't possible. Edited
+	// says that it holds an edit which was refused.
+	Editor string
+	Edited bool
+	// Unedited is the digest of the editor's text before any edit.
+	Unedited string
+	// Own is set if the reader has asked for a call that somebody else has to approve.
+	Own bool
 	// Below is set if the call is one of a run that this page isn't about.
 	Below bool
 	Token string
@@ -44,10 +55,35 @@ func (q *request) callCard(c *client.OpenCall, runID string) callCard {
 			}
 		}
 	}
+	card.Own = c.SeparateApprover && c.RequestedBy != nil && c.RequestedBy.PrincipalID == card.PrincipalID
+	if c.Editable && !card.Own {
+		card.Editor = editorText(c.Input)
+		card.Unedited = editorDigest(card.Editor)
+	}
 	if q.problem != nil && q.form("call") == c.ID {
 		card.Answer = q.form("answer")
+		if input := q.form("input"); input != "" && card.Editor != "" {
+			card.Editor, card.Edited = input, true
+		}
 	}
 	return card
+}
+
+// maxEditor limits the input that the console offers for editing, in bytes.
+const maxEditor = 64 << 10
+
+// editorText returns an input indented for editing, or "" if it is too long for a form.
+func editorText(input json.RawMessage) string {
+	var b bytes.Buffer
+	if len(input) > maxEditor || json.Indent(&b, strictjson.Readable(input), "", "  ") != nil || b.Len() > maxEditor {
+		return ""
+	}
+	return b.String()
+}
+
+// editorDigest identifies a text, whichever line ends the browser sends.
+func editorDigest(text string) string {
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.ReplaceAll(text, "\r", ""))))
 }
 
 // callsView is the view of calls.html.
@@ -100,6 +136,11 @@ func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {
 	switch q.form("do") {
 	case "approve", "deny":
 		r = client.Resolve{Decision: q.form("do"), Reason: q.form("reason")}
+		if r.Decision == "approve" && q.r.PostForm.Has("input") && editorDigest(q.form("input")) != q.form("unedited") {
+			if r.Input = answerOf(q.form("input"), true); r.Input == nil || strings.TrimSpace(string(r.Input)) == "null" {
+				return nil, fault.Invalid("input", "The input has to be JSON with all arguments of the call.")
+			}
+		}
 	case "answer":
 		r.Output = answerOf(q.form("answer"), q.form("json") != "")
 		if r.Output == nil {

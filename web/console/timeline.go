@@ -236,6 +236,9 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 	case "agentos.tool.call.decided":
 		i.State = map[string]string{"approve": "approved", "deny": "denied"}[p.Decision]
 		note := i.State + " by " + p.By
+		if len(p.Input) > 0 {
+			note += " with an edited input"
+		}
 		if p.Reason != "" {
 			note += ": " + p.Reason
 		}

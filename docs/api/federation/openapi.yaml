@@ -2248,7 +2248,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `run_waiting`, `subcontracting` and `input_messages` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `run_waiting`, `subcontracting`, `edited_approvals` and `input_messages` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
@@ -2544,6 +2544,7 @@ components:
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
         multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
+        check_approvals: {description: "`true`: the run is refused if an entry of `tooling.require_approval` names no tool."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
           type: array

@@ -5273,6 +5273,9 @@ components:
             user_id: {type: string, description: "From the run's `context`, as its creator states it."}
         first: {type: boolean, description: "In lists with `run_id`: no other approval, or no other question, has had its outcome in that run or below it."}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        separate_approver: {type: boolean, description: The requester may not approve the call.}
+        editable: {type: boolean, description: "In lists: an approval may replace the input."}
+        refused: {$ref: "#/components/schemas/CallError"}
         resolved:
           type: object
           description: The outcome; not in lists.
@@ -5282,6 +5285,7 @@ components:
             at: {$ref: "../common.yaml#/components/schemas/Time"}
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string}
+            input: {description: "Of an approval: the input as the approver has edited it."}
             output: {description: "Of an answer: what was answered."}
             error: {$ref: "#/components/schemas/CallError"}
     CallError:
@@ -5315,6 +5319,7 @@ components:
           properties:
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string, maxLength: 4096, description: "With a decision: why."}
+            input: {description: "With `approve`: replaces the call's whole input. It has to fit the tool's schema; at most 128 KiB."}
             output: {description: "Any JSON, at most 256 KiB."}
             error: {$ref: "#/components/schemas/CallError"}
             session_lost: {type: boolean, description: "From a tool worker: the call was made in a new session, because the run's former one is gone."}
@@ -5331,6 +5336,7 @@ components:
         peer: {type: string, description: "The organisation that gives the outcome, if another one does."}
         parent_call_id: {type: string, description: "In events, of a call of a run below this one: the call that leads there."}
         input: {description: "In events: what the tool's server asks, or the input of a call below."}
+        separate_approver: {type: boolean, description: "In events: the requester may not approve the call."}
     Waiting:
       type: object
       description: What a run that has not ended waits for before it goes on; left out when it waits for nothing.
@@ -6016,6 +6022,7 @@ components:
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         decision: {type: string, enum: [approve, deny]}
         by: {type: string, description: The principal who decided.}
+        input: {description: "The input with which the call is made, if the approver has edited it."}
         reason: {type: string, nullable: true}
     ToolCallAnsweredPayload:
       type: object
@@ -6403,6 +6410,7 @@ components:
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "The tool keeps `Idempotency-Key`, so that a call may be made again."}
             approval: {type: string, enum: [never, always], default: never, description: Whether each call waits for an approval.}
+            separate_approver: {description: "`true`, beside `approval: always`: the requester of a call may not approve it."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: How long a call waits for its outcome at most.}
             config: {$ref: "#/components/schemas/ToolConfig"}
     ToolQueue:
@@ -6447,6 +6455,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
+        separate_approver: {type: boolean}
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
@@ -6532,7 +6541,7 @@ components:
       required: [tool, tenant_id, correlation_id]
       properties:
         tool: {$ref: "#/components/schemas/Tool"}
-        warnings: {type: array, items: {type: string}, description: "After a put: the parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "After a put: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -6594,6 +6603,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:

@@ -1,0 +1,144 @@
+package run
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+)
+
+// maxEditedInput limits the input of an approval, in bytes. One command stores it in the call, in the
+// journal and in its result, beside the model's input.
+const maxEditedInput = 128 << 10
+
+// SeparateApprover is details.reason of the error for a requester who may not approve a call.
+const SeparateApprover = "separate_approver"
+
+// prepareApproval checks what an approval says about the call's input. Afterwards r.Input is nil
+// unless it is an edit.
+func (s *Service) prepareApproval(ctx context.Context, k keys, c *storedCall, r *Resolve) error {
+	if r.Decision != Approve || string(r.Input) == "null" {
+		r.Input = nil
+	}
+	if r.Decision != Approve {
+		return nil
+	}
+	if err := approval.CheckArguments(r.Unknown, c.Input); err != nil || r.Input == nil {
+		return err
+	}
+	_, known := c.asks(r)
+	if (known == nil || known.Input == nil) && approval.SameInput(r.Input, c.Input) {
+		r.Input = nil
+		return nil
+	}
+	var line bytes.Buffer
+	if json.Compact(&line, r.Input) != nil || bytes.HasPrefix(c.Input, []byte("{")) && line.Bytes()[0] != '{' {
+		return fault.Invalid("resolve.input", "The input has to be a JSON object with all arguments of the call.")
+	}
+	if r.Input = line.Bytes(); len(r.Input) > maxEditedInput {
+		return fault.New(fault.PayloadTooLarge, "An edited input has at most %d bytes.", maxEditedInput).With("field", "resolve.input")
+	}
+	if known != nil { // a repetition or a conflict
+		return nil
+	}
+	var forwarded bool
+	err := s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) (err error) {
+		forwarded, err = k.checkEditable(v)
+		return err
+	})
+	if err != nil || forwarded || s.toolInput == nil { // only the executor has the tool's schema
+		return err
+	}
+	return s.toolInput(ctx, k.tenantID, c.ToolID, r.Input)
+}
+
+// checkEditable returns fault.UnsupportedCapability if a member of this cluster or the run's next
+// organisation would ignore an edited input.
+func (k keys) checkEditable(r storage.Reader) (forwarded bool, err error) {
+	if err := feature.EditedApprovals.Require(r); err != nil {
+		return false, err
+	}
+	st, err := readState(r, k)
+	if err != nil || !st.Remote.out() {
+		return false, err
+	}
+	f, err := readForwarding(r, k)
+	if err != nil || f.Target().EditedApprovals {
+		return true, err
+	}
+	return true, fault.New(fault.UnsupportedCapability,
+		"The organisation that has this run doesn't support edited approvals; approve the call as it is, or deny it.",
+	).With("missing", []string{"edited_approvals"})
+}
+
+// checkApprover refuses a principal who has asked for the call: the creator of its run, whom all runs
+// of a tree share, or the author of the schedule that the creator has triggered.
+func (st *state) checkApprover(r storage.Reader, principal string) error {
+	for {
+		rec, err := readRecord(r, st.keys)
+		if err != nil {
+			return err
+		}
+		if principal == rec.Auth.Principal.ID || principal == rec.Author {
+			return fault.New(fault.Forbidden, "This call has to be approved by someone other than its requester, %s.", principal).
+				With("reason", SeparateApprover)
+		}
+		if st.ParentID == "" {
+			return nil
+		}
+		if st, err = readState(r, keys{st.tenantID, st.ParentID}); err != nil {
+			return err
+		}
+	}
+}
+
+// verdictWait is how long an edited approval waits for the executor of a forwarded run. It is well
+// below the time limit of a call between peers, since the approval may have come from one.
+const verdictWait = 5 * time.Second
+
+// AwaitVerdict waits until the executor of a forwarded run has taken an edited approval, and returns
+// its refusal, if any. It returns nil if the executor is slow: the approval is stored and will be
+// sent, and a refusal then shows in the list of calls. index is that of the approval's command.
+func (s *Service) AwaitVerdict(ctx context.Context, a *Resolving, index uint64) error {
+	if a.Resolve.Input == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, verdictWait)
+	defer cancel()
+	k := keys{a.By.TenantID, a.RunID}
+	for {
+		var c *storedCall
+		var st *state
+		err := s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(r storage.Snapshot) (err error) {
+			if st, err = readState(r, k); err == nil {
+				c, err = k.readCall(r, a.CallID)
+			}
+			return err
+		})
+		switch {
+		case err != nil || !st.Remote.out() || c.Journaled || c.open() && c.Refused == nil:
+			return nil //nolint:nilerr // the approval is stored, whatever has become of the run
+		case c.open():
+			return c.Refused.refusal()
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// refusal returns the error for an edited approval that the executor has refused with e.
+func (e *CallError) refusal() error {
+	code := fault.Code(e.Code)
+	if code == fault.InvalidRequest || code == fault.PayloadTooLarge {
+		return fault.New(code, "%s", e.Message).With("field", "resolve.input")
+	}
+	return fault.New(code, "%s", e.Message)
+}

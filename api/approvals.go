@@ -1,0 +1,130 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/storage"
+)
+
+// keepUnknown adds to c.unknown the members of raw that v has no field for, if the handler has asked
+// for them. path locates raw in the body, and is "" for the body itself.
+func (c *call) keepUnknown(path string, raw []byte, v any) {
+	if !c.keepsUnknown {
+		return
+	}
+	if path != "" {
+		path += "."
+	}
+	// Invalid JSON is reported by whoever decodes it.
+	_ = strictjson.VisitIgnored(raw, v, func(name string, value []byte) {
+		if path != "" || !slices.Contains(derived, name) {
+			c.unknown = append(c.unknown, approval.Member{Path: path + name, Value: value})
+		}
+	})
+}
+
+// checkMisplacedApproval refuses a body in which an ignored member asks for approvals.
+func (c *call) checkMisplacedApproval() error {
+	for _, m := range c.unknown {
+		if path := approval.FindSetting(m); path != "" {
+			return errMisplacedApproval(fmt.Sprintf("%.200s", path))
+		}
+	}
+	return nil
+}
+
+func errMisplacedApproval(path string) error {
+	return fault.Invalid(path, "%q has no effect here, so calls would be made without an approval. Set approval on a tool "+
+		"or in config.tools.NAME of an MCP server, or list the tool in a run's tooling.require_approval.", path)
+}
+
+// checkIndentedApproval refuses a tool's approval that is indented too far, under a member that
+// takes any name.
+func checkIndentedApproval(t *agent.Tool) error {
+	type setting struct {
+		Approval string `json:"approval"`
+	}
+	var schema setting
+	var config struct {
+		Headers setting `json:"headers"`
+	}
+	switch {
+	case json.Unmarshal(t.InputSchema, &schema) == nil && schema.Approval == agent.Always:
+		return errMisplacedApproval("tool.input_schema.approval")
+	case json.Unmarshal(t.Config, &config) == nil && config.Headers.Approval == agent.Always:
+		return errMisplacedApproval("tool.config.headers.approval")
+	}
+	return nil
+}
+
+// checkScheduleApprovals checks the approval settings in a schedule's run request. The schedule's
+// service reports a request that can't be decoded.
+func (c *call) checkScheduleApprovals(v *schedule.Schedule) error {
+	c.keepUnknown("schedule.run_request", v.RunRequest, new(run.Request))
+	var req struct {
+		AgentID string      `json:"agent_id"`
+		Tooling run.Tooling `json:"tooling"`
+	}
+	_ = strictjson.Decode(v.RunRequest, &req)
+	return c.checkRequiredApprovals("schedule.run_request.", req.AgentID, req.Tooling.RequireApproval)
+}
+
+// checkRequiredApprovals refuses an entry of tooling.require_approval that names no tool. Children
+// inherit the list, so it passes if the run or one below it may go to another organisation, whose
+// tools are unknown here. prefix locates the run request in the body.
+func (c *call) checkRequiredApprovals(prefix, agentID string, toolIDs []string) error {
+	for i, toolID := range toolIDs {
+		_, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, toolID)
+		if fault.Is(err, fault.NotFound) {
+			var possible bool
+			if possible, err = c.mayHaveTool(agentID, toolID); err == nil && !possible {
+				err = fault.Invalid(fmt.Sprintf("%stooling.require_approval[%d]", prefix, i),
+					"There is no tool %.200q to require an approval for; see GET /v1/tools for those there are.", toolID)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayHaveTool reports whether an agent, or one that it can call, names the tool or isn't certain to
+// run in this cluster.
+func (c *call) mayHaveTool(agentID, toolID string) (bool, error) {
+	seen := map[string]bool{agentID: true}
+	for next := []string{agentID}; len(next) > 0; next = next[1:] {
+		if hosted, err := c.elsewhere(next[0]); err != nil || hosted != nil {
+			return true, err
+		}
+		a, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, c.auth.TenantID, next[0])
+		if fault.Is(err, fault.NotFound) {
+			return true, nil
+		}
+		if err != nil || slices.Contains(a.ToolIDs, toolID) {
+			return true, err
+		}
+		for _, own := range a.ToolIDs {
+			t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, own)
+			if fault.Is(err, fault.NotFound) {
+				continue
+			}
+			if err != nil {
+				return false, err
+			}
+			if child := tool.AgentOf(t); child != "" && !seen[child] {
+				seen[child], next = true, append(next, child)
+			}
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,149 @@
+// Package approval recognises request members that concern an approval and would be ignored.
+// Unknown members are normally harmless. These are not: a call would be made with arguments that
+// its approver has replaced, or without the approval that somebody has asked for.
+//
+// It imports internal/fault and internal/id.
+package approval
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+)
+
+var (
+	argumentsName = regexp.MustCompile(`(?i)input|args|argument|param|payload|edit|modif|overrid|patch`)
+	// settingName also matches common misspellings, but not "approved_by".
+	settingName = regexp.MustCompile(`(?i)ap+r+ov+(a|e[lr]|e$|e[_-])`)
+)
+
+// Member is a member of a request that the receiver doesn't know.
+type Member struct {
+	// Path locates the member in the request, as in a.b.c.
+	Path  string
+	Value json.RawMessage
+}
+
+func (m Member) name() string { return m.Path[strings.LastIndexByte(m.Path, '.')+1:] }
+
+// decode returns nil for invalid JSON. Numbers keep their digits.
+func decode(raw []byte) (value any) {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	if d.Decode(&value) != nil {
+		return nil
+	}
+	return value
+}
+
+// CheckArguments returns fault.InvalidRequest if an unknown member of an approval may carry
+// arguments for the call, whose input is given. Only plain values under unrelated names pass,
+// such as a comment.
+func CheckArguments(unknown []Member, input json.RawMessage) error {
+	if len(unknown) == 0 {
+		return nil
+	}
+	arguments, _ := decode(input).(map[string]any)
+	names := make(map[string]bool, len(arguments))
+	for name := range arguments {
+		names[strings.ToLower(name)] = true
+	}
+	for _, m := range unknown {
+		if m.carriesArguments(names) {
+			return fault.Invalid(m.Path, "%.200q would be ignored, so the call was not approved. "+
+				"To change its arguments, send all of them as the resolve's \"input\".", m.Path)
+		}
+	}
+	return nil
+}
+
+func (m Member) carriesArguments(names map[string]bool) bool {
+	switch value := decode(m.Value).(type) {
+	case nil:
+		return false
+	case map[string]any, []any:
+		return true
+	case string:
+		if strings.HasPrefix(strings.TrimSpace(value), "{") {
+			return true
+		}
+	}
+	name := strings.ToLower(m.name())
+	for i := range name { // amount, new_amount, newAmount
+		if names[name[i:]] && (i == 0 || name[i:] != "id" && (len(name)-i > 2 || name[i-1] == '_')) {
+			return true
+		}
+	}
+	return argumentsName.MatchString(name)
+}
+
+// FindSetting returns the path of a setting in or below m that asks for approvals, or "".
+func FindSetting(m Member) string { return findSetting(m.Path, m.name(), decode(m.Value)) }
+
+func findSetting(path, name string, value any) string {
+	if settingName.MatchString(name) && asks(value) {
+		return path
+	}
+	switch value := value.(type) {
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			if found := findSetting(key, key, value[key]); found != "" {
+				return path + "." + found
+			}
+		}
+	case []any:
+		for _, item := range value {
+			if found := findSetting("[]", "", item); found != "" {
+				return path + found
+			}
+		}
+	}
+	return ""
+}
+
+// asks reports whether the value of a setting may ask for approvals.
+func asks(value any) bool {
+	switch value := value.(type) {
+	case nil:
+		return false
+	case bool:
+		return value
+	case string:
+		return id.Valid(value) && value != "never" && value != "none"
+	case []any:
+		return slices.ContainsFunc(value, asks)
+	case map[string]any:
+		return len(value) > 0
+	}
+	return true
+}
+
+// SameInput reports whether two inputs are the same JSON value, however they are formatted.
+func SameInput(a, b json.RawMessage) bool {
+	return bytes.Equal(a, b) || len(a) > 0 && len(b) > 0 && equal(decode(a), decode(b))
+}
+
+func equal(a, b any) bool {
+	switch a := a.(type) {
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, equal)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, equal)
+	case json.Number:
+		b, ok := b.(json.Number)
+		x, errX := a.Float64()
+		y, errY := b.Float64()
+		// Beyond 2^53, different integers have the same float.
+		return ok && (a == b || errX == nil && errY == nil && x == y && math.Abs(x) < 1<<53)
+	}
+	return a == b
+}

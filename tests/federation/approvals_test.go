@@ -1,0 +1,100 @@
+package federation_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// addRefund gives a tenant's agent tool.refund, which needs approvals and hands its input to an agent
+// that repeats it.
+func addRefund(t *testing.T, tn *harness.Tenant, separate bool) {
+	t.Helper()
+	tn.Want(t, 201, "PUT", "/v1/agents/agt_bank", harness.JSON(`{"agent":{}}`))
+	tn.Want(t, 201, "PUT", "/v1/tools/tool.refund", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":"agt_bank"},
+		"approval":"always","separate_approver":%t,"input_schema":{"properties":{"amount":{"type":"integer"}}}}}`, separate))
+	tn.Want(t, 200, "PUT", "/v1/agents/"+tn.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.refund"]}}`))
+}
+
+const refund500 = `/call tool.refund {"amount":500}`
+
+// approvalPath waits for a run's approval, and returns where it is given.
+func approvalPath(t *testing.T, tn *harness.Tenant, runID string) string {
+	t.Helper()
+	list := awaitListed(t, tn, runID, "approval")
+	return resolvePath(list.Str("calls.0.run_id"), list.Str("calls.0.tool_call_id"))
+}
+
+// editedAtOrigin checks that an edit crosses two borders, and that the executor's schema refuses one.
+func editedAtOrigin(t *testing.T, c *chain) {
+	addRefund(t, c.last, false)
+	for _, runID := range c.bothShapes(t, refund500, consent) {
+		path := approvalPath(t, c.first, runID)
+		c.first.Want(t, 400, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","arguments":{"amount":50}}}`))
+		misfit := c.first.Do(t, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":"few"}}}`))
+		if misfit.Status != 400 && misfit.Status != 200 { // 200 if the executor was slow
+			t.Fatalf("a misfit: %d %s", misfit.Status, misfit.Body)
+		}
+		list := awaitListed(t, c.first, runID, "approval")
+		if misfit.Status == 400 && !strings.Contains(list.Str("calls.0.refused.message"), "schema") || list.At("calls.0.editable") != true {
+			t.Errorf("after a misfit: %s", list.Body)
+		}
+		c.first.Want(t, 200, "POST", approvalPath(t, c.first, runID), harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":73}}}`))
+		events := completes(t, c.first, runID, ":73}")
+		if text := events[len(events)-1].Str("output.text"); strings.Contains(text, "500") {
+			t.Errorf("the original input was used: %s", text)
+		}
+	}
+	typo := c.middle.Ask(t, c.last.Agent, refund500, `"tooling":{"require_approval":["tool.refnud"]}`)
+	if a := await(t, c.middle.Client, typo, final); !strings.Contains(a.Str("run.error.message"), "tool.refnud") {
+		t.Errorf("an approval for a tool that the executor doesn't have: %s", a.Body)
+	}
+}
+
+// separateApproverAtOrigin checks that the requester is known two borders away.
+func separateApproverAtOrigin(t *testing.T, c *chain) {
+	addRefund(t, c.last, true)
+	colleague := c.first.Issue(t, "usr_second", []string{"tenant_user"}, nil)
+	for _, runID := range c.bothShapes(t, refund500, consent) {
+		path := approvalPath(t, c.first, runID)
+		c.first.Want(t, 403, "POST", path, harness.JSON(`{"resolve":{"decision":"approve"}}`))
+		colleague.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve"}}`))
+		completes(t, c.first, runID, "500")
+	}
+}
+
+// editNotSentToReleased checks that a peer which would ignore an edit doesn't get the approval.
+func editNotSentToReleased(t *testing.T, c *chain) {
+	c.middle.Want(t, 200, "PUT", "/v1/agents/"+c.middle.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.echo"]}}`))
+	runID := c.first.Ask(t, c.middle.Agent, `/call tool.echo {"amount":500}`, `"tooling":{"require_approval":["tool.echo"]}`)
+	path := approvalPath(t, c.first, runID)
+	a := c.first.Do(t, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":50}}}`))
+	if a.Code() != "unsupported_capability" {
+		t.Errorf("an edit: %d %s", a.Status, a.Body)
+	}
+	// The command line asks first, since the released node itself would ignore the edit.
+	callID := awaitListed(t, c.middle, runID, "approval").Str("calls.0.tool_call_id")
+	if text := runCLI(t, c.middle, "calls", "approve", runID, callID, "--input", `{"amount":50}`); !strings.Contains(text, "can't be edited") {
+		t.Errorf("an edit at a released node: %s", text)
+	}
+	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":500}}}`))
+	completes(t, c.first, runID, "500")
+}
+
+// separateApproverAtReleased checks that the executor refuses a requester whom a released origin lets
+// approve, and that such an origin follows a journal with an edit.
+func separateApproverAtReleased(t *testing.T, c *chain) {
+	addRefund(t, c.middle, true)
+	runID := c.first.Ask(t, c.middle.Agent, refund500)
+	path := approvalPath(t, c.first, runID)
+	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve"}}`))
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+		return c.first.Do(t, "GET", "/v1/calls?needs=approval", nil).At("calls.0") != nil
+	}) {
+		t.Fatal("the call doesn't wait again")
+	}
+	c.middle.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":73}}}`))
+	completes(t, c.first, runID, ":73}")
+}
