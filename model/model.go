@@ -16,6 +16,8 @@ type Message struct {
 	Name       string     `json:"name,omitempty"`
 	ToolCalls  []ToolCall `json:"tool_calls,omitempty"`
 	ToolCallID string     `json:"tool_call_id,omitempty"` // for a tool message: the call that it answers
+	// Refused is set on an answer whose Content says why the model declines to answer.
+	Refused bool `json:"-"`
 	// Reasoning is what the model thought before it answered, as far as its vendor shows it. Other vendors' models don't get it.
 	Reasoning string `json:"reasoning_content,omitempty"`
 	// Vendor is set on an assistant message whose vendor wants something back with the next call.
@@ -75,6 +77,9 @@ type ChatRequest struct {
 	Requirements Requirements `json:"requirements"`
 	// ParallelToolCalls says whether one answer may have several tool calls; nil leaves it to the model.
 	ParallelToolCalls *bool `json:"parallel_tool_calls,omitempty"`
+	// FinalFormat is a ResponseFormat for the answer that follows the tool calls. The messages ask for it
+	// too, so a backend ignores it unless its models can still call tools while it is enforced.
+	FinalFormat json.RawMessage `json:"-"`
 	// Generation settings; nil means the model's default.
 	Temperature     *float64 `json:"temperature,omitempty"`
 	TopP            *float64 `json:"top_p,omitempty"`

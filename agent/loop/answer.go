@@ -15,6 +15,11 @@ import (
 // maxMisfits is how many answers of a run may not fit its output schema before it fails.
 const maxMisfits = 3
 
+// maxRefusal limits how much of a model's refusal a run's error quotes, in bytes.
+const maxRefusal = 2 << 10
+
+const noJSON = "It isn't JSON, and nothing but JSON is allowed."
+
 // foldOutputText takes a text of the model as the run's answer. If it doesn't fit the run's schema, the model is told why, and answers again.
 func (s *State) foldOutputText(body *payload.ModelCompleted) {
 	text := string(body.Output.Message.Content)
@@ -30,6 +35,20 @@ func (s *State) foldOutputText(body *payload.ModelCompleted) {
 		}
 		return
 	}
+	s.correct(why)
+}
+
+// reopenAnswer takes back an answer after which the journal goes on with another model call: a worker of
+// an earlier release has found no JSON in it.
+func (s *State) reopenAnswer() {
+	if s.answer != nil {
+		s.answer = nil
+		s.correct(noJSON)
+	}
+}
+
+// correct tells the model why its answer can't be used, or fails the run.
+func (s *State) correct(why string) {
 	if s.misfits = append(s.misfits, why); len(s.misfits) == maxMisfits {
 		different := slices.Compact(s.misfits) // the last answer may have been about the correction, and not say what went wrong
 		failure := payload.ErrorOf(fault.New(fault.Internal, "The model's answer doesn't fit the run's output_schema, also after it was told so: %s", strings.Join(different, " Then: ")).With("reason", "output_schema"))
@@ -41,9 +60,9 @@ func (s *State) foldOutputText(body *payload.ModelCompleted) {
 
 // valueOf returns the JSON value of an answer on one line, or why it can't be used.
 func (p *Plan) valueOf(text string) (value json.RawMessage, why string) {
-	raw := json.RawMessage(unfenced(text))
-	if !json.Valid(raw) {
-		return nil, "It isn't JSON, and nothing but JSON is allowed."
+	raw := extractJSON(text)
+	if raw == nil {
+		return nil, noJSON
 	}
 	value, shallow := tool.Line(raw)
 	switch {
@@ -62,26 +81,24 @@ func (p *Plan) valueOf(text string) (value json.RawMessage, why string) {
 	return value, ""
 }
 
-// unfenced returns what is inside of a code fence, in which many models put JSON, or else the text itself.
-func unfenced(text string) string {
-	text = strings.TrimSpace(text)
-	inner, fenced := strings.CutPrefix(text, "```")
-	if inner, closed := strings.CutSuffix(inner, "```"); fenced && closed {
-		return strings.TrimSpace(strings.TrimPrefix(inner, "json"))
-	}
-	return text
-}
-
-// askForSchema tells the model what its answer has to be. Vendors refuse response formats beside tools, or then keep the model from calling
-// any; so with tools, the schema is among the instructions.
+// askForSchema tells the model what its answer has to be. Many vendors refuse a response format beside
+// tools, or then keep the model from calling any. So with tools, the schema is among the instructions
+// and only enforced where that is safe, and a correction is requested without them.
 func (s *State) askForSchema(r *model.ChatRequest) {
 	schema := s.plan.OutputSchema
+	if len(schema) == 0 {
+		return
+	}
+	format := slices.Concat([]byte(`{"type":"json_schema","json_schema":{"name":"answer","schema":`), schema, []byte(`}}`))
 	switch {
-	case len(schema) == 0:
+	case s.formatRefused:
+	case len(r.Tools) == 0:
+		r.ResponseFormat = format
 		return
-	case len(r.Tools) == 0 && !s.formatRefused:
-		r.ResponseFormat = slices.Concat([]byte(`{"type":"json_schema","json_schema":{"name":"answer","schema":`), schema, []byte(`}}`))
-		return
+	case s.repairs():
+		r.Tools, r.ResponseFormat = nil, format
+	default:
+		r.FinalFormat = format
 	}
 	wanted := "Your final answer has to be one JSON value and nothing else: no other text, and no code fence. It has to fit this JSON Schema:\n" + string(schema)
 	if r.Messages[0].Role == "system" {
@@ -89,6 +106,22 @@ func (s *State) askForSchema(r *model.ChatRequest) {
 		return
 	}
 	r.Messages = slices.Insert(r.Messages, 0, model.Message{Role: "system", Content: wanted})
+}
+
+// repairs reports whether the next model call corrects an answer under an enforced schema, without tools.
+func (s *State) repairs() bool {
+	return len(s.misfits) > 0 && !s.formatRefused && s.messages[len(s.messages)-1].Role == "user"
+}
+
+// refusedAnswer returns the error of a run with a schema whose model has declined to answer, or nil.
+// A correction would only press it to invent a value.
+func (s *State) refusedAnswer(r *model.ChatResult) error {
+	refused := r.Message.Refused || r.FinishReason == "content_filter"
+	if !refused || len(s.plan.OutputSchema) == 0 || len(r.Message.ToolCalls) > 0 || s.context.summarizing {
+		return nil
+	}
+	reason, _ := tool.CutText(r.Message.Content, maxRefusal)
+	return fault.Invalid("input", "The model refused to answer: %s", reason).With("reason", "model_refusal")
 }
 
 // refusesFormat reports whether a backend has refused a call because it can't keep to a response format.

@@ -229,6 +229,7 @@ func (s *State) fold(e *Entry) {
 			s.toolStep = step
 		} else {
 			s.step, s.failures, s.faults, s.lost = step, 0, 0, 0
+			s.reopenAnswer()
 		}
 	case *payload.StepCompleted:
 		s.foldStepEnd(e.StepID)

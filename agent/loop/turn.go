@@ -2,6 +2,7 @@ package loop
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -74,7 +75,7 @@ func (s *State) modelStep(now time.Time, ref string) []Entry {
 	return append(entries, Entry{
 		Type: event.ModelRequested, ID: s.plan.Source.ID(id.Event), StepID: step.id, SpanID: step.span, At: now,
 		Body: &payload.ModelRequested{ModelRef: ref, Operation: chat, InputSummary: payload.InputSummary{
-			Messages: len(s.messages), HasTools: s.plan.MayInvoke && len(s.plan.Tools) > 0 && s.context.purpose == "",
+			Messages: len(s.messages), HasTools: s.plan.MayInvoke && len(s.plan.Tools) > 0 && s.context.purpose == "" && !s.repairs(),
 		}, Purpose: s.context.purpose, Correction: s.correction()},
 	})
 }
@@ -108,7 +109,7 @@ func (s *State) modelReturned(in Outcome) {
 	}
 	s.reservation = quota.Reservation{}
 	if in.Err == nil {
-		in.Err = emptyAnswer(in.Result)
+		in.Err = cmp.Or(emptyAnswer(in.Result), s.refusedAnswer(in.Result))
 	}
 	completed := s.entry(in.Now, event.ModelCompleted, body)
 	if in.Err == nil {

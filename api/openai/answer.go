@@ -129,6 +129,9 @@ func (c *Chat) Whole(r *model.ChatResult, a api.OpenAIAnswer) []byte {
 	for _, call := range r.Message.ToolCalls {
 		m.ToolCalls = append(m.ToolCalls, toolCall{ID: call.ID, Type: "function", Function: function{call.Name, written(call.Arguments)}, more: moreOfCalls[call.ID]})
 	}
+	if r.Message.Refused {
+		m.Refusal = &r.Message.Content
+	}
 	if len(m.ToolCalls) > 0 && r.Message.Content == "" {
 		m.Content = nil
 	}
@@ -174,6 +177,7 @@ type chunkHead struct {
 type delta struct {
 	Role      string     `json:"role,omitempty"`
 	Content   *string    `json:"content,omitempty"`
+	Refusal   string     `json:"refusal,omitempty"`
 	Reasoning string     `json:"reasoning_content,omitempty"`
 	ToolCalls []toolCall `json:"tool_calls,omitempty"`
 
@@ -258,6 +262,9 @@ func (c *Chat) Last(r *model.ChatResult, a api.OpenAIAnswer) []byte {
 	end := []pieceChoice{{FinishReason: &reason}}
 	x := newExtras(r.PolicyOutcome, r.Route, r.LatencyMS, a)
 	b := c.calls(r)
+	if r.Message.Refused {
+		b = append(b, c.piece(delta{Refusal: r.Message.Content})...)
+	}
 	if c.includeUsage {
 		b = append(append(b, c.frame(end, nil, extras{})...), c.frame([]pieceChoice{}, newUsage(r.Usage), x)...)
 	} else {

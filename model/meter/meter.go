@@ -122,7 +122,7 @@ func (c *counter) request(req *model.ChatRequest) int64 {
 		t := &req.Tools[i]
 		n += framePerMessage + c.text(t.Name) + c.text(t.Description) + c.text(string(t.InputSchema))
 	}
-	return n + c.text(string(req.ResponseFormat))
+	return n + c.text(string(req.ResponseFormat)) + c.text(string(req.FinalFormat))
 }
 
 // CountTexts implements model.Meter.

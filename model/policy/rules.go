@@ -224,6 +224,7 @@ func (p *pass) settings(req, out *model.ChatRequest) {
 			out.Stop[i] = got
 		}
 	}
+	out.FinalFormat = p.json(req.FinalFormat, func() string { return "response_format" })
 	out.ResponseFormat = p.json(req.ResponseFormat, func() string { return "response_format" })
 }
 

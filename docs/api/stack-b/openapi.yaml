@@ -1015,7 +1015,7 @@ components:
       properties:
         role: {type: string, enum: [assistant]}
         content: {type: string, nullable: true, description: "Null when there is nothing but tool calls."}
-        refusal: {type: string, nullable: true, description: "Always null."}
+        refusal: {type: string, nullable: true, description: "Why the model declines to answer, if its vendor says so; `content` has the same text."}
         reasoning_content: {type: string, description: "What the model thought before it answered, if its vendor shows that."}
         tool_calls:
           type: array
@@ -1113,6 +1113,7 @@ components:
         role: {type: string, enum: [assistant]}
         content: {type: string}
         reasoning_content: {type: string, description: "To be appended."}
+        refusal: {type: string, description: "At the end, the whole text once more if the model declines to answer."}
         tool_calls:
           type: array
           items:

@@ -111,7 +111,7 @@ func encode(name string, req *model.ChatRequest, limit int64, f quirks.Form, nam
 	}
 	most := cmp.Or(req.MaxOutputTokens, &limit) // the service wants a bound in every request
 	body := &request{Model: name, Stream: true, MaxTokens: *f.Bound(most), StopSequences: quirks.Stops(req.Stop)}
-	if closed, ok := f.Answer(req.ResponseFormat, &system); ok {
+	if closed, ok := f.AnswerOf(name, req, &system); ok {
 		body.OutputConfig = &outputConfig{Format: &outputFormat{"json_schema", closed}}
 	}
 	for _, p := range plan.System(req.Messages, system) {

@@ -135,7 +135,7 @@ func encode(name string, req *model.ChatRequest, limit *int64, f quirks.Form, na
 	plan := cachePlan(name, req, f)
 	system, list := plan.Arrange(req.Messages, dialect)
 	body := &request{}
-	if closed, ok := f.Answer(req.ResponseFormat, &system); ok {
+	if closed, ok := f.AnswerOf(name, req, &system); ok {
 		body.OutputConfig = &outputConfig{}
 		format := &body.OutputConfig.TextFormat
 		format.Type, format.Structure.JSONSchema.Name, format.Structure.JSONSchema.Schema = "json_schema", "answer", string(closed)

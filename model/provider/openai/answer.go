@@ -150,6 +150,7 @@ type builder struct {
 	more     pieces      // of the message
 	callMore []pieces    // of each call
 	places   map[int]int // from the server's index of a call to the index in calls
+	refused  bool
 	finish   string
 	native   string
 	usage    *usage
@@ -163,6 +164,7 @@ func (b *builder) add(m *message, whole bool) []model.ToolCallDelta {
 	b.thoughts.WriteString(m.thoughts())
 	b.parts = append(b.parts, m.Content.parts...)
 	b.more.add(m.more)
+	b.refused = b.refused || m.Refusal.text != ""
 	var pieces []model.ToolCallDelta
 	for i := range m.ToolCalls {
 		c := &m.ToolCalls[i]
@@ -230,7 +232,7 @@ func (b *builder) partial() *model.ChatResponse {
 
 func (b *builder) whole() *model.ChatResponse {
 	return &model.ChatResponse{
-		Message:      model.Message{Role: "assistant", Content: b.text.String(), ToolCalls: b.calls, Reasoning: b.thoughts.String(), Vendor: b.state()},
+		Message:      model.Message{Role: "assistant", Content: b.text.String(), ToolCalls: b.calls, Reasoning: b.thoughts.String(), Vendor: b.state(), Refused: b.refused},
 		FinishReason: b.finish, Usage: b.d.count(b.usage),
 	}
 }

@@ -17,6 +17,7 @@ const maxTries = 8
 // Chat implements model.Provider. If the service refuses a parameter by name, the call is repeated in the form that it wants, which
 // may be through the Responses API.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
+	req = p.dialect.Load().withFinalFormat(name, req)
 	f := p.forms.Of(ctx, name, req)
 	api, forced := p.apiOf(name, req, f)
 	if api == ResponsesAPI {

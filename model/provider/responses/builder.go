@@ -186,7 +186,7 @@ func (b *builder) completeAll(output []outputItem) (err error) {
 
 // response returns the answer so far.
 func (b *builder) response() *model.ChatResponse {
-	m := model.Message{Role: "assistant", Vendor: state(b.items)}
+	m := model.Message{Role: "assistant", Vendor: state(b.items), Refused: b.refused}
 	var text, reasoning strings.Builder
 	if b.calls > 0 {
 		m.ToolCalls = make([]model.ToolCall, b.calls)
