@@ -83,6 +83,7 @@ func hashParameters(seed maphash.Seed, req *model.ChatRequest) uint64 {
 		maphash.WriteComparable(&h, stop)
 	}
 	h.Write(req.ResponseFormat)
+	h.Write(req.FinalFormat)
 	for i := range req.Tools {
 		if t := &req.Tools[i]; t.Strict { // whether it can be enforced depends on the schema
 			h.WriteString(t.Name)

@@ -41,6 +41,7 @@ func TestCache_AppliesOnlyToTheRefusedRequest(t *testing.T) {
 		"tool choice":   func(r *model.ChatRequest) { r.ToolChoice = "required" },
 		"parallel":      func(r *model.ChatRequest) { r.ParallelToolCalls = new(false) },
 		"strict schema": func(r *model.ChatRequest) { r.Tools[0].InputSchema = json.RawMessage(`{"a":2}`) },
+		"final format":  func(r *model.ChatRequest) { r.FinalFormat = json.RawMessage(`{}`) },
 		"format":        func(r *model.ChatRequest) { r.ResponseFormat = json.RawMessage(`{"b":2}`) },
 	} {
 		other := request()

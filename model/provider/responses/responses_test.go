@@ -158,6 +158,19 @@ func TestFailuresInStreams(t *testing.T) {
 	}
 }
 
+// A refusal that looked like an answer would be taken for one that misses its schema.
+func TestRefusal(t *testing.T) {
+	for body, sink := range map[string]func(model.Delta) error{
+		`{"status":"completed","output":[{"type":"message","content":[{"type":"refusal","refusal":"no"}]}]}`: nil,
+		stream(`refusal.delta "delta":"no"`, completed):                                                      func(model.Delta) error { return nil },
+	} {
+		resp, err := (&script{status: 200, body: body}).provider(t).Chat(t.Context(), "echo-1", modeltest.Say("x"), sink)
+		if err != nil || !resp.Message.Refused || resp.Message.Content != "no" {
+			t.Errorf("%s: %+v, %v", body, resp, err)
+		}
+	}
+}
+
 // A caller has to learn that an answer was cut off, also from a server that calls it completed.
 func TestCompletedAtTheLimit(t *testing.T) {
 	s := &script{status: 200, body: `{"status":"completed","output":[` + messageAB + `],"usage":{"input_tokens":1,"output_tokens":2}}`}
