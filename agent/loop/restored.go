@@ -2,8 +2,11 @@ package loop
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -21,4 +24,20 @@ func listRestored(c *payload.ToolCall, restored []model.Restored, room int) int 
 	}
 	c.Arguments, c.Unfit = json.RawMessage("{}"), tooLong
 	return 0
+}
+
+// cutRestored is tool.CutText for a text with restored values, and also returns those that remain. It
+// doesn't cut inside a value: policy wouldn't recognise the first part, and a model would get it.
+func cutRestored(text string, restored []model.Restored, limit int) (string, []model.Restored) {
+	head, cut := tool.CutText(text, limit)
+	if !cut || !strings.HasPrefix(text, head) {
+		return head, restored
+	}
+	for _, r := range restored {
+		from := max(len(head)-len(r.Value)+1, 0)
+		if at := strings.Index(text[from:], r.Value); at >= 0 && from+at < len(head) {
+			head = head[:from+at]
+		}
+	}
+	return head, slices.DeleteFunc(slices.Clone(restored), func(r model.Restored) bool { return !strings.Contains(head, r.Value) })
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 )
@@ -79,10 +78,11 @@ func (s *State) summaryBytes() int {
 	return maxSummary
 }
 
-// summaryOf returns the summary in an answer. If it has none, the previous one stays.
-func (s *State) summaryOf(r *model.ChatResult) payload.Text {
-	text, _ := tool.CutText(strings.TrimSpace(r.Message.Content), s.summaryBytes())
-	return payload.Text(text)
+// summaryOf returns the summary in an answer, and the values that were restored in it. If it has
+// none, the previous one stays.
+func (s *State) summaryOf(r *model.ChatResult) (payload.Text, []model.Restored) {
+	text, restored := cutRestored(strings.TrimSpace(r.Message.Content), r.Message.Restored, s.summaryBytes())
+	return payload.Text(text), payload.Fit(restored, MaxOutput/2)
 }
 
 // foldSummary folds the end of a model call, and reports whether that was the end of a summary. A
@@ -98,7 +98,7 @@ func (s *State) foldSummary(body *payload.ModelCompleted) bool {
 	}
 	s.openModelCall, c.summarized = nil, true
 	if body.Summary != "" {
-		c.Summary = string(body.Summary)
+		c.Summary, c.SummaryRestored = string(body.Summary), body.SummaryRestored
 	}
 	c.Summarized = max(c.Summarized, c.covers) // what was refused would be refused again
 	return true

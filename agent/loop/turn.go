@@ -116,7 +116,7 @@ func (s *State) modelReturned(in Outcome) {
 		body.Context = s.recordCut(in.Result)
 	}
 	if in.Err == nil && s.context.summarizing {
-		body.Summary = s.summaryOf(in.Result)
+		body.Summary, body.SummaryRestored = s.summaryOf(in.Result)
 	} else if in.Err == nil {
 		s.modelBack = s.failures > s.faults
 		cut := in.Result.FinishReason == "length"

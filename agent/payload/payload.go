@@ -105,6 +105,8 @@ type ModelCompleted struct {
 	Context *Context `json:"context,omitempty"`
 	// Summary replaces Output for a call with PurposeSummary.
 	Summary Text `json:"summary,omitempty"`
+	// SummaryRestored lists the values that policy has restored in Summary.
+	SummaryRestored []model.Restored `json:"summary_restored,omitempty"`
 }
 
 // Usage is what a model call has used.

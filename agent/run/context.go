@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sort"
@@ -72,7 +71,9 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 	} else {
 		own.replaceRefused()
 	}
-	h.Summary = cmp.Or(own.summary, h.Summary)
+	if own.summary != "" {
+		h.Summary, h.SummaryRestored = own.summary, own.summaryRestored
+	}
 	h.ReplaceSuspects(h.Messages)
 	summary := h.SummaryMessages()
 	all := slices.Concat(summary, h.Messages, own.messages)

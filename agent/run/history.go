@@ -71,6 +71,7 @@ type historyLoader struct {
 	whole           bool
 	context         *payload.Context // of the latest model call that was answered; nil until it is found
 	summary         string           // the latest
+	summaryRestored []model.Restored
 }
 
 // load returns the messages of the latest runs. It ends before a run that policy, which is that of
@@ -97,7 +98,7 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 			t.dropFiles()
 		}
 		if l.summary == "" {
-			l.summary = t.summary
+			l.summary, l.summaryRestored = t.summary, t.summaryRestored
 		}
 		turns, previous = append(turns, t), one.Previous
 		l.dialogue, l.steps = l.dialogue-t.dialogue, l.steps-t.steps
@@ -168,7 +169,7 @@ func (l *historyLoader) findContext(one *state) error {
 
 // join returns the history with these runs, of which the first is the newest.
 func (l *historyLoader) join(turns []*transcript) (h History) {
-	h.Dropped, h.Summary = l.of.Earlier-int64(len(turns)), l.summary
+	h.Dropped, h.Summary, h.SummaryRestored = l.of.Earlier-int64(len(turns)), l.summary, l.summaryRestored
 	for _, t := range slices.Backward(turns) {
 		start := len(h.Messages)
 		h.starts, h.Messages = append(h.starts, start), append(h.Messages, t.messages...)

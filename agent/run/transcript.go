@@ -43,6 +43,7 @@ type transcript struct {
 	failure         *payload.Error // of the run
 	modelFailed     bool           // a backend got the latest call, and failed
 	summary         string         // the latest
+	summaryRestored []model.Restored
 
 	calls    []payload.ToolCall // of the latest answer, until all have their outcomes
 	outcomes map[string]string  // by the calls' ids
@@ -133,7 +134,7 @@ func (t *transcript) fold(v *event.View) error {
 			t.add(body.Output.ForModel())
 			t.calls = body.Output.ToolCalls
 		} else if body.Summary != "" && !t.forwarded {
-			t.summary = string(body.Summary)
+			t.summary, t.summaryRestored = string(body.Summary), body.SummaryRestored
 		}
 	case *payload.ToolCallRequested:
 		t.begun[body.CallID] = true

@@ -18,6 +18,8 @@ type Window struct {
 	// Summary covers the messages before the index Summarized.
 	Summary    string
 	Summarized int
+	// SummaryRestored lists the values that policy has restored in Summary.
+	SummaryRestored []model.Restored
 	// Suspects is the index before which files and unanswered messages are replaced by notes.
 	Suspects int
 	// Journaled is set if model calls may record their context in the journal.
@@ -125,7 +127,10 @@ func (w *Window) SummaryMessages() []model.Message {
 		return nil
 	}
 	return []model.Message{
-		{Role: "user", Content: "[Summary of earlier messages and tool calls, which may be shortened or left out below]\n" + w.Summary},
+		{
+			Role: "user", Restored: w.SummaryRestored,
+			Content: "[Summary of earlier messages and tool calls, which may be shortened or left out below]\n" + w.Summary,
+		},
 		{Role: "assistant", Content: "Understood."},
 	}
 }

@@ -6127,6 +6127,7 @@ components:
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         retry_in_ms: {type: integer, format: int64, minimum: 0, description: The model is asked again after so long.}
         summary: {type: string, description: "The answer of a call with the purpose `summary`, which has no `output`."}
+        summary_restored: {$ref: "#/components/schemas/RestoredValues"}
         context: {type: object, additionalProperties: true, description: Where the history was trimmed for this call. Its members are the node's own; read the run's context instead.}
         lost: {type: boolean, description: "Its worker was lost, so nobody knows what the model said."}
     RunForwardedPayload:
