@@ -28,6 +28,8 @@ type call struct {
 	ctx    context.Context // ends when nobody waits for the result
 	cancel context.CancelCauseFunc
 	began  time.Time
+	// runEnded is set once a node has said so. w.mu guards it.
+	runEnded bool
 }
 
 // run makes the call and delivers its result.

@@ -9,4 +9,6 @@
 // A call is given to one worker. If the answer that had it is lost, the same worker gets it again, and only then. A call whose worker falls
 // silent for 30 s goes to another worker if its tool is idempotent. Of any other call the model is told that the outcome is unknown, so
 // that nothing happens twice.
+//
+// A worker with Options.Sessions gets all calls of a run once it has got one, and learns when the run has ended.
 package worker

@@ -51,7 +51,9 @@ func (w *worker) nameSessions(f *client.Fetch) {
 	f.Sessions = append([]string{}, runIDs...)
 	w.mu.Lock()
 	for _, c := range w.held { // their sessions may not be open yet
-		f.Sessions = append(f.Sessions, c.RunID)
+		if !c.runEnded {
+			f.Sessions = append(f.Sessions, c.RunID)
+		}
 	}
 	w.mu.Unlock()
 	slices.Sort(f.Sessions)
@@ -72,5 +74,10 @@ func (w *worker) nameSessions(f *client.Fetch) {
 func (w *worker) endSessions(runIDs []string) {
 	for _, runID := range runIDs {
 		w.o.Sessions.End(runID)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.held { // a fetch that named them again would never wait
+		c.runEnded = c.runEnded || slices.Contains(runIDs, c.RunID)
 	}
 }

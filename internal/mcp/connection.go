@@ -126,13 +126,16 @@ func (c *connection) cancellation(raw json.RawMessage) json.RawMessage {
 // Read implements sdk.Connection.
 func (c *connection) Read(ctx context.Context) (jsonrpc.Message, error) {
 	msg, err := c.Connection.Read(ctx)
-	if resp, ok := msg.(*jsonrpc.Response); ok {
-		resp.ID = shift(resp.ID, -c.offset)
-		if x, ok := c.pending.LoadAndDelete(resp.ID); ok && resp.Error == nil {
-			x.(*exchange).result.Store(&resp.Result)
-		}
+	resp, ok := msg.(*jsonrpc.Response)
+	if !ok {
+		return msg, err
 	}
-	return msg, err
+	shifted := *resp // the transport still reads the original
+	shifted.ID = shift(resp.ID, -c.offset)
+	if x, ok := c.pending.LoadAndDelete(shifted.ID); ok && resp.Error == nil {
+		x.(*exchange).result.Store(&resp.Result)
+	}
+	return &shifted, err
 }
 
 func shift(id jsonrpc.ID, by int64) jsonrpc.ID {

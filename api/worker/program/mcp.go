@@ -218,8 +218,10 @@ func (s *Server) connect(ctx context.Context, list bool) (*mcp.Session, error) {
 			_ = session.Close()
 		}
 	}
-	if err != nil {
-		return nil, errors.New(said.say(err.Error()))
+	if coded, ok := errors.AsType[*fault.Error](err); ok && o.Command == nil {
+		return nil, coded
+	} else if err != nil {
+		return nil, fault.New(fault.Unavailable, "%s", said.say(err.Error()))
 	}
 	if session.State() != (mcp.State{}) {
 		s.stateful.Store(true)
@@ -236,8 +238,14 @@ func (s *Server) connect(ctx context.Context, list bool) (*mcp.Session, error) {
 	return session, nil
 }
 
-// open returns a session that no run has used. While the server is down, it waits.
+// open returns a session that no run has used. While the server is down, it waits, but
+// leaves time to report the reason before the call's deadline.
 func (s *Server) open(ctx context.Context) (*mcp.Session, error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*9/10)
+		defer cancel()
+	}
 	var failure error
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		select {
@@ -254,8 +262,8 @@ func (s *Server) open(ctx context.Context) (*mcp.Session, error) {
 		if s.report(err) && s.spare == nil {
 			s.toolsChanged(nil)
 		}
-		if err == nil {
-			return session, nil
+		if err == nil || !fault.CodeOf(err).Retryable() {
+			return session, err
 		}
 		failure = err
 		select {
@@ -317,10 +325,14 @@ func (s *Server) Call(ctx context.Context, c client.FetchedCall) (worker.Result,
 	}
 	e := fault.Of(err)
 	switch {
-	case errors.Is(err, mcp.ErrUnsent):
-		return out, &client.CallError{Code: string(fault.Unavailable), Message: "The call was not made: " + err.Error()}
 	case ctx.Err() != nil:
 		return out, err
+	case errors.Is(err, mcp.ErrUnsent):
+		code := e.Code
+		if code == fault.Timeout { // that code would say that the outcome is unknown
+			code = fault.Unavailable
+		}
+		return out, &client.CallError{Code: string(code), Message: "The call was not made: " + e.Message}
 	case e.Code == fault.Unavailable || e.Code == fault.Timeout:
 		return out, &client.CallError{Code: "outcome_unknown", Message: e.Message}
 	case e.Code == fault.RateLimited:

@@ -2,10 +2,12 @@ package program_test
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -114,5 +116,30 @@ func TestServer_Call_serverGainsSessions(t *testing.T) {
 	count("run_a") // it is refused for lack of a session
 	if got := count("run_a") + count("run_b") + count("run_a"); got != "112" {
 		t.Errorf("with sessions, the runs count %q", got)
+	}
+}
+
+// If the server refuses a run's session, the model learns why, and that the call had no effect.
+func TestServer_Call_refusedCredentials(t *testing.T) {
+	var revoked atomic.Bool
+	server := mcpserver.StartStateful(t, mcpserver.StatefulOptions{})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if revoked.Load() {
+			w.WriteHeader(http.StatusForbidden)
+		} else {
+			server.ServeHTTP(w, r)
+		}
+	}))
+	defer front.Close()
+	s, err := program.Start(t.Context(), program.Options{URL: front.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	revoked.Store(true)
+	_, err = s.Call(t.Context(), client.FetchedCall{RunID: "run_a", Name: "count", Input: json.RawMessage(`{}`)})
+	e, ok := errors.AsType[*client.CallError](err)
+	if !ok || e.Code != "invalid_request" || !strings.HasPrefix(e.Message, "The call was not made") || !strings.Contains(e.Message, "status 403") {
+		t.Errorf("got %v", err)
 	}
 }
