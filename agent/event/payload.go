@@ -56,7 +56,7 @@ var required = func() map[Type][]member {
 	all := make(map[Type][]member)
 	for of, t := range payloads {
 		for _, field := range reflect.VisibleFields(t) {
-			if name, omitted, _ := strings.Cut(field.Tag.Get("json"), ","); omitted == "" {
+			if name, omitted, _ := strings.Cut(field.Tag.Get("json"), ","); omitted == "" && !field.Anonymous {
 				all[of] = append(all[of], member{name, beginning(field.Type), field.Tag.Get("payload") == "optional"})
 			}
 		}
