@@ -22,6 +22,7 @@ import (
 // crash or at the limit, gets a new one and is told.
 func TestServer_Call_processPerRun(t *testing.T) {
 	t.Setenv(growing, "1")
+	t.Setenv("GORACE", "atexit_sleep_ms=0") // otherwise each process takes a second to end
 	s, err := program.Start(t.Context(), program.Options{Command: []string{os.Args[0]}, MaxSessions: 2})
 	if err != nil {
 		t.Fatal(err)
