@@ -1,6 +1,9 @@
 package anthropic
 
-import "github.com/nexixai/agentos/model"
+import (
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/turns"
+)
 
 // usage has the counts of an answer so far. Fields that an event leaves out keep their value.
 type usage struct {
@@ -46,3 +49,10 @@ func (a *answer) count(u usage) {
 
 // maxTokens is more than any model can have in one call.
 const maxTokens = 1 << 40
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (u *usage) UnmarshalJSON(raw []byte) error {
+	type plain usage
+	turns.DecodeUsage(raw, (*plain)(u))
+	return nil
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 // embedder embeds texts by one family of models. Converse has no embeddings, and each family has a format of its own.
@@ -53,16 +54,17 @@ func (p *Provider) embedTitan(ctx context.Context, path string, req *model.Embed
 			Dimensions int    `json:"dimensions,omitempty"`
 		}{text, req.Dimensions}
 		var answer struct {
-			Embedding []float32 `json:"embedding"`
-			Tokens    int64     `json:"inputTextTokenCount"`
+			Embedding []float32   `json:"embedding"`
+			Tokens    turns.Count `json:"inputTextTokenCount"`
 		}
 		if err := p.client.JSON(ctx, transport.Request{Path: path, Body: body}, &answer); err != nil {
 			return nil, err
 		}
 		resp.Vectors = append(resp.Vectors, answer.Embedding)
-		resp.Usage.InputTokens += min(max(answer.Tokens, 0), maxTokens)
+		resp.Usage.InputTokens += int64(answer.Tokens)
 	}
 	resp.Usage.TotalTokens = resp.Usage.InputTokens
+	resp.Usage = turns.Plausible(resp.Usage, false)
 	return resp, nil
 }
 

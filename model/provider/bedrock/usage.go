@@ -1,6 +1,9 @@
 package bedrock
 
-import "github.com/nexixai/agentos/model"
+import (
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/turns"
+)
 
 // maxTokens is more than any model can have in one call.
 const maxTokens = 1 << 40
@@ -32,4 +35,11 @@ func (u *usage) model() *model.Usage {
 	m.InputTokens = count(u.Input) + m.CachedInputTokens + m.CacheWriteTokens
 	m.TotalTokens = m.InputTokens + m.OutputTokens
 	return m
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (u *usage) UnmarshalJSON(raw []byte) error {
+	type plain usage
+	turns.DecodeUsage(raw, (*plain)(u))
+	return nil
 }

@@ -106,7 +106,7 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 	if err := p.client.JSON(ctx, transport.Request{Path: "/embeddings", Body: body}, &answer); err != nil {
 		return nil, err
 	}
-	resp := &model.EmbedResponse{Vectors: make([][]float32, len(req.Texts)), Usage: p.dialect.Load().count(answer.Usage)}
+	resp := &model.EmbedResponse{Vectors: make([][]float32, len(req.Texts)), Usage: answer.Usage.ofEmbedding()}
 	for _, d := range answer.Data {
 		if d.Index < 0 || d.Index >= len(resp.Vectors) || resp.Vectors[d.Index] != nil || len(d.Embedding) == 0 {
 			return nil, p.client.Odd("an embedding without its text")

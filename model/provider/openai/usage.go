@@ -1,6 +1,9 @@
 package openai
 
-import "github.com/nexixai/agentos/model"
+import (
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/turns"
+)
 
 // usage has the counts of all services under the names that they use.
 type usage struct {
@@ -41,4 +44,20 @@ func (d *dialect) count(u *usage) *model.Usage {
 	m.CacheWriteTokens = min(max(u.Prompt.Written, 0), m.InputTokens-m.CachedInputTokens)
 	m.TotalTokens = m.InputTokens + m.OutputTokens
 	return m
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (u *usage) UnmarshalJSON(raw []byte) error {
+	type plain usage
+	turns.DecodeUsage(raw, (*plain)(u))
+	return nil
+}
+
+// ofEmbedding returns the usage of an embedding call, for which some servers report only the total.
+func (u *usage) ofEmbedding() *model.Usage {
+	if u == nil {
+		return nil
+	}
+	input := max(u.PromptTokens, u.TotalTokens)
+	return turns.Plausible(&model.Usage{InputTokens: input, TotalTokens: input}, false)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 // response is a response object: the body of a call, or the content of a stream's last event.
@@ -184,25 +185,22 @@ func (b *builder) failure(event, nested json.RawMessage) error {
 // then counts the tokens itself.
 func usageOf(raw json.RawMessage) *model.Usage {
 	var u struct {
-		Input        float64 `json:"input_tokens"`
-		Output       float64 `json:"output_tokens"`
+		Input        int64 `json:"input_tokens"`
+		Output       int64 `json:"output_tokens"`
 		InputDetails struct {
-			Cached  float64 `json:"cached_tokens"`
-			Written float64 `json:"cache_write_tokens"`
+			Cached  int64 `json:"cached_tokens"`
+			Written int64 `json:"cache_write_tokens"`
 		} `json:"input_tokens_details"`
 		OutputDetails struct {
-			Reasoning float64 `json:"reasoning_tokens"`
+			Reasoning int64 `json:"reasoning_tokens"`
 		} `json:"output_tokens_details"`
 	}
-	const most = 1 << 32
-	if json.Unmarshal(raw, &u) != nil || u.Input <= 0 || u.Output < 0 || max(u.Input, u.Output) > most {
-		return nil
-	}
-	within := func(n, total float64) float64 { return min(max(n, 0), total) }
+	turns.DecodeUsage(raw, &u)
+	within := func(n, total int64) int64 { return min(max(n, 0), total) }
 	cached := within(u.InputDetails.Cached, u.Input)
-	return &model.Usage{
-		InputTokens: int64(u.Input), OutputTokens: int64(u.Output), TotalTokens: int64(u.Input) + int64(u.Output),
-		CachedInputTokens: int64(cached), CacheWriteTokens: int64(within(u.InputDetails.Written, u.Input-cached)),
-		ReasoningTokens: int64(within(u.OutputDetails.Reasoning, u.Output)),
-	}
+	return turns.Plausible(&model.Usage{
+		InputTokens: u.Input, OutputTokens: u.Output, TotalTokens: u.Input + u.Output,
+		CachedInputTokens: cached, CacheWriteTokens: within(u.InputDetails.Written, u.Input-cached),
+		ReasoningTokens: within(u.OutputDetails.Reasoning, u.Output),
+	}, false)
 }
