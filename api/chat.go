@@ -169,7 +169,7 @@ func (c *call) model(r storage.Read) (*model.Info, error) {
 		return nil, err
 	}
 	for i := range infos {
-		if infos[i].ID == c.param("model_id") {
+		if infos[i].HasID(c.param("model_id")) {
 			return &infos[i], nil
 		}
 	}

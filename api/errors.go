@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
 )
 
 var statuses = map[fault.Code]int{
@@ -17,6 +18,7 @@ var statuses = map[fault.Code]int{
 	fault.MethodNotAllowed: 405, fault.Conflict: 409, fault.UnsupportedCapability: 409, fault.PayloadTooLarge: 413,
 	fault.UnsupportedMediaType: 415, fault.RateLimited: 429, fault.QuotaExceeded: 429, fault.Internal: 500,
 	fault.Unavailable: 503, fault.Timeout: 504, fault.LoopDetected: 508, fault.StepLimit: 422,
+	fault.ContextLengthExceeded: 400,
 }
 
 // Status returns the HTTP status of an error code.
@@ -74,8 +76,23 @@ func errorValue(err error, dialect bool) (errorBody, *fault.Error) {
 		if b.Param == nil {
 			b.Param = b.Details["field"]
 		}
+		if model.Overflows(err) {
+			b = overflowValue(b)
+		}
 	}
 	return b, f
+}
+
+// overflowValue rewrites the refusal of an input that is too long so that OpenAI's clients recognise
+// it, by its code or by its words, and compact their history instead of retrying.
+func overflowValue(b errorBody) errorBody {
+	b.Message = "The prompt is too long (context length exceeded). " + b.Message
+	b.Details = maps.Clone(b.Details)
+	b.Details["reason"] = fault.ContextLengthExceeded
+	if b.Code == fault.QuotaExceeded { // other refusals keep their released code, invalid_request
+		b.Code, b.Type = fault.ContextLengthExceeded, openAIType(fault.ContextLengthExceeded)
+	}
+	return b
 }
 
 // openAIType returns the error type that OpenAI's clients know.

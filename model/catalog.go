@@ -142,7 +142,7 @@ func (l *listing) has(ref string) bool {
 	for _, b := range l.backends {
 		for i := range b.Models {
 			m := &b.Models[i]
-			if isTier && !m.Placeholder && slices.Contains(m.Tiers, tier) || m.Model == ref || m.ID == ref {
+			if isTier && !m.Placeholder && slices.Contains(m.Tiers, tier) || m.Named(ref) || m.HasID(ref) {
 				return true
 			}
 		}

@@ -151,6 +151,9 @@ func (g *Gateway) embedAt(ctx, callCtx context.Context, caller Caller, m Info, r
 	if err == nil && (resp == nil || len(resp.Vectors) != len(req.Texts)) {
 		err = fault.New(fault.Unavailable, "The backend %q did not give one vector for each text.", m.Backend).With("service", m.Backend)
 	}
+	if err == nil {
+		err = checkDimensions(m, req, resp)
+	}
 	if !e.inProcess {
 		g.o.Routes.End(m.Backend, m.Model, Report{Err: err, Left: ctx.Err() != nil, Latency: g.now().Sub(began), TenantID: caller.Tenant.ID})
 	}
@@ -158,4 +161,16 @@ func (g *Gateway) embedAt(ctx, callCtx context.Context, caller Caller, m Info, r
 		return nil, worked, err
 	}
 	return resp, worked, nil
+}
+
+// checkDimensions returns an error if a backend has ignored the length that a request asks for.
+// Cutting the vectors would be wrong for the models that weren't trained for it.
+func checkDimensions(m Info, req *EmbedRequest, resp *EmbedResponse) error {
+	for _, v := range resp.Vectors {
+		if req.Dimensions > 0 && len(v) != req.Dimensions {
+			return fault.Invalid("dimensions", "The model %q gives vectors of %d dimensions, not %d; leave out dimensions.",
+				m.ID, len(v), req.Dimensions)
+		}
+	}
+	return nil
 }

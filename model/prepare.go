@@ -140,9 +140,13 @@ func overRequest(tenantID string, limit, input int64, asked *int64) error {
 	if used < limit {
 		return nil
 	}
-	return fault.New(fault.QuotaExceeded, "One request may have %d tokens, input and answer together, and this one asks for %d; send less, or have max_tokens_per_request raised.", limit, max(used, input+1)).
+	err := fault.New(fault.QuotaExceeded, "One request may have %d tokens, input and answer together, and this one asks for %d; send less, or have max_tokens_per_request raised.", limit, max(used, input+1)).
 		With("tenant_id", tenantID).With("limit", limit).With("used", used).With("reserved", int64(0)).
 		With("window", nil).With("resets_at", nil).With("quota", "max_tokens_per_request")
+	if input >= limit {
+		return err.Because(errOverflow)
+	}
+	return err
 }
 
 func validate(req *ChatRequest) error {

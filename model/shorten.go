@@ -186,5 +186,5 @@ func (b *candidate) exceeds() error {
 		return nil
 	}
 	return WithScope(fault.New(fault.InvalidRequest, "The input has about %d tokens and the model %q takes %d, so it is about %d too long; send less, or name a model with a larger context.",
-		b.input, b.ID, b.ContextWindowTokens, b.input-b.ContextWindowTokens).With("field", "messages"), ScopeRequest)
+		b.input, b.ID, b.ContextWindowTokens, b.input-b.ContextWindowTokens).With("field", "messages").Because(errOverflow), ScopeRequest)
 }

@@ -20,7 +20,7 @@ func (l *listing) serveTiers() {
 		for _, tier := range Tiers() {
 			if named, set := l.tiers[tier]; set {
 				for j := range b.Models {
-					b.Models[j].serve(tier, slices.Contains(named, b.Models[j].ID))
+					b.Models[j].serve(tier, slices.ContainsFunc(named, b.Models[j].HasID))
 				}
 			} else if connected[b.Name] {
 				firstServes(b.Models, tier, OpChat)

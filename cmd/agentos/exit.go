@@ -351,7 +351,7 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 		return exitConflict, ""
 	case fault.Conflict, fault.LoopDetected:
 		return exitConflict, ""
-	case fault.RateLimited, fault.QuotaExceeded, fault.StepLimit:
+	case fault.RateLimited, fault.QuotaExceeded, fault.ContextLengthExceeded, fault.StepLimit:
 		return exitLimit, "agentos tenants quotas TENANT shows the limits, and changes them with --file"
 	case fault.Unavailable, fault.Timeout:
 		if e.Details["service"] == "quorum" {

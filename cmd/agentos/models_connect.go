@@ -90,7 +90,11 @@ AGENTOS_KEY_FILE, or from the deployment. Kinds: ` + strings.Join(backend.Kinds(
 					return &codedError{code: exitUsage, err: fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", args[0]), hint: cmd.CommandPath() + " " + args[0] + " --url http://127.0.0.1:8000/v1"}
 				}
 				if f := fault.Of(err); err != nil && f.Details["service"] == args[0] {
-					return &codedError{code: exitUnreachable, err: err, hint: "start the model server, or correct --url"}
+					hint := "start the model server, or correct --url"
+					if f.Details["reason"] == "not_ready" {
+						hint = "the server is running: wait, and repeat this command"
+					}
+					return &codedError{code: exitUnreachable, err: err, hint: hint}
 				}
 				if err == nil {
 					err = a.print(c, func(t *table) { backendRows(t, got) })

@@ -120,6 +120,7 @@ components:
     BadRequest:
       description: >-
         `invalid_request`: a field is missing, of the wrong type or out of range; `details.field` names it.
+        `context_length_exceeded`: on paths in OpenAI's format, the input exceeds the tenant's `max_tokens_per_request`.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
@@ -434,6 +435,7 @@ components:
         - timeout
         - loop_detected
         - step_limit
+        - context_length_exceeded
     Error:
       type: object
       required: [code, message, retryable, details]

@@ -36,6 +36,10 @@ const (
 	StepLimit             Code = "step_limit"
 )
 
+// ContextLengthExceeded is OpenAI's code for an input that is too long. Package api writes it in place of
+// QuotaExceeded on routes in OpenAI's format. No error inside a node has it, so it isn't Known.
+const ContextLengthExceeded Code = "context_length_exceeded"
+
 // Retryable reports whether the same request may succeed later without being changed. Whether it may be sent again also depends on
 // the error; see Error.Retryable.
 func (c Code) Retryable() bool {

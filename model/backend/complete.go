@@ -17,7 +17,7 @@ type Known func(kind, model string) (model.Info, bool)
 func (r *Record) complete(listed []model.Info, known Known) []model.Info {
 	list := slices.Clone(listed)
 	add := func(name string, capabilities []string) {
-		if !slices.ContainsFunc(list, func(m model.Info) bool { return m.Model == name }) {
+		if !slices.ContainsFunc(list, func(m model.Info) bool { return m.Named(name) }) {
 			list = append(list, model.Info{ID: r.Name + "/" + name, Backend: r.Name, Model: name, Capabilities: capabilities})
 		}
 	}
@@ -38,6 +38,7 @@ func (r *Record) complete(listed []model.Info, known Known) []model.Info {
 				elsewhere[m.Model] = k.Capabilities != nil && len(k.Capabilities) == 0 && r.Models[m.Model].Capabilities == nil
 			}
 		}
+		r.Models[strings.TrimSuffix(m.Model, ":latest")].apply(m)
 		r.Models[m.Model].apply(m)
 		if len(m.Capabilities) == 0 {
 			m.Capabilities = []string{model.OpChat}

@@ -206,6 +206,9 @@ func explain(rec *Record, err error) error {
 		return fault.Invalid("backend.key", "%s takes no call without a key%s; send it as key, or name a file with key_file. Nothing was stored.", rec.URL, reason).Because(err)
 	case refused && (r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden || r.Status == http.StatusBadRequest):
 		return fault.Invalid("backend.key", "%s doesn't take the key%s. Nothing was stored.", rec.URL, reason).Because(err)
+	case refused && (r.Status == http.StatusServiceUnavailable || r.Status == http.StatusTooManyRequests):
+		return fault.New(fault.Unavailable, "%s answers, but isn't ready%s. Wait until it is; loading a model can take minutes. Nothing was stored.",
+			rec.URL, reason).With("service", rec.Name).With("reason", "not_ready").Because(err)
 	case noSuchPath(err):
 		return fault.Invalid("backend.url", "%s answers, but lists no models there%s. %s Nothing was stored.", rec.URL, reason, pathOf(rec.Kind)).Because(err)
 	case errors.Is(err, context.DeadlineExceeded):

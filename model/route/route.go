@@ -94,7 +94,8 @@ func (r *Router) Decide(q model.RouteQuery) (model.Decision, error) {
 	case len(entitled) > 0:
 		return d, unmet(q, d, entitled)
 	case len(unfit) > 0 && !strings.HasPrefix(q.ModelRef, TierPrefix):
-		return d, fault.Invalid("model", "The model %q can't do %q; see GET /v1/models for what each can do.", q.ModelRef, q.Operation)
+		return d, fault.Invalid("model", "The model %q can't do %q; see GET /v1/models for what each can do. "+
+			"If that is wrong, the operator corrects its capabilities in the backend's model_settings.", q.ModelRef, q.Operation)
 	case len(unfit) > 0:
 		return d, fault.New(fault.NotFound, "No model of %q can do %q; name a model that can, or have one added to the tier.", q.ModelRef, q.Operation).With("param", "model")
 	}
@@ -179,11 +180,14 @@ func (r *Router) named(q model.RouteQuery) []model.Info {
 // at returns the model called name at b. A backend that hasn't reported its models is assumed to serve it; it will reject unknown
 // models itself.
 func (r *Router) at(b model.Backend, name string) []model.Info {
-	for _, m := range b.Models {
-		if m.Model == name {
-			m.Tiers = r.tiersOf(m)
-			return []model.Info{m}
-		}
+	i := slices.IndexFunc(b.Models, func(m model.Info) bool { return m.Model == name })
+	if i < 0 {
+		i = slices.IndexFunc(b.Models, func(m model.Info) bool { return m.Named(name) })
+	}
+	if i >= 0 {
+		m := b.Models[i]
+		m.Tiers = r.tiersOf(m)
+		return []model.Info{m}
 	}
 	if b.Known || name == "" {
 		return nil
@@ -245,7 +249,7 @@ func (r *Router) tiersOf(m model.Info) []string {
 		}
 	}
 	for tier, models := range r.tiers {
-		if slices.Contains(models, m.ID) {
+		if slices.ContainsFunc(models, m.HasID) {
 			tiers = append(tiers, tier)
 		}
 	}

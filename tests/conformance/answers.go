@@ -179,7 +179,7 @@ func codes() map[string]int {
 	return map[string]int{
 		"invalid_request": 400, "unauthorized": 401, "forbidden": 403, "policy_blocked": 403, "not_found": 404, "method_not_allowed": 405, "conflict": 409,
 		"unsupported_capability": 409, "payload_too_large": 413, "unsupported_media_type": 415, "rate_limited": 429, "quota_exceeded": 429,
-		"internal_error": 500, "dependency_unavailable": 503, "timeout": 504, "loop_detected": 508,
+		"internal_error": 500, "dependency_unavailable": 503, "timeout": 504, "loop_detected": 508, "context_length_exceeded": 400,
 	}
 }
 

@@ -22,6 +22,9 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 		return nil, err
 	}
 	resp, err := p.send(ctx, body, req)
+	for err != nil && p.grow(body, err) {
+		resp, err = p.send(ctx, body, req)
+	}
 	if err != nil {
 		return nil, p.shrink(body, err)
 	}
@@ -56,12 +59,12 @@ func (p *Provider) send(ctx context.Context, body *request, req *model.ChatReque
 
 // piece is one line of an answer.
 type piece struct {
-	Message    message `json:"message"`
-	Done       bool    `json:"done"`
-	DoneReason string  `json:"done_reason"`
-	Input      int64   `json:"prompt_eval_count"`
-	Output     int64   `json:"eval_count"`
-	Error      string  `json:"error"`
+	Message    message     `json:"message"`
+	Done       bool        `json:"done"`
+	DoneReason string      `json:"done_reason"`
+	Input      turns.Count `json:"prompt_eval_count"`
+	Output     turns.Count `json:"eval_count"`
+	Error      string      `json:"error"`
 }
 
 // answer assembles a streamed answer.
@@ -123,16 +126,14 @@ func (a *answer) response() *model.ChatResponse {
 	if a.last.Done {
 		stop = cmp.Or(stop, "stop") // older servers don't say why
 	}
-	resp := a.Response(dialect, stop, nil)
+	// Older servers leave out the input if they have the prompt in their cache; the gateway then counts.
+	input, output := int64(a.last.Input), int64(a.last.Output)
+	resp := a.Response(dialect, stop, &model.Usage{InputTokens: input, OutputTokens: output, TotalTokens: input + output})
 	m := &resp.Message
 	if m.Reasoning != "" && len(m.ToolCalls) > 0 { // after a plain answer nobody needs it any more
 		if own, err := json.Marshal(thoughts{m.Reasoning}); err == nil {
 			m.Vendor = turns.State(dialect, []turns.Block{{Own: own}, {Text: len(m.Content)}})
 		}
-	}
-	if a.last.Input > 0 { // older servers leave it out if they have the prompt in their cache
-		resp.Usage = &model.Usage{InputTokens: a.last.Input, OutputTokens: max(a.last.Output, 0)}
-		resp.Usage.TotalTokens = resp.Usage.InputTokens + resp.Usage.OutputTokens
 	}
 	return resp
 }
@@ -159,8 +160,13 @@ func failure(f transport.Failure, message string) transport.Failure {
 	if message != "" {
 		f.Reason = message
 	}
-	if strings.Contains(message, "exceeds the context") || strings.Contains(message, "exceeds maximum context") {
+	if exceedsContext(message) {
 		f.Kind = transport.TooLong
 	}
 	return f
+}
+
+func exceedsContext(message string) bool {
+	return strings.Contains(message, "exceeds the context") || strings.Contains(message, "exceeds maximum context") ||
+		strings.Contains(message, "exceeds the available context")
 }

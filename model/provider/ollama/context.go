@@ -1,6 +1,7 @@
 package ollama
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,15 @@ const (
 
 // staying is how long the server keeps a model in memory after its last use, unless it is told otherwise.
 const staying = 5 * time.Minute
+
+// contextSizes are the contexts of a model, in tokens; 0 means unknown.
+type contextSizes struct {
+	own   int64 // its parameter num_ctx, which applies if a request names no context
+	limit int64 // the longest that it can have
+}
+
+// unasked returns the context that the model has at least if a request names none.
+func (c contextSizes) unasked() int64 { return cmp.Or(c.own, leastContext) }
 
 // window is the context with which a model has been loaded.
 type window struct {
@@ -58,19 +68,27 @@ func (p *Provider) fit(body *request) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	limit := p.limits[body.Model]
+	sizes := p.contexts[body.Model]
+	limit := sizes.limit
 	if least := int64(size / manyBytes); limit > 0 && least > limit {
 		return p.client.Error(transport.Failure{
 			Kind: transport.TooLong, Reason: fmt.Sprintf("it has at least %d tokens, and the model's context %d", least, limit), Field: "messages",
 		})
 	}
-	need := int64(leastContext)
+	need := sizes.unasked()
 	for need < int64(size/fewBytes)+min(output, mostOutput) {
 		need *= 2
 	}
 	if limit > 0 {
 		need = min(need, limit)
 	}
+	p.useWindow(body, need)
+	return nil
+}
+
+// useWindow sets the context of a request to need, or to the larger one that the model is loaded with.
+// It never lowers the model's own setting. The caller holds p.mu.
+func (p *Provider) useWindow(body *request, need int64) {
 	now := time.Now()
 	w := p.windows[body.Model]
 	if need >= w.size || now.After(w.until) {
@@ -80,10 +98,29 @@ func (p *Provider) fit(body *request) error {
 		w = window{need, now.Add(staying)}
 		p.windows[body.Model] = w
 	}
-	if w.size > leastContext {
+	if w.size > p.contexts[body.Model].unasked() {
 		body.Options.NumCtx = w.size
 	}
-	return nil
+}
+
+// grow doubles the context of a request that the server has refused as too long, up to the model's
+// limit, and reports whether it did. The estimate of fit is too low for digits and some scripts.
+func (p *Provider) grow(body *request, err error) bool {
+	refusal, refused := errors.AsType[*transport.Refusal](err)
+	if !refused || !exceedsContext(messageOf(refusal)) {
+		return false
+	}
+	size, err := body.size()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	sizes := p.contexts[body.Model]
+	tried := max(body.Options.NumCtx, sizes.unasked())
+	limit := cmp.Or(sizes.limit, int64(size)+leastContext) // a token has at least one byte
+	if err != nil || tried >= limit {
+		return false
+	}
+	p.useWindow(body, min(2*tried, limit))
+	return true
 }
 
 // shrink handles a failure that may be due to the context that was asked for: if the server lacks the memory for it, the request is too

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 const (
@@ -36,10 +38,10 @@ type Provider struct {
 	client *transport.Client
 	forms  quirks.Memory
 
-	mu      sync.Mutex
-	shown   map[string]description // by name and digest
-	limits  map[string]int64       // the longest contexts of the models
-	windows map[string]window      // the contexts of the models that are loaded
+	mu       sync.Mutex
+	shown    map[string]description  // by name and digest
+	contexts map[string]contextSizes // by model
+	windows  map[string]window       // the contexts of the models that are loaded
 }
 
 var _ model.Provider = (*Provider)(nil)
@@ -61,7 +63,7 @@ func New(o Options) (*Provider, error) {
 		return nil, fmt.Errorf("ollama: %w", err)
 	}
 	p := &Provider{o: o, client: client, shown: map[string]description{}, windows: map[string]window{}}
-	p.learnLimits(o.Models)
+	p.learnContexts(o.Models, nil)
 	return p, nil
 }
 
@@ -99,6 +101,7 @@ func (p *Provider) Models(ctx context.Context) ([]model.Info, error) {
 		return nil, err
 	}
 	list := make([]model.Info, len(tags))
+	described := make([]description, len(tags))
 	var wg sync.WaitGroup
 	places := make(chan struct{}, atOnce)
 	for i, t := range tags {
@@ -109,6 +112,7 @@ func (p *Provider) Models(ctx context.Context) ([]model.Info, error) {
 			places <- struct{}{}
 			defer func() { <-places }()
 			d := p.describe(ctx, t)
+			described[i] = d
 			list[i] = model.Info{Model: t.Model, OwnedBy: "ollama", Capabilities: d.capabilities(t.Model), ContextWindowTokens: d.context(), UnsupportedInputs: d.unsupported()}
 			if !t.ModifiedAt.IsZero() {
 				list[i].Created = t.ModifiedAt.Unix()
@@ -116,26 +120,54 @@ func (p *Provider) Models(ctx context.Context) ([]model.Info, error) {
 		})
 	}
 	wg.Wait()
+	byName := make(map[string]description, len(list))
+	for i := range list {
+		byName[list[i].Model] = described[i]
+	}
 	list = slices.DeleteFunc(list, func(m model.Info) bool { return len(m.Capabilities) == 0 })
+	// The first model serves the tiers, and agents need tools.
+	slices.SortStableFunc(list, func(a, b model.Info) int { return byName[a.Model].rank() - byName[b.Model].rank() })
 	list = transport.Overlay(p.o.Name, list, p.o.Models)
-	p.learnLimits(list)
+	p.learnContexts(list, byName)
 	return list, nil
 }
 
-func (p *Provider) learnLimits(list []model.Info) {
-	limits := make(map[string]int64, len(list))
+func (p *Provider) learnContexts(list []model.Info, described map[string]description) {
+	contexts := make(map[string]contextSizes, len(list))
 	for i := range list {
-		limits[list[i].Model] = list[i].ContextWindowTokens
+		name := list[i].Model
+		contexts[name] = contextSizes{own: described[name].ownContext(), limit: list[i].ContextWindowTokens}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.limits = limits
+	p.contexts = contexts
 }
 
 // description is what the server says about a model.
 type description struct {
 	Capabilities []string       `json:"capabilities"`
 	ModelInfo    map[string]any `json:"model_info"`
+	Parameters   string         `json:"parameters"` // a name and a value on each line
+}
+
+// rank is 0 for a model that can use tools, and 1 for others.
+func (d description) rank() int {
+	if slices.Contains(d.Capabilities, "tools") {
+		return 0
+	}
+	return 1
+}
+
+// ownContext returns the model's parameter num_ctx, or 0 if it has none.
+func (d description) ownContext() int64 {
+	for line := range strings.Lines(d.Parameters) {
+		if fields := strings.Fields(line); len(fields) == 2 && fields[0] == "num_ctx" {
+			if n, err := strconv.ParseFloat(fields[1], 64); err == nil && n >= 1 && n < 1<<40 { // large ones have an exponent
+				return int64(n)
+			}
+		}
+	}
+	return 0
 }
 
 // describe returns the description of a model, empty if the server doesn't give it.
@@ -199,7 +231,7 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 	}{Model: name, Input: req.Texts, Dimensions: req.Dimensions}
 	var answer struct {
 		Embeddings [][]float32 `json:"embeddings"`
-		Input      int64       `json:"prompt_eval_count"`
+		Input      turns.Count `json:"prompt_eval_count"`
 	}
 	if err := p.client.JSON(ctx, transport.Request{Path: "/api/embed", Body: body}, &answer); err != nil {
 		return nil, err
@@ -207,9 +239,6 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 	if len(answer.Embeddings) != len(req.Texts) || slices.ContainsFunc(answer.Embeddings, func(v []float32) bool { return len(v) == 0 }) {
 		return nil, p.client.Odd("another number of embeddings than texts")
 	}
-	resp := &model.EmbedResponse{Vectors: answer.Embeddings}
-	if answer.Input > 0 {
-		resp.Usage = &model.Usage{InputTokens: answer.Input, TotalTokens: answer.Input}
-	}
-	return resp, nil
+	usage := &model.Usage{InputTokens: int64(answer.Input), TotalTokens: int64(answer.Input)}
+	return &model.EmbedResponse{Vectors: answer.Embeddings, Usage: turns.Plausible(usage, false)}, nil
 }

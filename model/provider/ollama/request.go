@@ -2,6 +2,7 @@ package ollama
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/schema"
@@ -74,15 +75,15 @@ func encode(name string, req *model.ChatRequest, names *turns.Names) *request {
 		Temperature: req.Temperature, TopP: req.TopP, NumPredict: req.MaxOutputTokens, Stop: req.Stop, Seed: req.Seed,
 	}}
 	if want, isJSON := schema.Answer(req.ResponseFormat); isJSON {
-		if body.Format = want; want == nil {
+		if body.Format = schema.ForLlamaCpp(want); want == nil {
 			body.Format = json.RawMessage(`"json"`)
 		}
 	}
 	if body.offer(req, names); req.ToolChoice == "required" || len(body.Tools) == 1 && body.Tools[0].Function.Name == names.Sent(req.ToolChoice) {
 		system = append(system, "Don't answer in text now: call a tool.") // there is no other way to ask for it
 	}
-	for _, text := range system {
-		body.Messages = append(body.Messages, message{Role: "system", Content: text})
+	if len(system) > 0 { // the templates of some models allow only one
+		body.Messages = append(body.Messages, message{Role: "system", Content: strings.Join(system, "\n\n")})
 	}
 	for _, t := range list {
 		if t.Assistant {

@@ -36,6 +36,12 @@ type dialect struct {
 	alternates bool
 	// openSchemas means that the schemas of tools must not have additionalProperties: false.
 	openSchemas bool
+	// grammar means that it turns schemas into grammars with the code of llama.cpp.
+	grammar bool
+	// noNamedChoice means that tool_choice can't name a tool.
+	noNamedChoice bool
+	// oneSystem means that the templates of its models may allow only one system message, at the beginning.
+	oneSystem bool
 	// documents is the type of the part in which it takes PDFs; "" if it takes none.
 	documents string
 	// formats lists the values of response_format's type that it has, if not both.
@@ -88,6 +94,7 @@ func dialects() []dialect {
 		{
 			name: "mistral", hosts: []string{"api.mistral.ai"}, owner: "mistralai", seed: "random_seed", without: []string{"stream_options", "name"},
 			callID: nineLetters, thoughts: thinkingParts, returns: []string{thinkingParts}, alternates: true, documents: documentParts,
+			noNamedChoice: true,
 		},
 		{
 			name: "deepseek", hosts: []string{"api.deepseek.com"}, owner: "deepseek", thoughts: reasoningContent, thoughtsAlways: true,
@@ -100,11 +107,20 @@ func dialects() []dialect {
 		{name: "groq", hosts: []string{"api.groq.com"}, thoughts: reasoning, returns: []string{}},
 		{name: "openrouter", hosts: []string{"openrouter.ai"}, thoughts: reasoning, returns: []string{reasoning, reasoningDetails}, documents: fileParts},
 		{name: "together", hosts: []string{"api.together.xyz", "api.together.ai"}, thoughts: reasoning, returns: []string{reasoning}},
-		{name: "vllm", owner: "vllm", thoughts: reasoning, returns: []string{reasoning}},
-		{name: "llamacpp", owner: "llamacpp", thoughts: reasoningContent, returns: []string{reasoningContent}},
-		{name: "lmstudio", owner: "organization_owner", thoughts: reasoningContent, returns: []string{reasoningContent}, formats: []string{"json_schema"}, emptyIsTooLong: true},
-		{name: "tgi", returns: []string{}},
-		{name: "ollama", owner: "library", thoughts: reasoning, returns: []string{reasoning}},
+		{name: "vllm", owner: "vllm", thoughts: reasoning, returns: []string{reasoning}, oneSystem: true},
+		{
+			name: "llamacpp", owner: llamaCppOwner, thoughts: reasoningContent, returns: []string{reasoningContent},
+			formats: []string{"json_schema"}, grammar: true, noNamedChoice: true, oneSystem: true,
+		},
+		{
+			name: "lmstudio", owner: "organization_owner", thoughts: reasoningContent, returns: []string{reasoningContent},
+			formats: []string{"json_schema"}, grammar: true, noNamedChoice: true, oneSystem: true, emptyIsTooLong: true,
+		},
+		{name: "tgi", returns: []string{}, oneSystem: true},
+		{
+			name: "ollama", owner: "library", thoughts: reasoning, returns: []string{reasoning},
+			grammar: true, noNamedChoice: true, oneSystem: true,
+		},
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,12 +151,15 @@ var causes = []cause{
 
 	{code: "content_filter", kind: transport.Filtered},
 	{code: "content_policy_violation", kind: transport.Filtered},
+	{status: http.StatusInternalServerError, code: "invalid_request_error", kind: transport.Invalid},
+	{status: http.StatusInternalServerError, code: "BadRequestError", kind: transport.Invalid},
 	{dialect: "openrouter", status: http.StatusForbidden, kind: transport.Filtered},
 	{dialect: "xai", status: http.StatusForbidden, code: "The content was refused by the safety check", kind: transport.Filtered},
 	{dialect: "xai", status: http.StatusForbidden, text: "usage guidelines", kind: transport.Filtered},
 	{dialect: "xai", status: http.StatusForbidden, kind: transport.NoCredit},
 
 	{code: "model_not_found", kind: transport.NoModel},
+	{status: http.StatusNotImplemented, code: "not_supported_error", kind: transport.NoModel}, // llama.cpp
 	{code: "model_not_available", kind: transport.NoModel},
 	{code: "invalid_model", kind: transport.NoModel},
 	{status: http.StatusBadRequest, text: "model not exist", kind: transport.NoModel},
@@ -173,15 +177,29 @@ var causes = []cause{
 // kind returns what a failure is.
 func (d *dialect) kind(status int, e *apiError) transport.Kind {
 	text := strings.ToLower(e.Message)
+	said := strings.ToLower(e.Code+" "+e.Type+" ") + text
+	if status == http.StatusForbidden && transport.Moderated(said) {
+		return transport.Filtered
+	}
 	i := slices.IndexFunc(causes, func(c cause) bool {
 		return (c.dialect == "" || c.dialect == d.name) && (c.status == 0 || c.status == status) &&
 			(c.code == "" || c.code == e.Code || c.code == e.Type) && strings.Contains(text, c.text)
 	})
-	if i < 0 {
-		return transport.KindOf(status)
+	switch {
+	case i >= 0:
+		return causes[i].kind
+	case status == http.StatusForbidden && aboutContent.MatchString(text) && !aboutAccess.MatchString(said):
+		return transport.Filtered
 	}
-	return causes[i].kind
+	return transport.KindOf(status)
 }
+
+// A 403 that speaks of the request's content, and not of the operator's access, is the caller's error.
+var (
+	aboutContent = regexp.MustCompile(`\b(content|prompt|input|message|text|violat|polic)`)
+	aboutAccess  = regexp.MustCompile(
+		`<html|<!doctype|key|token|auth|credential|account|billing|credit|quota|region|country|\bip\b|network|firewall|\biam\b`)
+)
 
 // explain says what a refusal means.
 func (d *dialect) explain(r *transport.Refusal) transport.Failure {

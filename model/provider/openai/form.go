@@ -21,6 +21,8 @@ type form struct {
 	noBound bool
 	// dialect is that of the model's own vendor, if the server only passes requests on to it; nil means the server's.
 	dialect *dialect
+	// oneSystem means that the model's template allows only one system message, at the beginning.
+	oneSystem bool
 	// plainJSON means that answers in JSON can't follow a schema.
 	plainJSON bool
 	// without has the parameters, and members of messages, that the model refuses.
@@ -93,6 +95,10 @@ func (f form) learn(err error, body *chatRequest) (form, bool) {
 	}
 	if next, ok := f.learnBound(said, status, body); ok {
 		return next, true
+	}
+	if !f.oneSystem && refusesSystem(said) {
+		f.oneSystem = true
+		return f, true
 	}
 	for _, sign := range signs {
 		if f.dialect == nil && strings.Contains(said.text, sign.text) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/model"
 )
@@ -72,6 +73,41 @@ func (d *dialect) history(messages []model.Message, has func(string) bool) []sen
 		list = append(list, sent)
 	}
 	return list
+}
+
+// withOneSystem returns req with its leading system messages joined into one. If everywhere is set,
+// later ones are moved there too.
+func withOneSystem(req *model.ChatRequest, everywhere bool) *model.ChatRequest {
+	isSystem := func(m model.Message) bool { return m.Role == "system" }
+	end := len(req.Messages)
+	if !everywhere {
+		end = 0
+		for end < len(req.Messages) && isSystem(req.Messages[end]) {
+			end++
+		}
+	}
+	if end < 2 || !slices.ContainsFunc(req.Messages[1:end], isSystem) {
+		return req
+	}
+	joined := *req
+	joined.Messages = append(make([]model.Message, 0, len(req.Messages)), model.Message{Role: "system"})
+	var texts []string
+	for i, m := range req.Messages {
+		if i >= end || !isSystem(m) {
+			joined.Messages = append(joined.Messages, m)
+			continue
+		}
+		texts = append(texts, m.Content)
+		joined.Messages[0].Files = append(joined.Messages[0].Files, m.Files...)
+	}
+	joined.Messages[0].Content = strings.Join(texts, "\n\n")
+	return &joined
+}
+
+// refusesSystem reports whether a refusal is about the number or the position of system messages.
+func refusesSystem(said refused) bool {
+	return said.any([]string{"system message", "system prompt", "system role", "role 'system'", "roles must alternate"}) &&
+		said.any([]string{"beginning", "first", "only", "multiple", "more than one", "after", "alternate"})
 }
 
 func (d *dialect) id(id string) string {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +35,9 @@ type listed struct {
 	TopProvider      struct {
 		MaxCompletion int64 `json:"max_completion_tokens"`
 	} `json:"top_provider"`
+	Meta struct {
+		Context int64 `json:"n_ctx"` // llama.cpp: of one slot, as the server was started
+	} `json:"meta"`
 	// Capabilities is an object at Mistral, and a list elsewhere.
 	Capabilities json.RawMessage `json:"capabilities"`
 	Architecture struct {
@@ -77,6 +82,15 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 		return nil, err
 	}
 	p.recognise(answer)
+	if len(answer) == 1 && answer[0].OwnedBy == llamaCppOwner && answer[0].capability() == model.OpChat {
+		embeds, err := p.servesEmbeddings(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if embeds {
+			answer[0].Type = "embedding"
+		}
+	}
 	d := p.dialect.Load()
 	list := make([]model.Info, 0, len(answer))
 	for i := range answer {
@@ -91,12 +105,27 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 		}
 		list = append(list, model.Info{
 			ID: p.o.Name + "/" + m.ID, Backend: p.o.Name, Model: m.ID, OwnedBy: m.OwnedBy, Created: m.Created, Capabilities: []string{capability},
-			ContextWindowTokens: max(m.MaxModelLen, m.ContextLength, m.ContextWindow, m.MaxContextLength, 0),
+			ContextWindowTokens: max(m.MaxModelLen, m.ContextLength, m.ContextWindow, m.MaxContextLength, m.Meta.Context, 0),
 			MaxOutputTokens:     max(m.MaxCompletion, m.TopProvider.MaxCompletion, 0),
 			UnsupportedInputs:   unsupported,
 		})
 	}
 	return list, nil
+}
+
+// llamaCppOwner is the owner of all models in the list of a llama.cpp server.
+const llamaCppOwner = "llamacpp"
+
+// servesEmbeddings reports whether a llama.cpp server was started for embeddings, which its list
+// doesn't say. It sends a request without input, which makes no model work: only such a server gets
+// as far as to miss the input.
+func (p *Provider) servesEmbeddings(ctx context.Context) (bool, error) {
+	err := p.client.JSON(ctx, transport.Request{Path: "/embeddings", Body: struct{}{}, Patience: listPatience}, &struct{}{})
+	refusal, refused := errors.AsType[*transport.Refusal](err)
+	if !refused {
+		return false, err
+	}
+	return refusal.Status == http.StatusBadRequest && strings.Contains(parseError(refusal.Body).Message, `"input"`), nil
 }
 
 // recognise sets the dialect of a server that isn't known by its address, if all its models have the same owner.
@@ -132,7 +161,7 @@ func (m *listed) capability() string {
 			return ""
 		}
 	}
-	for _, embed := range []string{"embed", "bge-", "minilm", "/e5-", "gte-"} {
+	for _, embed := range []string{"embed", "bge-", "minilm", "/e5-", "-e5-", "gte-", "mpnet"} {
 		if strings.Contains(name, embed) {
 			return model.OpEmbed
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/schema"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
 
@@ -60,6 +61,9 @@ func encode(v any) json.RawMessage {
 // newRequest returns the body of a call, in the form that the service and the model want.
 func (d *dialect) newRequest(name string, req *model.ChatRequest, f form, stream bool) *chatRequest {
 	has := func(param string) bool { return !slices.Contains(d.without, param) && !f.without[param] }
+	if everywhere := d.oneSystem || f.oneSystem; everywhere || d.name == Compatible {
+		req = withOneSystem(req, everywhere)
+	}
 	body := &chatRequest{Model: name, Messages: d.history(req.Messages, has)}
 	if has("stop") {
 		body.Stop = req.Stop
@@ -119,6 +123,9 @@ func (d *dialect) boundName(model string, f form) string {
 func (d *dialect) addTools(body *chatRequest, req *model.ChatRequest, has func(string) bool) {
 	for _, t := range req.Tools {
 		f := function{Name: t.Name, Description: t.Description, Parameters: toolSchema(t.InputSchema, d.openSchemas), Strict: t.Strict && has("strict")}
+		if d.grammar {
+			f.Parameters = schema.ForLlamaCpp(f.Parameters)
+		}
 		body.Tools = append(body.Tools, offeredTool{Type: "function", Function: f})
 	}
 	if len(body.Tools) == 0 { // without tools, OpenAI refuses these fields
@@ -131,13 +138,13 @@ func (d *dialect) addTools(body *chatRequest, req *model.ChatRequest, has func(s
 	case choice == "":
 	case choice == "auto", choice == "none":
 		body.ToolChoice = choice
-	case d.name == "mistral": // it has no choice by name, so the others aren't offered
-		body.ToolChoice = "any"
-		if choice != "required" {
+	case choice == "required" || d.noNamedChoice:
+		if body.ToolChoice = "required"; d.name == "mistral" {
+			body.ToolChoice = "any"
+		}
+		if choice != "required" { // the other tools aren't offered
 			body.Tools = slices.DeleteFunc(body.Tools, func(t offeredTool) bool { return t.Function.Name != choice })
 		}
-	case choice == "required":
-		body.ToolChoice = choice
 	default:
 		body.ToolChoice = offeredTool{Type: "function", Function: function{Name: choice}}
 	}
@@ -149,11 +156,18 @@ func (d *dialect) addFormat(body *chatRequest, format json.RawMessage, f form) {
 	var asked struct {
 		Type       string `json:"type"`
 		JSONSchema struct {
+			Name   string          `json:"name"`
+			Strict bool            `json:"strict,omitempty"`
 			Schema json.RawMessage `json:"schema"`
 		} `json:"json_schema"`
 	}
-	if len(format) == 0 || json.Unmarshal(format, &asked) != nil {
+	if len(format) == 0 || json.Unmarshal(format, &asked) != nil || asked.Type == "text" {
 		return
+	}
+	if d.grammar && len(asked.JSONSchema.Schema) > 0 {
+		sent := asked
+		sent.JSONSchema.Schema = schema.ForLlamaCpp(asked.JSONSchema.Schema)
+		body.ResponseFormat = encode(sent)
 	}
 	formats := d.formats
 	if f.plainJSON {

@@ -58,6 +58,7 @@ type Failure struct {
 
 // Error converts a failure into the error that the gateway expects, with its code, its scope and a message that names the backend.
 func (c *Client) Error(f Failure) error {
+	f = f.reclassified()
 	if f.Reason != "" {
 		f.Reason = clip(c.withoutSecrets(f.Reason))
 		f.Cause = fmt.Errorf("%w: %s", orUnknown(f.Cause), f.Reason)

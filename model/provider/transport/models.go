@@ -11,7 +11,7 @@ import (
 func Overlay(name string, list, known []model.Info) []model.Info {
 	merged := slices.Clone(list)
 	for _, k := range known {
-		i := slices.IndexFunc(merged, func(m model.Info) bool { return m.Model == k.Model })
+		i := slices.IndexFunc(merged, func(m model.Info) bool { return m.Named(k.Model) })
 		if i < 0 {
 			if len(k.Capabilities) == 0 {
 				k.Capabilities = []string{model.OpChat}
