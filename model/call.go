@@ -236,10 +236,16 @@ func (c *chatCall) finish(t *try, m candidate, sink func(Delta) error, result *C
 
 // usage returns the usage that the backend reported or, failing that, the node's own count.
 func (c *chatCall) usage(m candidate, resp *ChatResponse) Usage {
-	if resp.Usage != nil {
+	empty := resp.Message.Content == "" && len(resp.Message.ToolCalls) == 0
+	if resp.Usage != nil && (resp.Usage.OutputTokens > 0 || empty) {
 		return *resp.Usage
 	}
 	output, exact := c.g.o.Meter.CountMessage(m.Backend, m.Model, &resp.Message)
+	if resp.Usage != nil { // only its count of the output is missing or unreadable
+		u := *resp.Usage
+		u.OutputTokens, u.Estimated = output, u.Estimated || !exact
+		return u
+	}
 	return Usage{InputTokens: m.inputTokens(c.g.o.Meter), OutputTokens: output, Estimated: !exact || !m.exact}
 }
 

@@ -64,7 +64,7 @@ func (p *Provider) embedTitan(ctx context.Context, path string, req *model.Embed
 		resp.Usage.InputTokens += int64(answer.Tokens)
 	}
 	resp.Usage.TotalTokens = resp.Usage.InputTokens
-	resp.Usage = turns.Plausible(resp.Usage, false)
+	resp.Usage = turns.Plausible(resp.Usage)
 	return resp, nil
 }
 

@@ -240,5 +240,5 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 		return nil, p.client.Odd("another number of embeddings than texts")
 	}
 	usage := &model.Usage{InputTokens: int64(answer.Input), TotalTokens: int64(answer.Input)}
-	return &model.EmbedResponse{Vectors: answer.Embeddings, Usage: turns.Plausible(usage, false)}, nil
+	return &model.EmbedResponse{Vectors: answer.Embeddings, Usage: turns.Plausible(usage)}, nil
 }

@@ -233,7 +233,7 @@ func (b *builder) partial() *model.ChatResponse {
 func (b *builder) whole() *model.ChatResponse {
 	return &model.ChatResponse{
 		Message:      model.Message{Role: "assistant", Content: b.text.String(), ToolCalls: b.calls, Reasoning: b.thoughts.String(), Vendor: b.state(), Refused: b.refused},
-		FinishReason: b.finish, Usage: turns.Plausible(b.d.count(b.usage), b.text.Len() > 0 || len(b.calls) > 0),
+		FinishReason: b.finish, Usage: turns.Plausible(b.d.count(b.usage)),
 	}
 }
 

@@ -59,5 +59,5 @@ func (u *usage) ofEmbedding() *model.Usage {
 		return nil
 	}
 	input := max(u.PromptTokens, u.TotalTokens)
-	return turns.Plausible(&model.Usage{InputTokens: input, TotalTokens: input}, false)
+	return turns.Plausible(&model.Usage{InputTokens: input, TotalTokens: input})
 }

@@ -202,5 +202,5 @@ func usageOf(raw json.RawMessage) *model.Usage {
 		InputTokens: u.Input, OutputTokens: u.Output, TotalTokens: u.Input + u.Output,
 		CachedInputTokens: cached, CacheWriteTokens: within(u.InputDetails.Written, u.Input-cached),
 		ReasoningTokens: within(u.OutputDetails.Reasoning, u.Output),
-	}, false)
+	})
 }

@@ -114,7 +114,7 @@ func (a *Answer) Begun() bool { return a.text.Len()+a.reasoning.Len()+len(a.call
 func (a *Answer) Response(dialect, stop string, usage *model.Usage) *model.ChatResponse {
 	resp := &model.ChatResponse{Message: model.Message{
 		Role: "assistant", Content: a.text.String(), ToolCalls: a.calls, Reasoning: a.reasoning.String(), Vendor: State(dialect, a.blocks),
-	}, Usage: Plausible(usage, stop != "" && a.Begun())}
+	}, Usage: Plausible(usage)}
 	if stop != "" {
 		resp.FinishReason = FinishReason(stop, len(a.calls) > 0)
 	}

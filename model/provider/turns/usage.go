@@ -64,10 +64,9 @@ func withWholeCounts(value any) any {
 }
 
 // Plausible returns u, or nil if it can't be the usage of a call; the gateway then counts the tokens
-// itself. hasOutput says that the model has completed an answer that isn't empty.
-func Plausible(u *model.Usage, hasOutput bool) *model.Usage {
-	if u == nil || u.InputTokens <= 0 || hasOutput && u.OutputTokens <= 0 ||
-		max(u.InputTokens, u.OutputTokens) >= maxTokens {
+// itself.
+func Plausible(u *model.Usage) *model.Usage {
+	if u == nil || u.InputTokens <= 0 || max(u.InputTokens, u.OutputTokens) >= maxTokens {
 		return nil
 	}
 	return u
