@@ -61,7 +61,8 @@ func encode(v any) json.RawMessage {
 // newRequest returns the body of a call, in the form that the service and the model want.
 func (d *dialect) newRequest(name string, req *model.ChatRequest, f form, stream bool) *chatRequest {
 	has := func(param string) bool { return !slices.Contains(d.without, param) && !f.without[param] }
-	if everywhere := d.oneSystem || f.oneSystem; everywhere || d.name == Compatible {
+	// An unknown server may have such a template too. Messages with cache marks stay apart there.
+	if everywhere := d.oneSystem || f.oneSystem; everywhere || d.name == Compatible && d.cachePlan(name, req, f).Empty() {
 		req = withOneSystem(req, everywhere)
 	}
 	body := &chatRequest{Model: name, Messages: d.history(req.Messages, has)}
