@@ -49,7 +49,7 @@ func checkHops(w *world, r *modelRun, e *journalEvent) {
 	if sent == nil || atOrigin != nil {
 		return
 	}
-	if w.tally["subcontracted runs"]++; limit == nil {
+	if w.tally["subcontracted runs"]++; limit == nil && !acceptedTerms(w, r.request) {
 		w.violate("subcontracting needs consent", "%v was called by a partner's agent", r)
 	}
 }

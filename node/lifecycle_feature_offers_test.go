@@ -90,3 +90,14 @@ func (w *world) acceptFee(fee float64) {
 	_, err = buyer.PutRoute(w.ctx(), route.ID, *route)
 	w.accepted(err)
 }
+
+// acceptedTerms reports whether a run of the request was sent under the offer's terms, which include the
+// buyer's consent to subcontracting.
+func acceptedTerms(w *world, asked *request) bool {
+	for runID, fee := range stateOf[sales](w).accepted {
+		if r := w.byID[runKey{w.orgs[0], runID}]; fee > 0 && r != nil && r.request == asked {
+			return true
+		}
+	}
+	return false
+}
