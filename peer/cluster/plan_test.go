@@ -151,7 +151,9 @@ func TestPlan_converges(t *testing.T) {
 			if m.State == registry.Active && in < 0 {
 				rt.Fatalf("%s is active and not in the log", m.ServerID)
 			}
-			if m.State == registry.Removed && in >= 0 {
+			// A removed voter stays for as long as the others have no quorum without it.
+			stable := func(id string) bool { return w.stable[id] }
+			if m.State == registry.Removed && in >= 0 && (!w.servers[in].Voter || cluster.HasQuorumWithout(w.servers, m.ServerID, stable)) {
 				rt.Fatalf("%s was removed and is in the log", m.ServerID)
 			}
 			if in >= 0 && w.servers[in].Address != m.ClusterAddr {
