@@ -29,7 +29,7 @@ func TestReceivers_Alerts(t *testing.T) {
 	tn.Create(t, "/say done", nil)
 	prometheus := newPrometheus(t, []string{d.Node().AdminURL}, "127.0.0.1:9093", true)
 
-	want, got := []string{"postgres", "traces", "webhooks"}, []string(nil)
+	want, got := []string{"postgres", "postgres_records", "traces", "webhooks"}, []string(nil)
 	if !harness.Poll(2*bound, 500*time.Millisecond, func() bool {
 		a := prometheus.Want(t, 200, "GET", `/api/v1/query?query=ALERTS%7Balertname="AgentOSDeliveryFailing",alertstate="firing"%7D`, nil)
 		found, _ := a.At("data.result").([]any)
