@@ -106,7 +106,7 @@ bench: build
 	AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS))
 
 # The longest suites come first, so that the short ones fill the gaps.
-FAULTS = ./tests/cluster ./tests/desk ./storage/replica ./tests/faults ./tests/monitoring ./tests/conformance ./tests/federation ./tests/models
+FAULTS = ./tests/cluster ./tests/conformance ./storage/replica ./tests/faults ./tests/desk ./tests/federation ./tests/monitoring ./tests/models
 # It measures delays, so it runs before the others and not beside them.
 ALONE = TestNoisyNeighbour
 
