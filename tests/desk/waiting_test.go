@@ -27,22 +27,26 @@ func TestWaiting(t *testing.T) {
 	tn := harness.NewTenant(t, c.Admin(t, 0), quotas)
 	tn.Want(t, 200, "PUT", "/v1/agents/"+tn.Agent, map[string]any{"agent": map[string]any{"name": "asks", "model_ref": "tier:fast", "tool_ids": []string{"tool.ask"}}})
 	clients := c.Clients(tn.Key)
-	before := memory(t, c)
 
 	body := harness.Body(`/call tool.ask {"question":"Well?"}`, map[string]any{"run_options": map[string]any{"max_wait_ms": 3_600_000}})
-	together(count, func(i int) {
+	create := func(i int) {
 		if !harness.Poll(bound, 20*time.Millisecond, func() bool { // creates are refused while all slots are taken
 			a, err := clients[i%3].Try(t.Context(), "POST", "/v1/agents/"+tn.Agent+"/runs", body, "Idempotency-Key", fmt.Sprint("run ", i))
 			return err == nil && a.Status < 300
 		}) {
 			t.Errorf("run %d is refused", i)
 		}
-	})
+	}
+	// Any load fills the write buffers and the garbage collector's headroom, which is no cost of waiting.
+	warm := count / 4
+	together(warm, create)
+	before := memory(t, c)
+	together(count-warm, func(i int) { create(warm + i) })
 	var calls []string
 	if !harness.Poll(2*bound, 200*time.Millisecond, func() bool { calls = waiting(t, tn.Client); return len(calls) == count }) {
 		t.Fatalf("%d of %d runs wait", len(calls), count)
 	}
-	each := float64(memory(t, c)-before) / float64(count) / 1024
+	each := float64(memory(t, c)-before) / float64(count-warm) / 1024
 	t.Logf("%d runs wait; a member needs %.1f KiB for each", count, each)
 	if count >= 10_000 && each > 25 {
 		t.Errorf("a member needs %.1f KiB for each run that waits", each)
