@@ -47,3 +47,33 @@ func TestChat_SystemMessages(t *testing.T) {
 		}
 	}
 }
+
+// A llama.cpp server is asked once whether it serves embeddings, which neither its list nor the name says.
+func TestModels_LlamaCpp(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status        int
+		message, want string
+	}{
+		{400, `\"input\" or \"content\" must be provided`, model.OpEmbed},
+		{400, `Pooling type 'none' is not OAI compatible`, model.OpChat},
+		{501, `This server does not support embeddings.`, model.OpChat},
+	} {
+		probes := 0
+		server := roundTripper(func(r *http.Request) (*http.Response, error) {
+			status, answer := 200, `{"data":[{"id":"m","owned_by":"llamacpp","meta":{"n_ctx":2048,"n_ctx_train":65536}}]}`
+			if r.URL.Path == "/embeddings" {
+				probes++
+				status, answer = c.status, `{"error":{"message":"`+c.message+`"}}`
+			}
+			return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(answer))}, nil
+		})
+		p := MustProvider(t, openai.Options{Options: transport.Options{BaseURL: "http://model.test", Transport: server}})
+		for range 2 {
+			list, err := p.Models(t.Context())
+			if err != nil || list[0].Capabilities[0] != c.want || list[0].ContextWindowTokens != 2048 || probes != 1 {
+				t.Errorf("%s: %+v after %d probes, %v", c.message, list, probes, err)
+			}
+		}
+	}
+}

@@ -37,6 +37,7 @@ type listed struct {
 	} `json:"top_provider"`
 	Meta struct {
 		Context int64 `json:"n_ctx"` // llama.cpp: of one slot, as the server was started
+		Size    int64 `json:"size"`
 	} `json:"meta"`
 	// Capabilities is an object at Mistral, and a list elsewhere.
 	Capabilities json.RawMessage `json:"capabilities"`
@@ -83,7 +84,7 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 	}
 	p.recognise(answer)
 	if len(answer) == 1 && answer[0].OwnedBy == llamaCppOwner && answer[0].capability() == model.OpChat {
-		embeds, err := p.servesEmbeddings(ctx)
+		embeds, err := p.servesEmbeddings(ctx, &answer[0])
 		if err != nil {
 			return nil, err
 		}
@@ -116,16 +117,28 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 // llamaCppOwner is the owner of all models in the list of a llama.cpp server.
 const llamaCppOwner = "llamacpp"
 
+// embeddingProbe is the result of servesEmbeddings for a model file.
+type embeddingProbe struct {
+	id     string
+	size   int64
+	embeds bool
+}
+
 // servesEmbeddings reports whether a llama.cpp server was started for embeddings, which its list
 // doesn't say. It sends a request without input, which makes no model work: only such a server gets
-// as far as to miss the input.
-func (p *Provider) servesEmbeddings(ctx context.Context) (bool, error) {
+// as far as to miss the input. It asks once for each model, because the request wakes an idle server.
+func (p *Provider) servesEmbeddings(ctx context.Context, m *listed) (bool, error) {
+	if last := p.probed.Load(); last != nil && last.id == m.ID && last.size == m.Meta.Size {
+		return last.embeds, nil
+	}
 	err := p.client.JSON(ctx, transport.Request{Path: "/embeddings", Body: struct{}{}, Patience: listPatience}, &struct{}{})
 	refusal, refused := errors.AsType[*transport.Refusal](err)
-	if !refused {
+	if err != nil && (!refused || refusal.Status == http.StatusServiceUnavailable) {
 		return false, err
 	}
-	return refusal.Status == http.StatusBadRequest && strings.Contains(parseError(refusal.Body).Message, `"input"`), nil
+	embeds := refused && refusal.Status == http.StatusBadRequest && strings.Contains(parseError(refusal.Body).Message, `"input"`)
+	p.probed.Store(&embeddingProbe{m.ID, m.Meta.Size, embeds})
+	return embeds, nil
 }
 
 // recognise sets the dialect of a server that isn't known by its address, if all its models have the same owner.

@@ -29,6 +29,7 @@ type Provider struct {
 	o       Options
 	client  *transport.Client
 	dialect atomic.Pointer[dialect]
+	probed  atomic.Pointer[embeddingProbe]
 	forms   quirks.Cache[form]
 }
 

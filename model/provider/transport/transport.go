@@ -167,7 +167,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*Response, error) {
 			}
 			return resp, err
 		}
-		f := c.o.Explain(refusal)
+		f := c.o.Explain(refusal).reclassified()
 		if f.Kind == KeyRefused || refusal.Status == http.StatusUnauthorized {
 			if !renewed {
 				if next, err := c.o.Key(ctx, c.sent.refused(key)); err == nil && next != key {
