@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +23,7 @@ var _ = register(feature{
 		definition := drawTransferTool(d)
 		return newStep(func(w *world) { w.addTool(transferTool, definition) }, "%s is %s", transferTool, toJSON(definition))
 	},
-	actions:    []action{{6, approveTransfer}, {1, redefineTransferTool}},
+	actions:    []action{{8, approveTransfer}, {1, redefineTransferTool}},
 	directives: []directive{{5, func(d *draw) string { return d.effectCall(transferTool) }}},
 	onEvent:    recordApprover,
 	onReceived: checkTransferInput,
@@ -58,10 +59,13 @@ func approveTransfer(d *draw) step {
 	choice, who := d.choice(), oneOf(d, "the requester", "the origin's administrator", "the executor's administrator")
 	amount := oneOf(d, 0, -1, 1+d.below(100), 1+d.below(100))
 	return newStep(func(w *world) {
-		r, _, ok := w.pickCall("approval", choice)
-		if !ok {
+		waiting := slices.DeleteFunc(slices.Clone(w.unfinished()), func(r *modelRun) bool {
+			return r.request == nil || r.forwarded || !slices.ContainsFunc(r.waitsFor, func(c openCall) bool { return c.ToolID == transferTool })
+		})
+		if len(waiting) == 0 {
 			return
 		}
+		r := waiting[choice%len(waiting)]
 		approver, runID := r.org.admin, r.id
 		if root := r.root(); who != "the executor's administrator" && root.creator != nil {
 			if approver, runID = w.orgs[root.request.origin].admin, root.id; who == "the requester" {

@@ -64,6 +64,8 @@ type modelRun struct {
 type openCall struct {
 	ID    string `json:"tool_call_id"`
 	Needs string `json:"needs"`
+
+	ToolID string `json:"tool_id"`
 }
 
 // journalEvent has the members of events that the model reads.

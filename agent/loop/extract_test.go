@@ -2,6 +2,7 @@ package loop_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,5 +43,25 @@ func TestState_Step_outputSchema_extraction(t *testing.T) {
 		if got, _ := json.Marshal(w.payload(event.RunCompleted, 0)["output"].(map[string]any)["value"]); string(got) != want {
 			t.Errorf("%.80q: got %s, want %s", text, got, want)
 		}
+	}
+}
+
+// TestState_Step_outputSchema_earlierRelease: an answer that an earlier worker has sent back stays
+// rejected, even if this one can use it.
+func TestState_Step_outputSchema_earlierRelease(t *testing.T) {
+	w := newSchemaWorld(t, said(`It is {"price":3}`), said(`{"price":4}`))
+	w.plan.OutputSchema = json.RawMessage(`{"type":"string"}`) // stands for that worker's stricter reading
+	w.die = func(string) bool {
+		return len(slices.DeleteFunc(w.types(), func(t event.Type) bool { return t != event.ModelRequested })) == 2
+	}
+	if _, err := w.live(1); err == nil {
+		t.Fatal("the first worker didn't die")
+	}
+	w.die, w.plan.OutputSchema = nil, json.RawMessage(priced)
+	if _, err := w.live(2); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.payload(event.RunCompleted, 0)["output"].(map[string]any)["text"]; got != `{"price":4}` {
+		t.Errorf("the output is %v", got)
 	}
 }

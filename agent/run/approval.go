@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
@@ -112,25 +113,46 @@ func (s *Service) AwaitVerdict(ctx context.Context, a *Resolving, index uint64) 
 	defer cancel()
 	k := keys{a.By.TenantID, a.RunID}
 	for {
-		var c *storedCall
-		var st *state
-		err := s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(r storage.Snapshot) (err error) {
-			if st, err = readState(r, k); err == nil {
-				c, err = k.readCall(r, a.CallID)
-			}
-			return err
+		var pending bool
+		var refusal error
+		// The approval is stored, so a failed read is no reason to report an error.
+		_ = s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(r storage.Snapshot) error {
+			pending, refusal = k.verdict(r, a)
+			return nil
 		})
-		switch {
-		case err != nil || !st.Remote.out() || c.Journaled || c.open() && c.Refused == nil:
-			return nil //nolint:nilerr // the approval is stored, whatever has become of the run
-		case c.open():
-			return c.Refused.refusal()
+		if !pending {
+			return refusal
 		}
 		select {
 		case <-time.After(20 * time.Millisecond):
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// verdict reports whether an approval is still on its way to the executor, or else why it had no effect.
+func (k keys) verdict(r storage.Reader, a *Resolving) (pending bool, refusal error) {
+	st, err := readState(r, k)
+	if err != nil || !st.Remote.out() {
+		return false, nil
+	}
+	if st.Status.Final() { // its calls are forgotten
+		late := errLate(r, st, a.CallID)
+		if by, _ := fault.Of(late).Details["by"].(string); by != "" && !strings.HasPrefix(by, a.By.Principal+"@") {
+			return false, late
+		}
+		return false, nil
+	}
+	switch c, err := k.readCall(r, a.CallID); {
+	case err != nil, c.open() && c.Refused == nil:
+		return false, nil
+	case c.open():
+		return false, c.Refused.refusal()
+	case c.Journaled && !c.Resolved.same(&a.Resolve): // somebody at the executor was first
+		return false, errResolved(c.Resolved.how(), c.Resolved.By)
+	default:
+		return !c.Journaled, nil
 	}
 }
 

@@ -53,6 +53,27 @@ func editedAtOrigin(t *testing.T, c *chain) {
 	}
 }
 
+// editsStayPrivate checks that an edit neither passes a route that redacts it nor is changed by it, and
+// that a withheld journal hides the host's edits.
+func editsStayPrivate(t *testing.T, c *chain) {
+	addRefund(t, c.middle, false)
+	c.in.put(t, export{TenantID: c.first.ID, LocalTenantID: c.middle.ID, Scopes: append([]string{"calls:approve"}, allScopes...), Journal: "withheld"})
+	c.first.Want(t, 200, "PUT", "/v1/federation/routes/rte_"+c.middle.Agent, harness.JSON(
+		`{"route":{"match":{"agent_id":%q},"targets":[{"organization":%q}],"redact":"pol_default"}}`, c.middle.Agent, c.in.to.name))
+	runID := c.first.Ask(t, c.middle.Agent, refund500+"\n/say done")
+	path := approvalPath(t, c.first, runID)
+	a := c.first.Do(t, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"to":"ann@example.com"}}}`))
+	if a.Code() != "policy_blocked" {
+		t.Errorf("an edit that would be redacted: %d %s", a.Status, a.Body)
+	}
+	c.middle.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"account":"zqhidden"}}}`))
+	for _, e := range completes(t, c.first, runID, "done") {
+		if strings.Contains(e.Raw, "zqhidden") {
+			t.Errorf("the origin sees the host's edit: %s", e.Raw)
+		}
+	}
+}
+
 // separateApproverAtOrigin checks that the requester is known two borders away.
 func separateApproverAtOrigin(t *testing.T, c *chain) {
 	addRefund(t, c.last, true)

@@ -35,6 +35,7 @@ func TestHops(t *testing.T) {
 	run("questions below", liftsQuestions, in, out, nil, nil)
 	run("approved at the origin", approvedAtOrigin, in, out, approve, approve)
 	run("edited at the origin", editedAtOrigin, in, out, approve, approve)
+	run("private edits", editsStayPrivate, in, out, approve, approve)
 	run("a separate approver", separateApproverAtOrigin, in, out, approve, approve)
 	run("edit for a released peer", editNotSentToReleased, toReleased, fromReleased, approve, approve)
 	run("approver at a released origin", separateApproverAtReleased, toReleased.reversed(), out, approve, approve)
