@@ -1,12 +1,16 @@
 package payload
 
-import "github.com/nexixai/agentos/model"
+import (
+	"cmp"
+
+	"github.com/nexixai/agentos/model"
+)
 
 // Attachments is what the outcome of a call to an MCP server has beside its output or error.
 type Attachments struct {
 	// SessionLost is set if the call was made in a new session, because the run's former one is gone.
 	SessionLost bool `json:"session_lost,omitempty"`
-	// Images are files with the images that the output describes. They are deleted when the run ends.
+	// Images are files with the images that the output describes. They last until the run ends, at most.
 	Images []model.File `json:"images,omitempty"`
 }
 
@@ -19,11 +23,12 @@ func (a *Attachments) ImagesForModel() (files []model.File) {
 	return files
 }
 
-// note returns what a model reads before the outcome.
-func (a *Attachments) note() string {
+// withNote returns what a model reads of an outcome in JSON. The result is JSON too, so that policy
+// decodes the texts in it.
+func (a *Attachments) withNote(outcome string) string {
 	if !a.SessionLost {
-		return ""
+		return outcome
 	}
-	return "[The session with this tool's server was lost, and this call was made in a new session. " +
-		"What earlier calls had set up in the old one is gone.]\n"
+	return `{"note":"The session with this tool's server was lost, and this call was made in a new session. ` +
+		`What earlier calls had set up in the old one is gone.","outcome":` + cmp.Or(outcome, "null") + "}"
 }

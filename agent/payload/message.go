@@ -14,9 +14,9 @@ func (o *ModelOutput) ForModel() model.Message {
 // ForModel returns what a model reads of the outcome of a tool call: the output or, if the call failed, why.
 func (c *ToolCallCompleted) ForModel() string {
 	if c.Error != nil {
-		return c.note() + c.Error.ForModel()
+		return c.withNote(c.Error.ForModel())
 	}
-	return c.note() + string(c.Output)
+	return c.withNote(string(c.Output))
 }
 
 // ForModel returns what a model reads of a failed tool call.

@@ -75,7 +75,7 @@ func (w *mcpWorld) checkSessions(t *testing.T) {
 	w.question(t, restarted)
 	w.server.Restart()
 	w.answer(t, restarted, `"yes"`)
-	w.wantAnswer(t, restarted, "session with this tool's server was lost", `]\n1`)
+	w.wantAnswer(t, restarted, "session with this tool's server was lost", `"outcome":1}`)
 
 	schema := `{"type":"object","properties":{"reasoning":{},"answer":{}}}`
 	if tool := w.Want(t, 200, "GET", "/v1/tools/tool.s.count", nil); !strings.Contains(string(tool.Body), schema) {
