@@ -69,7 +69,7 @@ func (s *server) Do(req *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		challenge := oauth.ChallengeOf(resp)
-		if challenge == nil {
+		if challenge == nil || repeated && mcp.RefusesSession(req, resp) { // a new token didn't help
 			return resp, nil
 		}
 		_ = resp.Body.Close()

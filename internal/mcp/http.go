@@ -111,14 +111,30 @@ func (s *Session) refusesSession(req *http.Request, resp *http.Response) bool {
 	case http.StatusNotFound, http.StatusGone:
 		return true
 	case http.StatusUnauthorized:
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // the caller doesn't read the body of this status
-		return bytes.Contains(bytes.ToLower(text), []byte("session"))
+		return blamesSession(resp)
 	case http.StatusBadRequest: // the request itself may be at fault, which a ping can't be
 		ping := fmt.Sprintf(`{"jsonrpc":"2.0","id":%q,"method":"ping"}`, rand.Text())
 		status, _ := s.probe(req.Context(), http.MethodPost, req.URL.String(), ping)
 		return status == http.StatusBadRequest || status == http.StatusNotFound
 	}
 	return false
+}
+
+// RefusesSession reports whether the status 401 is about the request's session rather than its
+// credentials. If so, a Doer has to return the response, so that the session is replaced.
+func RefusesSession(req *http.Request, resp *http.Response) bool {
+	inSession := req.Header.Get("Mcp-Session-Id") != "" && req.Method == http.MethodPost
+	return inSession && resp.StatusCode == http.StatusUnauthorized && blamesSession(resp)
+}
+
+// blamesSession reports whether the start of a response's body, which stays readable, names a session.
+func blamesSession(resp *http.Response) bool {
+	start, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // a body that breaks off counts as far as it goes
+	resp.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(start), resp.Body), resp.Body}
+	return bytes.Contains(bytes.ToLower(start), []byte("session"))
 }
 
 // refusal returns the error for a status that a server gives whatever the request says.
