@@ -271,6 +271,11 @@ func Release(tx storage.Tx, tenantID, runID string) error {
 	if err != nil {
 		return err
 	}
+	return ReleaseFiles(tx, tenantID, runID, fileIDs)
+}
+
+// ReleaseFiles is like Release for some of a run's files.
+func ReleaseFiles(tx storage.Tx, tenantID, runID string, fileIDs []string) error {
 	for _, fileID := range fileIDs {
 		tx.Delete(namedKey(tenantID, runID, fileID))
 		tx.Delete(runKey(tenantID, fileID, runID))

@@ -4,16 +4,23 @@ import (
 	"bytes"
 	"context"
 	"net/http"
+	"slices"
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
+
+// keptToolImages limits the stored images of a run, all of which the command that ends it has to
+// delete. It covers the two results' worth that a model gets, in whatever order parallel calls end.
+const keptToolImages = (agent.MaxParallelCalls + 2) * model.MaxToolImages
 
 // Attached is what a tool worker sends beside the output or error of a call.
 type Attached struct {
@@ -73,7 +80,8 @@ type toolImagesArgs struct {
 	FileIDs  []string `json:"file_ids"`
 }
 
-// evalToolImages ties files to a run, whose end deletes them.
+// evalToolImages ties files to a run, whose end deletes them, and deletes its oldest images beyond
+// keptToolImages.
 func evalToolImages(tx storage.Tx, a toolImagesArgs) (none struct{}, err error) {
 	st, err := readState(tx, keys{a.TenantID, a.RunID})
 	if err != nil {
@@ -87,5 +95,15 @@ func evalToolImages(tx storage.Tx, a toolImagesArgs) (none struct{}, err error) 
 	}
 	st.HasFiles = true
 	st.save(tx)
-	return none, nil
+	t, err := st.readToolSessions(tx)
+	if err != nil || slices.Contains(t.Images, a.FileIDs[0]) { // a retry
+		return none, err
+	}
+	t.Images = append(t.Images, a.FileIDs...)
+	excess := max(len(t.Images)-keptToolImages, 0)
+	if err := file.ReleaseFiles(tx, a.TenantID, a.RunID, t.Images[:excess]); err != nil {
+		return none, err
+	}
+	t.Images = t.Images[excess:]
+	return none, jsonkv.Set(tx, st.toolSessions(), t)
 }

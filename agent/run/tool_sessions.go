@@ -18,6 +18,8 @@ type toolSessions struct {
 	Servers map[string]json.RawMessage `json:"servers"`
 	// Workers has the tool worker that holds the session, by queue; "" if that worker is gone.
 	Workers map[string]string `json:"workers"`
+	// Images has the ids of the files with the latest images of tool results, oldest first.
+	Images []string `json:"images,omitempty"`
 }
 
 func (k keys) toolSessions() string { return k.join("/runs/", "/tool-sessions") }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/id"
@@ -25,6 +26,7 @@ const (
 
 // world is the storage side of a node, on an in-memory store.
 type world struct {
+	files    *file.Commands
 	reg      *storage.Registry
 	store    *mem.Store
 	tenants  *tenancy.Directory
@@ -57,6 +59,7 @@ func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*run.Options
 	tenantCommands := tenancy.Define(w.reg)
 	agentCommands := agent.Define(w.reg)
 	w.queue = queue.Define(w.reg)
+	w.files = file.Define(w.reg)
 	w.commands = run.Define(w.reg, tenantCommands, agentCommands)
 	w.group = storage.Define(w.reg, "test.group", func(tx storage.Tx, cmds []storage.Command) (none struct{}, err error) {
 		began := time.Now()
