@@ -48,7 +48,7 @@ func TestWaiting(t *testing.T) {
 	}
 	each := float64(memory(t, c)-before) / float64(count-warm) / 1024
 	t.Logf("%d runs wait; a member needs %.1f KiB for each", count, each)
-	if count >= 10_000 && each > 25 {
+	if count >= 10_000 && each > 16 {
 		t.Errorf("a member needs %.1f KiB for each run that waits", each)
 	}
 
