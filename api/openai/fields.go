@@ -17,18 +17,30 @@ type object struct {
 	path    string // "" for the body
 	members map[string]json.RawMessage
 	err     *error
+	index   *strictjson.Index // of the body
 }
 
 // read decodes a body.
 func read(body []byte) *object {
-	o := &object{err: new(error)}
+	index, err := strictjson.NewIndex(body)
+	o := &object{err: &err, index: index}
+	if err != nil {
+		return o
+	}
 	return o.inner("", body)
 }
 
 // inner decodes an object that belongs to the same body. Members that are null count as absent.
 func (o *object) inner(path string, raw []byte) *object {
-	in := &object{path: path, err: o.err}
-	o.decode(path, raw, &in.members)
+	in := &object{path: path, err: o.err, index: o.index}
+	if parts, ok := o.index.Parts(raw, '{'); ok {
+		in.members = make(map[string]json.RawMessage, len(parts))
+		for _, p := range parts {
+			in.members[string(p.Name)] = p.Value
+		}
+	} else {
+		o.decode(path, raw, &in.members)
+	}
 	if in.members == nil {
 		if path == "" {
 			path = "body"
@@ -52,6 +64,10 @@ func (o *object) fail(member, format string, args ...any) {
 
 // decode decodes raw into v; an error names the field by its full path.
 func (o *object) decode(path string, raw []byte, v any) {
+	if text, ok := v.(*string); ok && raw[0] == '"' {
+		*text = strictjson.Unquote(raw)
+		return
+	}
 	if err := strictjson.Within(path, strictjson.Decode(raw, v)); err != nil {
 		o.record(err)
 	}
@@ -85,7 +101,7 @@ func (o *object) object(member string) *object {
 	raw, ok := o.take(member)
 	if !ok {
 		o.fail(member, "%s is missing.", o.name(member))
-		return &object{path: o.name(member), err: o.err}
+		return &object{path: o.name(member), err: o.err, index: o.index}
 	}
 	return o.inner(o.name(member), raw)
 }
@@ -93,7 +109,14 @@ func (o *object) object(member string) *object {
 // objects removes a member that is a list of objects.
 func (o *object) objects(member string) []*object {
 	var list []json.RawMessage
-	o.into(member, &list)
+	if parts, ok := o.index.Parts(o.members[member], '['); ok {
+		delete(o.members, member)
+		for _, p := range parts {
+			list = append(list, p.Value)
+		}
+	} else {
+		o.into(member, &list)
+	}
 	objects := make([]*object, len(list))
 	for i, raw := range list {
 		objects[i] = o.inner(fmt.Sprintf("%s[%d]", o.name(member), i), raw)

@@ -3,25 +3,23 @@ package strictjson
 import (
 	"bytes"
 	"encoding/json"
-	"hash/maphash"
+	"errors"
+	"io"
 	"maps"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// few is the number of names in an object from which duplicates are looked up by hash.
-const few = 16
-
-var (
-	scanners = sync.Pool{New: func() any { return new(scanner) }}
-	seed     = maphash.MakeSeed()
-)
+var scanners = sync.Pool{New: func() any { return new(scanner) }}
 
 type span struct{ from, to int }
 
@@ -31,30 +29,34 @@ type step struct {
 	index int
 }
 
-// scanner scans a text once. names and path are stacks: each object pushes its names, and pops them at its end.
+// scanner walks the tokens of a text once, and compares them with the shape of the target.
 type scanner struct {
 	b       []byte
-	i       int
+	input   bytes.Buffer // b, from which the decoder reads without copying
+	tokens  jsontext.Decoder
 	members int
-	names   [][]byte
 	path    []step
 	twins   []span
 	floats  []span // integers written with a fraction or an exponent
 	unknown []string
 	visit   func(name, raw []byte)
 	ignored func(path string, raw []byte)
-	strict  bool  // a name that the target doesn't have is an error
-	wrong   error // the first value that the target can't hold, which only matters if the rest is JSON
+	index   *Index // filled if it isn't nil
+	strict  bool   // a name that the target doesn't have is an error
+	wrong   error  // the first value that the target can't hold, which only matters if the rest is JSON
 }
 
-// release returns s to the pool, unless it has grown large.
+// release returns s to the pool, unless it has grown large. It keeps no reference to the text.
 func (s *scanner) release() {
-	if cap(s.names) > 1024 || cap(s.twins) > 1024 || cap(s.floats) > 1024 {
+	if s.members > 1024 {
 		return
 	}
-	clear(s.names[:cap(s.names)])
+	s.input = bytes.Buffer{}
+	s.tokens.Reset(&s.input)
 	clear(s.path[:cap(s.path)])
-	*s = scanner{names: s.names[:0], path: s.path[:0], twins: s.twins[:0], floats: s.floats[:0]}
+	s.path, s.twins, s.floats = s.path[:0], s.twins[:0], nil
+	s.b, s.unknown, s.visit, s.ignored, s.index = nil, nil, nil, nil, nil
+	s.members, s.strict, s.wrong = 0, false, nil
 	scanners.Put(s)
 }
 
@@ -63,8 +65,16 @@ func (s *scanner) fail(format string, args ...any) error {
 	return fault.Invalid(s.place(), format, args...)
 }
 
-func (s *scanner) broken() error {
-	return s.fail("The body is not valid JSON; the error is at byte %d.", s.i)
+// broken converts an error of the tokenizer.
+func (s *scanner) broken(err error) error {
+	at := len(s.b)
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && !errors.Is(err, io.ErrUnexpectedEOF) {
+		if at = int(syntax.ByteOffset); errors.Is(err, jsontext.ErrDuplicateName) {
+			s.path = append(s.path, step{name: append([]byte{}, syntax.JSONPointer.LastToken()...)})
+			return s.fail("This name appears twice in the same object.")
+		}
+	}
+	return s.fail("The body is not valid JSON; the error is at byte %d.", at)
 }
 
 // place returns the path of the current position.
@@ -95,73 +105,85 @@ func written(path []step) string {
 	return b.String()
 }
 
+const whitespace = " \t\r\n"
+
 // scan checks the whole text.
 func (s *scanner) scan(target *shape) error {
 	if !utf8.Valid(s.b) {
 		return s.fail("The body isn't UTF-8.")
 	}
-	s.space()
-	if s.i == len(s.b) {
+	if len(bytes.TrimLeft(s.b, whitespace)) == 0 {
 		return s.fail("The body is empty; send a JSON object.")
 	}
-	if err := s.value(target, 1); err != nil {
+	s.input = *bytes.NewBuffer(s.b)
+	s.tokens.Reset(&s.input, jsontext.AllowInvalidUTF8(true)) // half a surrogate pair in a value is replaced
+	if _, err := s.value(target, 1); err != nil {
 		return err
 	}
-	s.space()
-	if s.i != len(s.b) {
-		s.path = s.path[:0]
-		return s.fail("The body must hold one JSON value; there is more after it, at byte %d.", s.i)
+	if rest := s.rest(); len(rest) > 0 {
+		return s.fail("The body must hold one JSON value; there is more after it, at byte %d.", len(s.b)-len(rest))
 	}
 	return nil
 }
 
-// value scans one value. depth is the nesting depth of an object or array that begins here.
-func (s *scanner) value(t *shape, depth int) error {
-	if t != nil && t.time {
-		return s.time()
+// offset returns the position after the last token.
+func (s *scanner) offset() int { return int(s.tokens.InputOffset()) }
+
+// rest returns the text from the next token or separator.
+func (s *scanner) rest() []byte { return bytes.TrimLeft(s.b[s.offset():], whitespace) }
+
+// value scans one value and returns its text. depth is the nesting depth of an object or array that
+// begins here.
+func (s *scanner) value(t *shape, depth int) ([]byte, error) {
+	if t != nil && (t.time || t.number != nil) {
+		return s.selfDecoded(t, depth)
 	}
-	if t != nil && t.number != nil {
-		return s.ownNumber(t.number, depth)
-	}
-	c := s.peek()
-	if !t.takes(c) && kindOf(c) != "" {
-		s.mistake(t, kindOf(c))
+	kind := byte(s.tokens.PeekKind())
+	if !t.takes(kind) && kindOf(kind) != "" {
+		s.mistake(t, kindOf(kind))
 		t = nil
 	}
-	switch c {
-	case '{', '[':
-		if depth > MaxDepth {
-			s.path = s.path[:0]
-			return s.fail("The body is nested more than %d deep.", MaxDepth)
-		}
-		if c == '{' {
-			return s.object(t, depth)
-		}
-		return s.array(t, depth)
-	case '"':
-		_, _, err := s.text()
-		return err
-	case 't':
-		return s.literal("true")
-	case 'f':
-		return s.literal("false")
-	case 'n':
-		return s.literal("null")
-	default:
-		from := s.i
-		if err := s.number(); err != nil {
-			return err
-		}
-		number := s.b[from:s.i]
-		switch {
-		case t == nil, t.of == nil:
-		case !t.fits(number):
-			s.mistake(t, string(number[:min(len(number), 32)]))
-		case t.of.Kind() <= reflect.Uint64 && bytes.ContainsAny(number, ".eE"):
-			s.floats = append(s.floats, span{from, s.i})
-		}
-		return nil
+	if kind == '{' || kind == '[' {
+		return s.container(t, kind, depth)
 	}
+	raw, err := s.scalar()
+	switch {
+	case err != nil, kind != '0', t == nil, t.of == nil:
+	case !t.fits(raw):
+		s.mistake(t, string(raw[:min(len(raw), 32)]))
+	case t.of.Kind() <= reflect.Uint64 && bytes.ContainsAny(raw, ".eE"):
+		s.floats = append(s.floats, span{s.offset() - len(raw), s.offset()})
+	}
+	return raw, err
+}
+
+// scalar scans a string, a number or a literal.
+func (s *scanner) scalar() ([]byte, error) {
+	raw, err := s.tokens.ReadValue()
+	if err != nil {
+		return nil, s.broken(err)
+	}
+	return s.b[s.offset()-len(raw) : s.offset() : s.offset()], nil
+}
+
+// selfDecoded scans a time, or a number type with its own decoder, whose errors wouldn't name the field.
+func (s *scanner) selfDecoded(t *shape, depth int) ([]byte, error) {
+	const notTime = "Expected a time such as 2006-01-02T15:04:05Z."
+	if kind := s.tokens.PeekKind(); t.time && kind != '"' && kind != 'n' {
+		return nil, s.fail(notTime)
+	}
+	raw, err := s.value(nil, depth)
+	switch {
+	case err != nil:
+		return nil, err
+	case !t.time:
+		if err := json.Unmarshal(raw, reflect.New(t.number).Interface()); err != nil {
+			return nil, s.fail("The value is invalid: %v.", err)
+		}
+	case json.Unmarshal(raw, new(time.Time)) != nil:
+		return nil, s.fail(notTime)
+	}
+	return raw, nil
 }
 
 // kindOf names the kind of a value by its first byte; "" if no value begins so.
@@ -188,122 +210,94 @@ func (s *scanner) mistake(t *shape, got string) {
 	}
 }
 
-func (s *scanner) array(t *shape, depth int) error {
-	s.i++
-	s.space()
-	if s.peek() == ']' {
-		s.i++
-		return nil
+// container scans an object or an array.
+func (s *scanner) container(t *shape, kind byte, depth int) ([]byte, error) {
+	if depth > MaxDepth {
+		s.path = s.path[:0]
+		return nil, s.fail("The body is nested more than %d deep.", MaxDepth)
 	}
-	at := len(s.path)
-	s.path = append(s.path, step{})
-	for n := 0; ; n++ {
-		s.path[at].index = n
-		if t != nil { // each item becomes a Go value, which for an empty object is a hundred times the size of its text
-			if err := s.count(); err != nil {
-				return err
-			}
-		}
-		s.space()
-		if err := s.value(t.item(), depth+1); err != nil {
-			return err
-		}
-		s.space()
-		switch s.peek() {
-		case ',':
-			s.i++
-		case ']':
-			s.i++
-			s.path = s.path[:at]
-			return nil
-		default:
-			return s.broken()
-		}
+	if _, err := s.tokens.ReadToken(); err != nil {
+		return nil, s.broken(err)
 	}
-}
-
-func (s *scanner) object(t *shape, depth int) error {
-	s.i++
-	s.space()
-	if s.peek() == '}' {
-		s.i++
-		return nil
+	from, at, end := s.offset()-1, len(s.path), jsontext.Kind(']')
+	if kind == '{' {
+		end = '}'
 	}
-	at, first := len(s.path), len(s.names)
-	var seen map[uint64]struct{}
-	for {
-		s.path = s.path[:at]
-		s.space()
-		if s.peek() != '"' {
-			return s.broken()
+	indexed := s.index != nil && depth <= indexDepth
+	var parts []Part
+	for n := 0; s.tokens.PeekKind() != end; n++ {
+		if n > 0 && !bytes.HasPrefix(s.rest(), []byte(",")) { // the error belongs to the previous value
+			_, err := s.tokens.ReadToken()
+			return nil, s.broken(err)
 		}
-		from := s.i + 1
-		name, err := s.name()
+		var part Part
+		var err error
+		if s.path = s.path[:at]; kind == '{' {
+			part, err = s.member(t, depth)
+		} else {
+			part, err = s.item(t, n, depth)
+		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		to := s.i - 1
-		s.path = append(s.path, step{name: name})
-		if seen, err = s.once(name, first, seen); err != nil {
-			return err
-		}
-		s.space()
-		if s.peek() != ':' {
-			return s.broken()
-		}
-		s.i++
-		s.space()
-		field, is := t.field(name)
-		switch {
-		case s.strict && is == unknown:
-			return fault.Invalid(s.place(), Unknown).With("known", slices.Sorted(maps.Keys(t.fields)))
-		case !s.strict && is == twin:
-			s.twins = append(s.twins, span{from, to})
-		}
-		if is != known && len(s.unknown) < MaxUnknown {
-			s.unknown = append(s.unknown, s.place())
-		}
-		begin := s.i
-		if err := s.value(field, depth+1); err != nil {
-			return err
-		}
-		if is != known && s.ignored != nil {
-			s.ignored(s.place(), s.b[begin:s.i])
-		}
-		if depth == 1 && s.visit != nil {
-			s.visit(name, s.b[begin:s.i])
-		}
-		s.space()
-		switch s.peek() {
-		case ',':
-			s.i++
-		case '}':
-			s.i++
-			s.path, s.names = s.path[:at], s.names[:first]
-			return nil
-		default:
-			return s.broken()
+		if indexed = indexed && s.index.take(); indexed {
+			parts = append(parts, part)
 		}
 	}
+	if _, err := s.tokens.ReadToken(); err != nil {
+		return nil, s.broken(err)
+	}
+	if s.path = s.path[:at]; indexed {
+		s.index.parts[&s.b[from]] = parts
+	}
+	return s.b[from:s.offset():s.offset()], nil
 }
 
-// name scans a member's name and returns it unescaped, never nil.
-func (s *scanner) name() ([]byte, error) {
-	raw, escaped, err := s.text()
+func (s *scanner) item(t *shape, n, depth int) (Part, error) {
+	s.path = append(s.path, step{index: n})
+	if t != nil { // each item becomes a Go value, which for an empty object is a hundred times the size of its text
+		if err := s.count(); err != nil {
+			return Part{}, err
+		}
+	}
+	raw, err := s.value(t.item(), depth+1)
+	return Part{Value: raw}, err
+}
+
+func (s *scanner) member(t *shape, depth int) (Part, error) {
+	quoted, err := s.scalar()
 	if err != nil {
-		return nil, err
+		return Part{}, err
 	}
-	if !escaped {
-		return raw[:len(raw):len(raw)], nil
+	name := quoted[1 : len(quoted)-1 : len(quoted)-1]
+	if bytes.IndexByte(name, '\\') >= 0 {
+		name = []byte(Unquote(quoted))
+		if bytes.ContainsRune(name, utf8.RuneError) { // half a surrogate pair: different names would become equal
+			return Part{}, s.fail("A name in the body contains an invalid character.")
+		}
 	}
-	var name string
-	if err := json.Unmarshal(s.b[s.i-len(raw)-2:s.i], &name); err != nil {
-		return nil, s.broken()
+	s.path = append(s.path, step{name: name})
+	if err := s.count(); err != nil {
+		return Part{}, err
 	}
-	if strings.ContainsRune(name, utf8.RuneError) { // half a surrogate pair: different names would become equal
-		return nil, s.fail("A name in the body contains an invalid character.")
+	field, is := t.field(name)
+	switch {
+	case s.strict && is == unknown:
+		return Part{}, fault.Invalid(s.place(), Unknown).With("known", slices.Sorted(maps.Keys(t.fields)))
+	case !s.strict && is == twin:
+		s.twins = append(s.twins, span{s.offset() - len(quoted) + 1, s.offset() - 1})
 	}
-	return append(make([]byte, 0, len(name)), name...), nil
+	if is != known && len(s.unknown) < MaxUnknown {
+		s.unknown = append(s.unknown, s.place())
+	}
+	raw, err := s.value(field, depth+1)
+	if err == nil && is != known && s.ignored != nil {
+		s.ignored(s.place(), raw)
+	}
+	if err == nil && depth == 1 && s.visit != nil {
+		s.visit(name, raw)
+	}
+	return Part{Name: name, Value: raw}, err
 }
 
 // count counts one member or item towards MaxMembers.
@@ -313,43 +307,4 @@ func (s *scanner) count() error {
 		return s.fail("The body has too many members; at most %d are allowed.", MaxMembers)
 	}
 	return nil
-}
-
-// once records a name of the object whose names begin at first, and rejects it if the object already has it.
-func (s *scanner) once(name []byte, first int, seen map[uint64]struct{}) (map[uint64]struct{}, error) {
-	if err := s.count(); err != nil {
-		return seen, err
-	}
-	others := s.names[first:]
-	twice := false
-	switch {
-	case len(others) < few:
-		twice = holds(others, name)
-	case seen == nil:
-		seen = make(map[uint64]struct{}, 4*few)
-		for _, k := range others {
-			seen[maphash.Bytes(seed, k)] = struct{}{}
-		}
-		fallthrough
-	default:
-		h := maphash.Bytes(seed, name)
-		if _, hit := seen[h]; hit {
-			twice = holds(others, name)
-		}
-		seen[h] = struct{}{}
-	}
-	if twice {
-		return seen, s.fail("This name appears twice in the same object.")
-	}
-	s.names = append(s.names, name)
-	return seen, nil
-}
-
-func holds(names [][]byte, name []byte) bool {
-	for _, k := range names {
-		if bytes.Equal(k, name) {
-			return true
-		}
-	}
-	return false
 }
