@@ -11,6 +11,8 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // forwardBody is the body of runs:forward.
@@ -159,7 +161,30 @@ func (c *call) acceptRun() error {
 		c.handed = !forward.NotTaken(err)
 		return withinRun(err)
 	}
+	if !replayed && c.streamAccepted(done.RunID, uint64(len(req.Origin.Journal)), index) {
+		return nil
+	}
 	return c.result(index, nil, c.replayed(replayed), member{"forwarded", done})
+}
+
+// streamAccepted answers a forward with the run's events after the given sequence, if the origin asks
+// for that, and reports whether it did. It returns no error, since the origin would take that for a
+// refusal of a run that exists.
+func (c *call) streamAccepted(runID string, after, index uint64) bool {
+	if c.r.Header.Get("Accept") != "text/event-stream" || !c.auth.Has(tenancy.RunsRead) {
+		return false
+	}
+	cursor, err := c.s.o.Events.FollowForPeer(c.ctx(), storage.Read{MinIndex: index}, c.auth.TenantID, runID, after)
+	if err != nil {
+		return false
+	}
+	cursor.Filter(c.s.o.Runs.OriginFilter(c.auth.TenantID, runID))
+	c.index = index
+	if c.stream(cursor) != nil {
+		c.wrote = false
+		return false
+	}
+	return true
 }
 
 // owned checks that the calling peer forwarded the run. at is the last event that the peer has, if it says so.

@@ -28,6 +28,7 @@ func (n *Node) features() map[string]bool {
 		"events_ingest":    true,
 		"events_stream":    true,
 		"final_ack":        true,
+		"forward_stream":   true,
 		"input_messages":   true,
 		"origin_run_ids":   true,
 		"run_waiting":      true,

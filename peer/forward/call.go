@@ -133,6 +133,11 @@ func (f *Forwarder) exchangeWithin(ctx context.Context, c Call, limit time.Durat
 	if err != nil {
 		return nil, err
 	}
+	return readAnswer(response)
+}
+
+// readAnswer reads and closes the body of a response that isn't a stream.
+func readAnswer(response *http.Response) ([]byte, error) {
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
 		return nil, refusalOf(response)

@@ -30,6 +30,7 @@ const absence = time.Second
 
 // follow reads the executor's events, starting at the end of the journal, until the run or the stream has ended.
 func (r *relay) follow() error {
+	defer r.closeOpened()
 	changed, pause := r.f.peersChanged(), longPause
 	if r.lost() {
 		return r.giveUp(nil)
@@ -225,6 +226,10 @@ func (r *relay) seen(at time.Time) {
 }
 
 func (r *relay) open(ctx context.Context, peer *registry.Peer) (*http.Response, error) {
+	if response := r.opened; response != nil {
+		r.opened = nil
+		return response, nil
+	}
 	q := url.Values{"after_sequence": {strconv.FormatUint(r.it.Last, 10)}, "after_event_id": {r.it.LastID}}
 	c := r.f.to(r.it, peer, http.MethodGet, EventsPath(r.lease.RunID)+"?"+q.Encode(), nil)
 	c.Header = http.Header{"Accept": {"text/event-stream"}}

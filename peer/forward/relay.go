@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 
 	"go.uber.org/zap"
@@ -46,6 +47,8 @@ type relay struct {
 	// files go with the run. uploadedFor is the latest attempt in which all of them were sent.
 	files       []run.OutgoingFile
 	uploadedFor uint64
+	// opened is the event stream with which the executor has answered the forward, until follow reads it.
+	opened *http.Response
 	// sending has the calls whose outcomes are being sent to the executor.
 	sending map[string]bool
 }

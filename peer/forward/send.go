@@ -52,7 +52,7 @@ func (r *relay) send() error {
 		return err
 	}
 	began := time.Now()
-	answer, err := r.f.call(r.ctx, r.it, &peer, http.MethodPost, forwardPath, body)
+	answer, err := r.forward(&peer, body)
 	no, refused := errors.AsType[*refusal](err)
 	if err == nil || refused {
 		r.lastSeen = r.f.o.Now()
@@ -114,7 +114,8 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 	var body struct {
 		Forwarded Forwarded `json:"forwarded"`
 	}
-	if err := json.Unmarshal(answer, &body); err != nil || body.Forwarded.RunID != r.lease.RunID {
+	// In a stream, every event names the run, and is checked.
+	if r.opened == nil && (json.Unmarshal(answer, &body) != nil || body.Forwarded.RunID != r.lease.RunID) {
 		return r.giveUp(fault.New(fault.Unavailable, "%s answered with another run than it was asked for.", target.Organization).
 			With("service", "peer").With("peer", target.Organization))
 	}

@@ -466,7 +466,8 @@ paths:
         A node asks a peer's federation listener with this same call, with `origin`, and with a token that has `runs:create`. It is run
         there only; the same run again is answered alike. A refusal whose `details.refused_attempt` is set holds for good for that
         attempt. An error whose `details.not_taken` is true was answered before anything was asked of the store: that request has made
-        no run. A run that has come through this cluster before, or through too many: 508.
+        no run. A run that has come through this cluster before, or through too many: 508. With `Accept: text/event-stream`
+        (feature `forward_stream`), a node may get the run's events after `origin.journal` as the answer.
       tags: [runs]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: runs:forward
@@ -497,6 +498,9 @@ paths:
               schema: {$ref: "#/components/schemas/ForwardAnswer"}
               examples:
                 one: {externalValue: examples/runs-forward.response.json}
+            text/event-stream:
+              x-agentos-event: EventFrame
+              schema: {type: string, description: "For a node that asks for it: the run's events, as at `events_url`."}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -2248,7 +2252,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `run_waiting`, `subcontracting`, `edited_approvals` and `input_messages` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals` and `input_messages` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:

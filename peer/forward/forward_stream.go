@@ -1,0 +1,60 @@
+package forward
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+// streamFeature is the negotiated feature by which an executor may answer a forward with the run's
+// event stream. The first event then arrives after one round trip instead of two.
+const streamFeature = "forward_stream"
+
+// forward sends the run to a node. If that answers with the event stream, the stream is left in
+// r.opened and there is no body.
+func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
+	c := r.f.to(r.it, peer, http.MethodPost, forwardPath, body)
+	agreed := peer.Agreement != nil && slices.Contains(peer.Agreement.Features, streamFeature)
+	if !agreed || r.it.Last != uint64(len(r.it.Prefix)) { // the stream begins after the prefix
+		return r.f.exchange(r.ctx, c)
+	}
+	c.Header = http.Header{"Accept": {"text/event-stream"}}
+	ctx, cancel := context.WithCancel(r.ctx)
+	limit := time.AfterFunc(callTime, cancel)
+	defer limit.Stop()
+	response, err := r.f.o.Wire.Do(ctx, c)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	response.Body = cancelingBody{response.Body, cancel}
+	if response.StatusCode == http.StatusOK && response.Header.Get("Content-Type") == "text/event-stream" {
+		r.opened = response
+		return nil, nil
+	}
+	return readAnswer(response)
+}
+
+// closeOpened closes a stream that follow had no use for.
+func (r *relay) closeOpened() {
+	if r.opened != nil {
+		_ = r.opened.Body.Close()
+		r.opened = nil
+	}
+}
+
+// cancelingBody ends its request when it is closed, which also ends a Read in progress.
+type cancelingBody struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+// Close implements io.Closer.
+func (b cancelingBody) Close() error {
+	b.cancel()
+	return b.ReadCloser.Close()
+}
