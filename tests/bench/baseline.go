@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -44,20 +43,12 @@ func fsyncs(dir string, n, size int) ([]time.Duration, error) {
 // baselineServer runs the two baselines that need a server: an echo of POSTs, and a hub that shares one log among all followers. It
 // prints its address and serves until standard input is closed.
 func baselineServer() error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /echo", echo)
 	h := newHub()
 	mux.HandleFunc("POST /hub", h.publish)
 	mux.HandleFunc("GET /hub", h.follow)
-	server := &http.Server{Handler: mux}
-	fmt.Println(l.Addr())
-	go func() { _ = server.Serve(l) }()
-	_, _ = io.Copy(io.Discard, os.Stdin)
-	return server.Close()
+	return serveUntilEOF(mux)
 }
 
 func echo(w http.ResponseWriter, r *http.Request) {

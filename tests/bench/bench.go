@@ -20,6 +20,7 @@ type bench struct {
 	json     string
 	profile  string
 	only     string
+	base     string
 
 	stage   *harness.Stage
 	build   harness.Build
@@ -30,6 +31,11 @@ type bench struct {
 	bare    string // address of the baseline server
 	barePID int
 	table   table
+
+	// These are created on first use.
+	models     string // address of the fake model server
+	baseBinary string
+	started    map[int][]*subject // by number of nodes
 }
 
 // measure is one benchmark.
@@ -49,9 +55,16 @@ func (b *bench) measures() []measure {
 		{"idle", b.idleStreams, true},
 		{"restart", b.restart, true},
 		{"console", b.console, true},
-		{"conversation", b.conversation, true},
+		{"conversation", b.conversation, false},
 		{"create3", b.createThree, true},
 		{"runs3", b.completeThree, true},
+		{"loop", b.toolLoop, false},
+		{"streaming", b.streamingRuns, false},
+		{"slow", b.slowCalls, false},
+		{"steps", b.threeStepRuns, false},
+		{"steps3", b.threeStepRunsOnThree, false},
+		{"chat", b.gateway, false},
+		{"distant", b.distant, false},
 		{"forward", b.forward, false},
 		{"tunnel", b.tunnel, false},
 		{"watch2", b.watchTwo, false},
@@ -83,7 +96,7 @@ func (b *bench) all() {
 	chosen, err := b.chosen()
 	b.check(err)
 	b.stage.Cleanup(b.build.Close)
-	if b.profile != "" || slices.ContainsFunc(chosen, func(m measure) bool { return m.node }) {
+	if slices.ContainsFunc(chosen, func(m measure) bool { return m.node }) {
 		b.startNode()
 	}
 	b.table.begin(b.rounds, b.seconds)
@@ -91,7 +104,7 @@ func (b *bench) all() {
 		m.run()
 		b.table.flush(os.Stdout)
 	}
-	if b.profile != "" {
+	if b.profile != "" && b.node != nil {
 		b.writeProfile("", b.node.Node().AdminURL, b.runsOrder("runs", threeSteps, 64))
 	}
 	if b.json != "" {

@@ -2,9 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 
 	"github.com/nexixai/agentos/tests/harness"
@@ -17,28 +14,24 @@ const turnSpan = 56
 // conversation compares the node's CPU time for turn 500 of a conversation with that for turn 100.
 // Each turn has 1,000 bytes and the model takes 16,000 tokens, so the context is full at both.
 func (b *bench) conversation() {
-	server := httptest.NewServer(smallModel())
-	defer server.Close()
-	b.tenant.Root.Want(b.stage, 201, "PUT", "/v1/admin/backends/talk",
-		harness.JSON(`{"backend":{"kind":"vllm","url":%q},"tenants":[%q]}`, server.URL+"/v1", b.tenant.ID))
-	defer b.tenant.Root.Want(b.stage, 204, "DELETE", "/v1/admin/backends/talk", nil)
-	b.tenant.Want(b.stage, 201, "PUT", "/v1/agents/agt_talk", harness.JSON(`{"agent":{"model_ref":"talk/small"}}`))
+	s := b.subjects(1)[0]
+	s.tenant.Want(b.stage, 201, "PUT", "/v1/agents/agt_talk", harness.JSON(`{"agent":{"model_ref":"fake/%s"}}`, smallModel))
 	var early, late []float64
 	for round := range b.rounds {
 		turn := 0
 		// until takes turns up to last, and returns the CPU time of one in ms.
 		until := func(last int) float64 {
 			first := turn
-			before, err := harness.CPU(b.node.Pid())
+			before, err := harness.CPU(s.Nodes[0].Pid())
 			b.check(err)
 			for ; turn < last; turn++ {
 				text := fmt.Sprint("Turn ", turn, strings.Repeat(" talk", 198))
-				runID := b.tenant.Ask(b.stage, "agt_talk", text, fmt.Sprintf(`"conversation":{"id":"cnv_%d"}`, round))
-				if events := b.tenant.Journal(b.stage, runID); events[len(events)-1].Str("status") != "completed" {
+				runID := s.tenant.Ask(b.stage, "agt_talk", text, fmt.Sprintf(`"conversation":{"id":"cnv_%d"}`, round))
+				if events := s.tenant.Journal(b.stage, runID); events[len(events)-1].Str("status") != "completed" {
 					b.stage.Fatalf("turn %d ended with %s", turn, events[len(events)-1].Raw)
 				}
 			}
-			after, err := harness.CPU(b.node.Pid())
+			after, err := harness.CPU(s.Nodes[0].Pid())
 			b.check(err)
 			return ms(after-before) / float64(last-first)
 		}
@@ -49,19 +42,4 @@ func (b *bench) conversation() {
 	}
 	b.table.add("conversation: CPU of turn 100", "ms", early, nil, "")
 	b.table.add("conversation: CPU of turn 500", "ms", late, early, "turn 100")
-}
-
-// smallModel is a server with one model of 16,000 tokens, which answers at once.
-func smallModel() http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/models", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"data":[{"id":"small","max_model_len":16000}]}`)
-	})
-	mux.HandleFunc("POST /v1/chat/completions", func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		w.Header().Set("Content-Type", "text/event-stream")
-		_, _ = io.WriteString(w, `data: {"choices":[{"index":0,"delta":{"content":"Done."},"finish_reason":"stop"}]}`+
-			"\n\ndata: [DONE]\n\n")
-	})
-	return mux
 }

@@ -15,7 +15,7 @@ import (
 
 // order is the task of a load process, sent as JSON on its standard input.
 type order struct {
-	Do          string // post, alone, runs, turns, fan, idle
+	Do          string // post, alone, runs, turns, chat, fan, idle
 	Addr        string
 	Also        []string // further nodes: the connections are distributed over all of them
 	Path        string   // path of the POST or the stream
@@ -26,6 +26,7 @@ type order struct {
 	Watch       string // path prefix of a run, for streams
 	Connections int
 	Seconds     float64
+	Each        int // if set, each connection stops after this many operations
 	Frames      int // for fan: expected number of frames
 	Publish     int // for fan: number of frames to publish to the hub once all are watching
 }
@@ -64,6 +65,8 @@ func loadProcess() error {
 		l.each(l.complete)
 	case "turns":
 		l.each(l.turns)
+	case "chat":
+		l.each(l.chat)
 	case "fan":
 		begun = l.fan()
 	case "idle":
@@ -86,7 +89,7 @@ func (l *loader) each(once func(*conn) (time.Duration, error)) {
 			defer c.close()
 			took := make([]time.Duration, 0, 1<<12)
 			var errs []error
-			for time.Now().Before(until) && len(errs) < 100 {
+			for time.Now().Before(until) && len(errs) < 100 && (l.Each == 0 || len(took) < l.Each) {
 				d, err := once(c)
 				if err != nil {
 					errs = append(errs, err)

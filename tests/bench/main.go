@@ -4,7 +4,7 @@
 // does not judge the results, and fails only if a run itself fails. People are meant to read the numbers together with
 // the load of the machine, which is printed beside them.
 //
-//	go run ./tests/bench [-rounds 5] [-seconds 3] [-only MEASURE,…] [-json FILE]
+//	go run ./tests/bench [-rounds 5] [-seconds 3] [-only MEASURE,…] [-base COMMIT] [-json FILE]
 package main
 
 import (
@@ -42,6 +42,10 @@ func run() error {
 		return baselineTLS(proof{os.Args[1], os.Args[2], os.Args[3]})
 	case "fdatasync":
 		return baselineFile(os.Args[1])
+	case "models":
+		return serveUntilEOF(new(fakeModels).handler())
+	case "proxy":
+		return serveUntilEOF(bareProxy(os.Args[1]))
 	case "load":
 		return loadProcess()
 	default:
@@ -54,7 +58,8 @@ func run() error {
 	flag.IntVar(&b.idle, "idle", 4000, "idle streams to hold")
 	flag.StringVar(&b.json, "json", "", "also write the figures to this file")
 	flag.StringVar(&b.profile, "profile", "", "write a CPU profile of the node under 64 callers to this file")
-	flag.StringVar(&b.only, "only", "", "take these measures only, of create, creates, run, runs, fan, idle, restart, console, conversation, create3, runs3, forward, watch2, raft, gossip, growth, redaction")
+	flag.StringVar(&b.only, "only", "", "take these measures only; docs/performance.md lists them")
+	flag.StringVar(&b.base, "base", "", "alternate the agent and gateway workloads with a build of this commit")
 	flag.Parse()
 	stage := &harness.Stage{}
 	defer stage.Close()

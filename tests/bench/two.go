@@ -28,6 +28,13 @@ func (b *bench) organisations() *two {
 
 // newTwo starts and pairs two organisations, with further flags for their nodes. url is that of acme's web listener, or "".
 func (b *bench) newTwo(acme, globex []string, url string) *two {
+	t := b.startTwo(acme, globex)
+	t.pair(b, url)
+	return t
+}
+
+// startTwo starts two organisations that are not paired yet.
+func (b *bench) startTwo(acme, globex []string) *two {
 	t, starter := &two{}, &harness.Starter{}
 	for _, o := range []struct {
 		name    string
@@ -42,7 +49,6 @@ func (b *bench) newTwo(acme, globex []string, url string) *two {
 		*o.tenant, err = harness.MakeTenant(c.Admin(b.stage, 0), nil)
 		b.check(err)
 	}
-	t.pair(b, url)
 	return t
 }
 
@@ -265,7 +271,7 @@ func (t *two) streamsNow(b *bench) (n float64) {
 	text := harness.NewClient(t.globex.Nodes[0].AdminURL(), "").Want(b.stage, 200, "GET", "/metrics", nil).Body
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "} ")
-		if strings.HasPrefix(name, "agentos_http_request_count{") && strings.Contains(name, `/events"`) {
+		if strings.HasPrefix(name, "agentos_http_request_count{") && (strings.Contains(name, `/events"`) || strings.Contains(name, `runs:forward"`)) {
 			var one float64
 			_, err := fmt.Sscan(value, &one)
 			b.check(err)

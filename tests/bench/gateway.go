@@ -1,0 +1,104 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// saltMark stands in every message of a chat call. The load process replaces it for each call, so that
+// no message is ever repeated.
+const saltMark = "@salt@"
+
+// gateway measures chat calls of three sizes, compared with a bare reverse proxy to the same server.
+func (b *bench) gateway() {
+	proxy, proxyPID := b.serve("proxy", b.modelServer())
+	for _, size := range []int{1, 93, 600} {
+		var bare []float64
+		var rates, cpu series
+		for range b.rounds {
+			_, each := b.costing(b.chatOrder(proxy, "", chatModel, size), proxyPID)
+			bare = append(bare, each)
+			for i, s := range b.subjects(1) {
+				r, each := b.costing(b.chatOrder(s.tenant.Addr(), s.tenant.Key, "fake/"+chatModel, size), s.pids()...)
+				rates[i], cpu[i] = append(rates[i], rate(r)), append(cpu[i], each)
+			}
+		}
+		name := fmt.Sprintf("chat call of %d KB, c=16", size)
+		b.addSeries(name+": calls", "1/s", rates)
+		b.table.add(name+": CPU of a bare proxy", "ms", bare, nil, "")
+		if cpu[1] != nil {
+			b.table.add(name+": CPU ("+b.base+")", "ms", cpu[1], bare, "bare proxy")
+		}
+		b.table.add(name+": CPU", "ms", cpu[0], bare, "bare proxy")
+		if s := b.subjects(1)[0]; b.profile != "" {
+			o := b.chatOrder(s.tenant.Addr(), s.tenant.Key, "fake/"+chatModel, size)
+			b.writeProfile(fmt.Sprintf(".chat%d", size), s.Nodes[0].AdminURL(), o)
+		}
+	}
+}
+
+func (b *bench) chatOrder(addr, key, model string, kilobytes int) order {
+	return order{
+		Do: "chat", Addr: addr, Path: "/v1/chat/completions", Key: key, Body: chatBody(model, kilobytes*1000),
+		Connections: 16, Seconds: b.seconds,
+	}
+}
+
+// chat sends one chat call with a fresh salt.
+func (l *loader) chat(c *conn) (time.Duration, error) {
+	begun := time.Now()
+	salt := strconv.AppendInt(nil, begun.UnixNano(), 36)
+	status, body, err := c.do("POST", l.Path, l.Key, bytes.ReplaceAll([]byte(l.Body), []byte(saltMark), salt))
+	if err == nil && (status != 200 || !bytes.Contains(body, []byte("Done."))) {
+		err = fmt.Errorf("chat: status %d: %.500s", status, body)
+	}
+	return time.Since(begun), err
+}
+
+// chatBody returns a request of about size bytes. From 20 KB it is that of a coding agent: 24 tools, and
+// a history of calls that have read source files.
+func chatBody(model string, size int) string {
+	quote := func(s string) []byte {
+		raw, _ := json.Marshal(s)
+		return raw
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, `{"model":%q,`, model)
+	if size < 20_000 {
+		fmt.Fprintf(&b, `"messages":[{"role":"user","content":%s}]}`, quote(saltMark+" "+ledgerText(1, size-80)))
+		return b.String()
+	}
+	var tools []string
+	for i := range 24 {
+		tools = append(tools, fmt.Sprintf(`{"type":"function","function":{"name":"tool_%d","description":%q,`+
+			`"parameters":{"type":"object","properties":{"path":{"type":"string","description":"The file to work on."},`+
+			`"limit":{"type":"integer","minimum":1}},"required":["path"]}}}`,
+			i, strings.Repeat("Reads a part of a file and returns it with its line numbers. ", 5)))
+	}
+	fmt.Fprintf(&b, `"tools":[%s],"messages":[{"role":"system","content":"You are a coding agent. %s"},`+
+		`{"role":"user","content":"Find the cause of the failing test. %[2]s"}`, strings.Join(tools, ","), saltMark)
+	for i := 0; b.Len() < size; i++ {
+		fmt.Fprintf(&b, `,{"role":"assistant","content":null,"tool_calls":[{"id":"call_%d","type":"function",`+
+			`"function":{"name":"tool_0","arguments":%s}}]},{"role":"tool","tool_call_id":"call_%[1]d","content":%[3]s}`,
+			i, quote(fmt.Sprintf(`{"path":"%s/file%d.go"}`, saltMark, i)), quote(sourceText(i, min(4000, size-b.Len()))))
+	}
+	return b.String() + "]}"
+}
+
+// sourceText returns about size bytes that look like source code.
+func sourceText(seed, size int) string {
+	var b strings.Builder
+	b.WriteString("// Package " + saltMark + " handles orders.\n")
+	for i := seed * 50; b.Len() < size; i++ {
+		fmt.Fprintf(&b, "// load%d reads an order, and fails if it has more items than the limit allows.\n"+
+			"func (s *Store) load%[1]d(ctx context.Context, key string) (*Order, error) {\n"+
+			"\torder, err := s.table.Get(ctx, \"orders/\"+key)\n\tif err != nil || len(order.Items) > %d {\n"+
+			"\t\treturn nil, fmt.Errorf(\"load %%q: %%w\", key, err)\n\t}\n\treturn &Order{ID: key, Items: order.Items[:%d]}, nil\n}\n\n",
+			i, i%900+16, i%16)
+	}
+	return b.String()
+}
