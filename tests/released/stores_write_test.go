@@ -46,7 +46,8 @@ func writeFixture(t *testing.T, versionText string) {
 	n := c.AddNode(t, fixtureNode, args...)
 	w := &fixtureWriter{t: t, admin: c.Admin(t, 0), server: startFixtureServer(t)}
 	w.Journals = map[string][]string{}
-	for _, fill := range []func(){w.version1, w.version2, w.version3, w.version4, w.version5, w.version6}[:version] {
+	fills := []func(){w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7}
+	for _, fill := range fills[:version] {
 		fill()
 	}
 	n.Stop(t) // the next start moves the records from the write-ahead log into tables
@@ -240,6 +241,21 @@ func (w *fixtureWriter) version6() {
 
 	file := w.send(w.tenant, "POST", "/v1/files?name=prices.csv", "Gr\xf6\xdfe;12\r\n").Str("file.file_id")
 	w.expect(w.tenant, "/v1/federation/offers", "/v1/federation/routes", "/v1/tools/tool.bought", "/v1/files/"+file)
+}
+
+// version7 has a turn with reversible redaction, and the settings of agents, tools and backends that came with it.
+func (w *fixtureWriter) version7() {
+	w.put(w.admin, "/v1/admin/backends/inhouse", `{"backend":{"kind":"vllm","url":"http://`+fixtureServer+`/v1",
+		"headers":{"x-workspace":"not-a-real-secret"},"model_settings":{"large":{"api":"responses"}}},"tenants":[]}`)
+	w.put(w.tenant, "/v1/tools/tool.crm", `{"tool":{"kind":"mcp","config":{"url":"http://`+fixtureServer+`/mcp",
+		"oauth":{"grant":"authorization_code","client_id":"fixture","client_secret":"not-a-real-secret"}}}}`)
+	w.put(w.tenant, "/v1/tools/tool.pay", `{"tool":{"kind":"worker","description":"Pays.","approval":"always",
+		"separate_approver":true,"config":{"queue":"office"}}}`)
+	w.put(w.tenant, "/v1/agents/agt_lasting", `{"agent":{"model_ref":"tier:fast","tool_ids":["tool.echo"],"temperature":0.2,
+		"reasoning_effort":"low","timezone":"Europe/Berlin","summarize_context":true,"policy_id":"pol_reversible"}}`)
+	turn := w.send(w.tenant, "POST", "/v1/agents/agt_lasting/runs",
+		harness.Question(`/call tool.echo {"to":"ann@example.com"}`, `"conversation":{"id":"cnv_lasting"}`))
+	w.finish(turn.Str("run.run_id"))
 }
 
 func (w *fixtureWriter) recordReads() {
