@@ -68,7 +68,9 @@ func (t *transcript) read(r storage.Reader, st *state) error {
 	t.task = len(t.messages) - 1
 	first := uint64(1)
 	if t.dialogueOnly && st.Status == Completed && st.Summary.ToolCalls > 0 {
-		first, t.skippedCalls = st.Sequence, st.Summary.ToolCalls
+		// model.completed, step.completed and run.completed. Only the first lists the restored values.
+		const finalEvents = 3
+		first, t.skippedCalls = max(st.Sequence, finalEvents)-finalEvents+1, st.Summary.ToolCalls
 	}
 	for n := first; n <= st.Sequence; n++ {
 		v, err := st.readEvent(r, n)
@@ -131,7 +133,7 @@ func (t *transcript) fold(v *event.View) error {
 		t.modelFailed = body.Error != nil && body.Route != nil && body.Error.Code != fault.RateLimited
 		if body.Error == nil && body.Output != nil {
 			t.accepted = len(t.messages)
-			t.add(body.Output.ForModel())
+			t.add(t.answer(body.Output))
 			t.calls = body.Output.ToolCalls
 		} else if body.Summary != "" && !t.forwarded {
 			t.summary, t.summaryRestored = string(body.Summary), body.SummaryRestored
@@ -151,6 +153,19 @@ func (t *transcript) fold(v *event.View) error {
 		t.end("(I did not answer: the run was canceled.)")
 	}
 	return nil
+}
+
+// answer returns the message of a model's answer. A peer's lists of restored values are ignored:
+// they would let it choose what is replaced in later turns, and by a text of any length.
+func (t *transcript) answer(o *payload.ModelOutput) model.Message {
+	m := o.ForModel()
+	if t.forwarded {
+		m.Restored = nil
+		for i := range m.ToolCalls {
+			m.ToolCalls[i].Restored = nil
+		}
+	}
+	return m
 }
 
 // foldCorrection adds what the model was told if it is called again after an answer without calls.
