@@ -17,6 +17,10 @@ func listRestored(c *payload.ToolCall, restored []model.Restored, room int) int 
 	if len(restored) == 0 || c.Unfit != "" {
 		return 0
 	}
+	if c.ToolID == tool.HTTPFetch { // policy can't recognise it in a call without tools, such as a correction
+		c.Arguments, c.Unfit = json.RawMessage("{}"), "The arguments have a placeholder, which this tool can't take."
+		return 0
+	}
 	raw, err := json.Marshal(restored)
 	if size := len(`,"restored":`) + len(raw); err == nil && size <= room {
 		c.Restored = restored
