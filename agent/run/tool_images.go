@@ -3,6 +3,7 @@ package run
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"net/http"
 	"slices"
 
@@ -26,8 +27,8 @@ const keptToolImages = (agent.MaxParallelCalls + 2) * model.MaxToolImages
 type Attached struct {
 	// SessionLost is set if the call was made in a new session, because the run's former one is gone.
 	SessionLost bool `json:"session_lost,omitempty"`
-	// Images has the bytes of the images that the output describes.
-	Images [][]byte `json:"images,omitempty"`
+	// Images has the images that the output describes, in base64. Invalid ones are left out.
+	Images []string `json:"images,omitempty"`
 }
 
 // attachments moves what is attached to r out of it, and stores the images.
@@ -38,7 +39,13 @@ func (s *Service) attachments(ctx context.Context, by tenancy.Actor, c *storedCa
 	}
 	a.SessionLost = attached.SessionLost && feature.ToolSessions.Check(ctx, s.store, storage.Read{}) == nil
 	if r.Output != nil {
-		a.Images = s.SaveToolImages(ctx, by, c.RunID, attached.Images)
+		var images [][]byte
+		for _, encoded := range attached.Images {
+			if image, err := base64.StdEncoding.DecodeString(encoded); err == nil && len(image) > 0 {
+				images = append(images, image)
+			}
+		}
+		a.Images = s.SaveToolImages(ctx, by, c.RunID, images)
 	}
 	return a
 }

@@ -190,6 +190,8 @@ func (w *world) bound(o *conformance.Operation) int {
 		return 32 << 20
 	case strings.HasSuffix(o.Path, "events:ingest"):
 		return 4 << 20
+	case o.OperationID == "callsResolve":
+		return 6 << 20
 	case o.Path == "/v1/admin/prices":
 		return 8 << 20
 	}
