@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -81,10 +80,27 @@ func (c *talk) wantSent(texts ...string) {
 	}
 }
 
+// runContext is the answer of GET /v1/runs/{run_id}/context.
+type runContext struct {
+	Messages []struct {
+		Content   string
+		Files     []json.RawMessage
+		ToolCalls []struct{ Arguments json.RawMessage } `json:"tool_calls"`
+	}
+	HistoryDropped int64   `json:"history_dropped"`
+	LeftOut        leftOut `json:"left_out"`
+}
+
+type leftOut struct {
+	Messages, Shortened, Refused int
+	ToolCalls                    int `json:"tool_calls"`
+	Summarized                   bool
+}
+
 // context returns the context of the latest turn, after checking that it is what the model got.
-func (c *talk) context() client.RunMessages {
+func (c *talk) context() runContext {
 	c.t.Helper()
-	var answer struct{ Context client.RunMessages }
+	var answer struct{ Context runContext }
 	if err := json.Unmarshal(c.Want(c.t, 200, "GET", "/v1/runs/"+c.runID+"/context", nil).Body, &answer); err != nil {
 		c.t.Fatal(err)
 	}
@@ -203,7 +219,7 @@ func TestContext_HugeResults(t *testing.T) {
 	c.context()
 	c.say("and now?", "")
 	c.wantSent("order 4711", "read 1 100000")
-	if h := c.context(); h.HistoryDropped != 0 || h.LeftOut != (client.LeftOut{Shortened: 1}) {
+	if h := c.context(); h.HistoryDropped != 0 || h.LeftOut != (leftOut{Shortened: 1}) {
 		t.Errorf("%d runs are dropped; left out: %+v", h.HistoryDropped, h.LeftOut)
 	}
 	c.say("read 5 250000", "")   // more than 1 MiB
