@@ -218,12 +218,21 @@ func (b *builder) advance(from, end, need, block int, weight func(int) int, boun
 	return to
 }
 
-// trimDialogue makes room for steps: a quarter of the context, or up to half for the newest one.
-// Very long messages are shortened first. Then the oldest turns go, and with them the contents of
-// all old steps.
+// stubsFrom returns the size of the stubs of the old steps from index i on.
+func (b *builder) stubsFrom(i int) (size int) {
+	for ; i < b.newest; i++ {
+		size += b.stubSize(i)
+	}
+	return size
+}
+
+// trimDialogue makes room for steps. They may claim a quarter of it in any case, or up to half for
+// the newest and an eighth for the stubs of the task's others, without which the model would repeat
+// them. Very long messages are shortened first. Then the oldest turns go, and with them the
+// contents of all old steps.
 func (b *builder) trimDialogue() {
 	dialogue, steps, newest := b.sizes()
-	allowed := b.room - max(min(newest, b.room/2), min(steps+newest, b.room/4))
+	allowed := b.room - max(min(steps+newest, b.room/4), min(newest, b.room/2)+min(b.stubsFrom(b.task), b.room/8))
 	if dialogue <= allowed {
 		return
 	}
@@ -250,15 +259,16 @@ func (b *builder) trimDialogue() {
 
 // trimSteps leaves out the oldest steps if even their stubs take too much of the room.
 func (b *builder) trimSteps() {
-	stubs := 0
-	for i := b.cut.Turns; i < b.newest; i++ {
-		stubs += b.stubSize(i)
+	if b.excess() <= 0 {
+		return
 	}
 	dialogue, _, newest := b.sizes()
 	free := b.room - dialogue
 	allowed := free - max(min(newest, b.room/2), free/4)
-	b.cut.Steps = b.advance(b.cut.Steps, b.newest, stubs-allowed, allowed/2, b.stubSize, startsStep)
-	b.cut.align(b.history, b.task)
+	for _, end := range []int{b.task, b.newest} { // a block of earlier turns doesn't take the task's steps along
+		b.cut.Steps = b.advance(b.cut.Steps, end, b.stubsFrom(b.cut.Turns)-allowed, allowed/2, b.stubSize, startsStep)
+		b.cut.align(b.history, b.task)
+	}
 }
 
 // trimResults shortens the results and arguments of the oldest steps.

@@ -98,6 +98,9 @@ func (s *session) checkPriorities(t *rapid.T, sent []model.Message, before model
 	if len(newest) > 0 && model.Size(newest) < room/2-100 && !reflect.DeepEqual(sent[len(old)+1:], newest[1:]) {
 		t.Fatal("the newest results are cut")
 	}
+	if own := s.history[s.task+1 : s.newest]; s.cut.Steps > max(before.Steps, s.task) && 800*len(own) < room/8 {
+		t.Fatalf("the task has only %d messages of old steps, and loses some", len(own))
+	}
 	if s.cut.Turns == before.Turns {
 		return
 	}
@@ -105,7 +108,7 @@ func (s *session) checkPriorities(t *rapid.T, sent []model.Message, before model
 		t.Fatal("dialogue is dropped, and an old result is whole")
 	}
 	dialogue := slices.DeleteFunc(slices.Clone(s.history[before.Turns:s.task]), func(m model.Message) bool { return m.InStep() })
-	if size := model.Size(dialogue); size < room/2-100 {
+	if size := model.Size(dialogue); size < room*3/8-100 {
 		t.Fatalf("a dialogue of only %d bytes is cut", size)
 	}
 }

@@ -140,20 +140,22 @@ func (c *chatCall) trim(b *candidate, budget int) {
 }
 
 // shorten trims the call at b until it has at most this many tokens, or until nothing is left to
-// trim. The builder works in bytes, which are converted at the rate of the present request.
+// trim. The builder works in bytes, which are converted at the rate of what can be trimmed.
+// The margin doubles with each round, for texts whose rates differ a lot.
 func (c *chatCall) shorten(b *candidate, most int64) {
 	start, task := c.caller.locate(c.req.Messages)
 	if b.input <= most || task < 0 {
 		return
 	}
 	pinned := *c.req
-	pinned.Messages = c.req.Messages[:start]
+	pinned.Messages = append(slices.Clip(c.req.Messages[:start]), c.req.Messages[start+task])
+	taskSize := Size(pinned.Messages[start:])
 	fixed, _ := c.g.o.Meter.CountRequest(b.Backend, b.Model, &pinned)
-	for range maxShortened {
+	for round := range maxShortened {
 		before := b.cut
-		budget := int64(Size(b.req.Messages[start:])) * (most - fixed) / max(b.input-fixed, 1)
-		if c.trim(b, int(budget-budget/64)); b.cut == before {
-			return
+		rest := int64(Size(b.req.Messages[start:])-taskSize) * max(most-fixed, 0) / max(b.input-fixed, 1)
+		if c.trim(b, taskSize+int(rest-rest>>(maxShortened-1-round))); b.cut == before {
+			continue
 		}
 		if b.count(c.g.o.Meter); b.input <= most {
 			return
