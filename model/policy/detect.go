@@ -73,6 +73,8 @@ type window struct {
 	edge  int    // end of the last match; text right after it is treated as separate
 	label string // name of the member whose value begins with buf, if it is not in buf itself
 	value bool   // buf is a whole number of a JSON text
+
+	address address // the next email address, if whole addresses are looked for
 }
 
 // The character classes of bytes, as bits.
@@ -172,6 +174,9 @@ func (w *window) afterLocal(i int) bool {
 
 // email detects email addresses: a local part, '@', and a domain of at least two labels that ends in a top-level domain.
 func (w *window) email(i int) verdict {
+	if w.address.tried {
+		return verdict{n: w.address.end - i}
+	}
 	if w.afterLocal(i) {
 		return none
 	}

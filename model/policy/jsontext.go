@@ -31,7 +31,7 @@ func (p *pass) json(raw json.RawMessage, path func() string) json.RawMessage {
 	if len(p.rules.custom) == 0 && p.vault == nil && strings.IndexByte(text, '\\') < 0 {
 		// Without escapes, the strings appear verbatim in the JSON text, between delimiters that can't be part of a match. So if
 		// nothing is found in the whole text, there is nothing in the strings either.
-		kinds := p.rules.kinds & possible(text)
+		kinds := p.rules.possible(text)
 		if kinds == 0 {
 			return raw
 		}

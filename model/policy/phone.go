@@ -1,6 +1,11 @@
 package policy
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+
+	"github.com/nexixai/agentos/model"
+)
 
 // The formats in which phone numbers are recognized. Numbers without any sign of being a phone number (ten bare digits) are
 // ignored: they are far more often order numbers or timestamps.
@@ -235,4 +240,27 @@ func (w *window) northAmerican(i int) verdict {
 		}
 	}
 	return none
+}
+
+// extension matches the direct-dial digits after a phone number.
+var extension = regexp.MustCompile(`^-\d{1,5}\b`)
+
+// widenPhones extends the phone numbers found in s by their opening bracket and their extension, so
+// that a placeholder stands for the whole number.
+func widenPhones(s string, found []model.Redaction) {
+	from := 0
+	for i := range found {
+		r, to := &found[i], len(s)
+		if i+1 < len(found) {
+			to = found[i+1].Start
+		}
+		if r.Type == Phone {
+			number := s[r.Start:r.End]
+			if strings.HasSuffix(s[from:r.Start], "(") && strings.Count(number, ")") > strings.Count(number, "(") {
+				r.Start--
+			}
+			r.End += len(extension.FindString(s[r.End:to]))
+		}
+		from = r.End
+	}
 }

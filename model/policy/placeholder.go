@@ -118,6 +118,7 @@ func (v *vault) knownAt(s string) (*hidden, int) {
 // every value that is known already. Detectors judge by context, and the model decides in which
 // context a value is restored: without this, {"order": "030 1234567"} would reveal a phone number.
 func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Redaction) {
+	widenPhones(s, found)
 	for i := range found {
 		found[i].Replacement = v.add(found[i].Type, s[found[i].Start:found[i].End]).Placeholder
 	}

@@ -71,7 +71,7 @@ type pass struct {
 
 // text returns s with all redactions applied.
 func (p *pass) text(s string, path func() string) string {
-	scan := scanner{rules: p.rules, kinds: p.rules.kinds & possible(s), label: p.label, value: p.value, buf: s}
+	scan := scanner{rules: p.rules, kinds: p.rules.possible(s), label: p.label, value: p.value, buf: s}
 	// A placeholder gets no quotes in place of a JSON number, so that restoring it gives the same text.
 	scan.json.begun = p.vault != nil
 	if scan.kinds != 0 || len(p.rules.custom) > 0 {

@@ -104,6 +104,8 @@ type compiled struct {
 	custom []*expression
 	hold   int // how many bytes must follow a position before the expressions can decide it
 	allow  exceptions
+	// wholeAddresses selects the email detector of address.go, which needs the complete text.
+	wholeAddresses bool
 }
 
 // expression is a compiled Expression.
@@ -120,6 +122,7 @@ func Compile(r Ruleset) (*Rules, error) {
 	}
 	rules := &Rules{id: r.ID, source: r, limits: r.Limits, reportOnly: r.ReportOnly}
 	rules.reversible = r.Reversible && !r.ReportOnly
+	rules.in.wholeAddresses = rules.reversible
 	if r.Limits.MaxInputTokens < 0 || r.Limits.MaxOutputTokens < 0 {
 		return nil, fault.Invalid("limits", "A token limit must not be negative; 0 sets none.")
 	}

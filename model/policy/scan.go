@@ -60,6 +60,11 @@ func (s *scanner) decide(final bool) {
 		if kinds != 0 && alnum(w.buf[i]) && i > 0 && i != w.edge && (w.after(i, cDigit|cLetter) || w.escape(i)) {
 			kinds = 0 // no match begins within a word
 		}
+		if s.rules.wholeAddresses && s.kinds&kEmail != 0 {
+			if kinds &^= kEmail; w.beginsAddress(i) {
+				kinds |= kEmail
+			}
+		}
 		if kinds == 0 && custom == nil {
 			i++
 			continue
@@ -164,8 +169,8 @@ const markPrefix = "[REDACTED:"
 
 func replacement(name string) string { return markPrefix + name + "]" }
 
-// possible returns the types that text may contain, after a single pass over its bytes.
-func possible(text string) kind {
+// possible returns the redacted types that text may contain, after a single pass over its bytes.
+func (c *compiled) possible(text string) kind {
 	seen := uint8(0)
 	for i := 0; i < len(text); i++ {
 		seen |= hint[text[i]]
@@ -174,7 +179,7 @@ func possible(text string) kind {
 	if seen&hDigit != 0 {
 		k |= kIBAN | kCard | kSSN | kPhone | kIP
 	}
-	if seen&hAt != 0 {
+	if seen&hAt != 0 || c.wholeAddresses && (strings.Contains(text, "%40") || strings.Contains(text, "%2540")) {
 		k |= kEmail
 	}
 	if seen&hColon != 0 {
@@ -183,7 +188,7 @@ func possible(text string) kind {
 	if seen&hSecret != 0 {
 		k |= kSecret
 	}
-	return k
+	return k & c.kinds
 }
 
 // What a text must contain for there to be anything to find: a digit for numbers and IPv4 addresses, '@' for email addresses, ':'
