@@ -22,6 +22,7 @@ func TestHops(t *testing.T) {
 	hooli := newCompany(t, harness.ReleasedBinary(t, harness.LatestRelease), "hooli")
 	in, out := newBorder(t, acme, globex), newBorder(t, globex, initech)
 	toReleased, fromReleased := newBorder(t, globex, hooli), newBorder(t, hooli, initech)
+	releasedOrigin := toReleased.reversed() // once, since a border holds all grants of its direction
 
 	var subtests sync.WaitGroup // they mostly wait, so they aren't bound by -parallel
 	run := func(name string, test func(*testing.T, *chain), in, out *border, inScopes, outScopes []string) {
@@ -38,7 +39,7 @@ func TestHops(t *testing.T) {
 	run("private edits", editsStayPrivate, in, out, approve, approve)
 	run("a separate approver", separateApproverAtOrigin, in, out, approve, approve)
 	run("edit for a released peer", editNotSentToReleased, toReleased, fromReleased, approve, approve)
-	run("approver at a released origin", separateApproverAtReleased, toReleased.reversed(), out, approve, approve)
+	run("approver at a released origin", separateApproverAtReleased, releasedOrigin, out, approve, approve)
 	run("the first grant can't approve", approvedFurtherOn, in, out, nil, approve)
 	run("the second grant can't approve", approvedFurtherOn, in, out, approve, nil)
 	run("cancel and deadline", endsThroughChain, in, out, nil, nil)
@@ -48,7 +49,7 @@ func TestHops(t *testing.T) {
 	run("terms", consentsByTerms, in, out, nil, nil)
 	run("released executor", omitsWaitingTools, in, toReleased, nil, nil)
 	run("released middle", omitsWaitingTools, toReleased, fromReleased, nil, nil)
-	run("released origin", omitsWaitingTools, toReleased.reversed(), out, nil, nil)
+	run("released origin", omitsWaitingTools, releasedOrigin, out, nil, nil)
 	var last *chain
 	subtests.Go(func() { t.Run("set up", func(t *testing.T) { last = newChain(t, in, out, nil, nil) }) })
 	if subtests.Wait(); last != nil {
