@@ -29,7 +29,11 @@ var stringPrefixes = []string{"b", "br", "e", "f", "fr", "r", "rb", "rf", "u"}
 // Successive calls must have ascending positions.
 func (w *window) beginsAddress(i int) bool {
 	for i >= w.address.at && w.address.at < len(w.buf) {
-		w.address = w.nextAddress(w.address.end)
+		from := w.address.end
+		if i < from { // it was no address, so its domain may be the local part of one
+			from = w.address.at
+		}
+		w.address = w.nextAddress(from)
 	}
 	if i < w.address.start || w.address.tried && i != w.edge {
 		return false

@@ -26,6 +26,7 @@ func TestReversible_WholeValues(t *testing.T) {
 		"?q=to%3A%20%27«o%27brien%40example.com»%27%2C«j%C3%BCrgen%40m%C3%BCller.example»",
 		"?next=%2F%3Fq%253D«ann%2540example.com»", "«ann%40example.com»",
 		"git@example.com:a/b.git, %40scope%2Fname, 5%40, 100% o'clock@noon %",
+		"git@«example.ann@example.com»", "«ann@example.com»&«bob@example.com»",
 		"«(030) 1234567», «(+49) 30 1234567» or («030 7654321»)", "«+49301234567-12».",
 	} {
 		text := unmark.Replace(marked)
