@@ -95,6 +95,26 @@ func (w *mcpWorld) checkSessions(t *testing.T) {
 	w.Want(t, 404, "GET", file, nil)
 }
 
+// checkIsolation checks that two tenants share no session, although their server and the names of
+// their tool, agent and user are the same.
+func (w *mcpWorld) checkIsolation(t *testing.T, other *mcpWorld) {
+	for _, tenant := range []*mcpWorld{w, other} {
+		tenant.Want(t, 201, "PUT", "/v1/tools/tool.s", harness.JSON(`{"tool":{"kind":"mcp","config":{"url":%q}}}`, w.server.URL))
+		tenant.putAgent(t)
+	}
+	ours := w.create(t, "ann", callCount+callCount+callAsk+callCount)
+	w.question(t, ours)
+	theirs := other.create(t, "ann", callCount+callAsk+callCount)
+	other.question(t, theirs)
+	if !harness.Poll(soon, 20*time.Millisecond, func() bool { return w.server.Open() == 2 }) {
+		t.Errorf("two waiting runs have %d sessions", w.server.Open())
+	}
+	w.answer(t, ours, `"yes"`)
+	w.wantAnswer(t, ours, "3")
+	other.answer(t, theirs, `"yes"`)
+	other.wantAnswer(t, theirs, "2")
+}
+
 // TestMCP_Sessions: each run has one session of its own, through waits and parallel calls, whether
 // the node reaches the server or two tool workers do.
 //
@@ -119,6 +139,13 @@ func TestMCP_Sessions(t *testing.T) {
 			w.wantAnswer(t, asks, `{"action":"accept","content":{"room":"hall","seats":4}}`)
 		})
 	}
+	t.Run("tenants", func(t *testing.T) {
+		t.Parallel()
+		first := world(t, mcpserver.StatefulOptions{})
+		tenant := harness.NewTenant(t, d.Admin(t), nil)
+		second := &mcpWorld{Client: tenant.Issue(t, "prn_ann", []string{"tenant_admin"}, nil), server: first.server}
+		first.checkIsolation(t, second)
+	})
 	t.Run("workers", func(t *testing.T) {
 		t.Parallel()
 		w := &mcpWorld{Client: d.Client(d.Key(t, "tnt_demo", "tenant_admin")), server: mcpserver.StartStateful(t, mcpserver.StatefulOptions{})}
