@@ -141,7 +141,7 @@ func (a *app) awaitRedirect(
 			default:
 			}
 			w.Header().Set("Content-Type", "text/html; charset=utf-8")
-			_, _ = w.Write([]byte("<!doctype html><title>AgentOS</title><main>You can close this page: the command line has what it needs.</main>"))
+			_, _ = w.Write([]byte(redirectPage(q)))
 			return
 		}
 		http.NotFound(w, r)
@@ -168,6 +168,16 @@ func (a *app) awaitRedirect(
 	case <-time.After(10 * time.Minute):
 		return nil, errors.New("nobody has signed in within 10 minutes")
 	}
+}
+
+// redirectPage returns the page for a browser that comes back with the parameters q. It shows none
+// of them, since they are another server's text.
+func redirectPage(q url.Values) string {
+	text := "You can close this page: the command line has what it needs."
+	if q.Get("error") != "" {
+		text = "The login was denied or has failed. The command line shows the reason."
+	}
+	return "<!doctype html><title>AgentOS</title><main>" + text + "</main>"
 }
 
 // openBrowser opens an address in the browser that people use.

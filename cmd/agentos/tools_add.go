@@ -31,13 +31,18 @@ func (a *app) toolsAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME (--mcp URL | --queue QUEUE | --agent AGENT)",
 		Short: "Add an MCP server with all its tools, or an agent as a tool",
-		Long: `Add a server that speaks the Model Context Protocol, or change how it is reached. NAME becomes the first part of its tools'
+		Long: `Add a server that speaks the Model Context Protocol, or replace its definition. NAME becomes the first part of its tools'
 ids: crm offers tool.crm.find. In an agent's tool_ids, and in every other list of tools, tool.crm stands for all of them.
 
 The node reads what the server offers, shows it, and keeps to it until you run "agentos tools refresh". A server that only your own
 network reaches has a queue instead of a URL: see "agentos tools serve".
 
-With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.`,
+With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
+
+If the tool exists, it keeps its approval settings unless you name others (--approval never,
+--separate-approver=false), and what the file of "agentos tools put" has set in wait_ms and
+config.tools. Everything else is replaced: give headers, OAuth and the other flags again. A warning
+names the settings that were removed.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
   agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
@@ -62,7 +67,7 @@ With --agent, the tool tool.NAME calls an agent. That agent gets the files of th
 			}
 			toolID := "tool." + strings.TrimPrefix(args[0], "tool.")
 			return a.with(roleTenantAdmin, func(c *conn) error {
-				stored, err := c.PutTool(cmd.Context(), toolID, v)
+				stored, err := a.replaceTool(cmd, c, toolID, v)
 				if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
 					return &codedError{code: exitUnreachable, err: err, hint: "start the MCP server, or correct --mcp; the nodes have to reach it"}
 				}
@@ -82,7 +87,7 @@ With --agent, the tool tool.NAME calls an agent. That agent gets the files of th
 	f.StringVar(&config.Queue, "queue", "", "instead of --mcp: the queue of the tool worker that reaches the server")
 	f.StringVar(&headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE a line; their values are never shown")
 	f.StringVar(&v.Description, "description", "", "what it is for; models see that of an agent, but not that of a server")
-	f.StringVar(&v.Approval, "approval", "", "always: each call needs a person's approval")
+	f.StringVar(&v.Approval, "approval", "", "always: each call needs a person's approval; never: none does")
 	f.BoolVar(&v.SeparateApprover, "separate-approver", false, "with --approval always: the requester of a call may not approve it")
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
 	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
