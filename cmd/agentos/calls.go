@@ -18,8 +18,10 @@ func (a *app) callsCommand() *cobra.Command {
 	soon := false // a run ends soon that nobody has told to wait
 	list := listing[client.OpenCall]{
 		role: roleUser, plural: "calls", from: func(c *client.Client) *client.List[client.OpenCall] { return c.Calls(f) },
-		heads:  []string{"run", "call", "tool", "needs", "asked", "until", "organisation", "user", "input"},
-		narrow: narrow{leave: []string{"asked"}, below: []string{"tool", "until", "organisation", "user", "input"}, lines: 3},
+		heads: []string{"run", "call", "tool", "needs", "asked", "until", "approver", "organisation", "user", "input"},
+		narrow: narrow{
+			leave: []string{"asked"}, below: []string{"tool", "until", "approver", "organisation", "user", "input"}, lines: 3,
+		},
 		row: func(t *table, v client.OpenCall) {
 			until := v.Deadline
 			if until == nil { // the node is of an earlier release
@@ -30,7 +32,11 @@ func (a *app) callsCommand() *cobra.Command {
 				a.say("the last outcome for %s was refused: %s", plain(v.ID), plain(v.Refused.Message))
 			}
 			organization, user := requester(&v)
-			t.row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, organization, user, readableJSON(string(v.Input)))
+			input, approver := readableJSON(string(v.Input)), ""
+			if v.SeparateApprover && v.Needs == "approval" {
+				approver = "a second person"
+			}
+			t.row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, approver, organization, user, input)
 		},
 		end: func() {
 			if soon {

@@ -340,6 +340,9 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 		if e.Details["field"] == "X-Tenant-Id" {
 			return exitForbidden, "--tenant has to be the tenant that the key belongs to; agentos keys issue --tenant TENANT makes a key for another"
 		}
+		if e.Details["reason"] == "separate_approver" { // no role changes who the requester is
+			return exitForbidden, ""
+		}
 		return exitForbidden, otherRole
 	case fault.PolicyBlocked:
 		return exitForbidden, "the tenant's policy forbids it; change the request, or the policy"
