@@ -18,6 +18,9 @@ messages that came after that call follow. The agent's instructions are not show
 				for _, phrase := range h.Omissions() {
 					t.row("left out", phrase)
 				}
+				if h.LeftOut.Summarized {
+					t.row("summarised", "the first message is a summary of earlier runs and steps that are left out")
+				}
 				for _, m := range h.Messages {
 					if m.Content != "" {
 						t.row(m.Role, m.Content)

@@ -234,6 +234,7 @@ type payload struct {
 	Input        json.RawMessage `json:"input"`
 	Output       json.RawMessage `json:"output"`
 	ModelRef     string          `json:"model_ref"`
+	Purpose      string          `json:"purpose"`
 	By           string          `json:"by"`
 	Summary      struct {
 		Messages int `json:"messages"`
@@ -304,6 +305,9 @@ func detail(kind string, raw json.RawMessage) string {
 		}
 	case "model.requested":
 		text = fmt.Sprintf("%s, %d message(s)", p.ModelRef, p.Summary.Messages)
+		if p.Purpose == "summary" {
+			text = p.ModelRef + ", to summarise earlier messages"
+		}
 	case "model.completed":
 		text = p.Status
 		if p.Route.Backend != "" { // a model has answered

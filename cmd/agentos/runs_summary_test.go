@@ -1,0 +1,20 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestRuns_summary: a summary is recognisable in a run's journal and in its context.
+func TestRuns_summary(t *testing.T) {
+	if line := detail("model.requested", []byte(`{"model_ref":"m","purpose":"summary"}`)); !strings.Contains(line, "summarise") {
+		t.Errorf("the event is shown as %q", line)
+	}
+	for leftOut, want := range map[string]bool{`{"summarized":true}`: true, `{}`: false} {
+		node := map[string]string{"GET /v1/runs/run_a/context": `{"context":{"history_dropped":2,"left_out":` + leftOut + `}}`}
+		out, voice, code := told(t, node, "runs", "context", "run_a")
+		if code != exitOK || strings.Contains(out, "summarised") != want {
+			t.Errorf("%s:\n%s%s", leftOut, out, voice)
+		}
+	}
+}
