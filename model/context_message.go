@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -21,13 +22,25 @@ const (
 	// not be loaded or scanned by policy again.
 	largeResult = 4 << 10
 
+	// cappedResult is the size above which a result may be only the beginning of the tool's output,
+	// of which a run keeps 256 KiB. Redaction may have shortened that a little.
+	cappedResult = 240 << 10
+
 	cutMark = "[cut here: "
 	// oldResultNote ends an old result, resultNote one of the newest, and textNote any other text.
-	oldResultNote = cutMark + "the result has %d bytes]"
-	resultNote    = cutMark + "the result has %d bytes, which is more than fits the model's context; " +
+	oldResultNote = cutMark + "the result has %s bytes]"
+	resultNote    = cutMark + "the result has %s bytes, which is more than fits the model's context; " +
 		"ask for a smaller part to see more]"
-	textNote = cutMark + "the text has %d bytes]"
+	textNote = cutMark + "the text has %s bytes]"
 )
+
+// sizeNote fills in the size of a note. The size of a capped result is only a lower bound.
+func sizeNote(note string, size int) string {
+	if note != textNote && size > cappedResult {
+		return fmt.Sprintf(note, "at least "+strconv.Itoa(size))
+	}
+	return fmt.Sprintf(note, strconv.Itoa(size))
+}
 
 // stub returns what remains of a message of an old step.
 func stub(m Message) Message {
@@ -56,9 +69,9 @@ func (m Message) WithoutLargeResult() Message {
 // Elided returns a message of a step with only a note of its size.
 func (m Message) Elided() Message {
 	if m.Role == "tool" {
-		return m.Replaced(fmt.Sprintf(oldResultNote, len(m.Content)))
+		return m.Replaced(sizeNote(oldResultNote, len(m.Content)))
 	}
-	return m.Replaced(fmt.Sprintf(textNote, sizeOf(&m)))
+	return m.Replaced(sizeNote(textNote, sizeOf(&m)))
 }
 
 // Replaced returns m with a note instead of its text, its files and the arguments of its calls.
@@ -100,7 +113,7 @@ func limited(m Message, limit int) Message {
 
 // cutText returns the beginning of text and a note of its size, together at most limit bytes.
 func cutText(text string, limit int, note string) string {
-	note = "\n" + fmt.Sprintf(note, len(text))
+	note = "\n" + sizeNote(note, len(text))
 	end := min(max(limit-len(note), 0), len(text))
 	for end > 0 && end < len(text) && !utf8.RuneStart(text[end]) {
 		end--
@@ -132,7 +145,7 @@ func cutArguments(arguments json.RawMessage, limit int) json.RawMessage {
 
 // cutValue returns a JSON string of about limit bytes with the beginning of a longer JSON value.
 func cutValue(value json.RawMessage, limit int) json.RawMessage {
-	note := "\n" + fmt.Sprintf(textNote, len(value))
+	note := "\n" + sizeNote(textNote, len(value))
 	head := value[:min(max(limit-len(note), 1), len(value)-1)]
 	text := string(head)
 	for value[0] == '"' && len(head) > 0 && json.Unmarshal(append(slices.Clip(head), '"'), &text) != nil {
