@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -100,7 +101,7 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 		return nil, cause(&sent, unreachable(ctx, request.URL.Host, err))
 	}
 	defer response.Body.Close()
-	return webhookOutput(ctx, request.URL.Host, response)
+	return webhookOutput(ctx, &config, request.URL.Host, response)
 }
 
 // Sign returns the signature of a webhook call.
@@ -112,7 +113,9 @@ func Sign(secret, timestamp string, body []byte) string {
 	return "v1=" + hex.EncodeToString(mac.Sum(nil))
 }
 
-func webhookOutput(ctx context.Context, host string, response *http.Response) (json.RawMessage, error) {
+func webhookOutput(
+	ctx context.Context, config *WebhookConfig, host string, response *http.Response,
+) (json.RawMessage, error) {
 	const most = 4 * MaxOutput
 	body, err := io.ReadAll(io.LimitReader(response.Body, most))
 	if err != nil {
@@ -127,13 +130,38 @@ func webhookOutput(ctx context.Context, host string, response *http.Response) (j
 	case status >= 500:
 		return nil, fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host).With("status", status)
 	case status < 200 || status >= 300:
-		return nil, fault.New(fault.InvalidRequest, "%.200s refused the call with status %d.", host, status).With("status", status)
+		refusal := fault.New(fault.InvalidRequest, "%.200s refused the call with status %d.", host, status)
+		if reason := config.reason(body); status >= 400 && reason != "" {
+			refusal.Message += " It answered: " + reason
+		}
+		return nil, refusal.With("status", status)
 	case len(bytes.TrimSpace(body)) == 0:
 		return json.RawMessage("null"), nil
 	case json.Valid(body):
 		return body, nil
 	}
 	return payload.AppendString(nil, string(body)), nil
+}
+
+// reason returns the beginning of a refusal's body as one line, from which a model can correct its
+// call. Servers quote credentials that they reject, so those are masked.
+func (c *WebhookConfig) reason(body []byte) string {
+	const maxReason, minSecret = 512, 8 // shorter words, such as "Bearer", also occur in plain text
+	secrets := []string{c.SigningSecret}
+	for _, value := range c.Headers {
+		secrets = append(secrets, strings.Fields(value)...)
+	}
+	text := strings.ToValidUTF8(string(body), "")
+	for _, secret := range secrets {
+		if len(secret) >= minSecret {
+			text = strings.ReplaceAll(text, secret, shownSecret)
+		}
+	}
+	text, cut := CutText(strings.TrimSpace(text), maxReason)
+	if text = strings.Join(strings.Fields(text), " "); cut {
+		text += "…"
+	}
+	return text
 }
 
 // Check implements Kind.
