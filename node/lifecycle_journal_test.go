@@ -78,6 +78,7 @@ type journalEvent struct {
 		CallID     string          `json:"tool_call_id"`
 		ToolID     string          `json:"tool_id"`
 		ChildRunID string          `json:"child_run_id"`
+		Purpose    string          `json:"purpose"`
 		Decision   string          `json:"decision"`
 		By         string          `json:"by"`
 		Input      json.RawMessage `json:"input"`
