@@ -501,6 +501,8 @@ paths:
             text/event-stream:
               x-agentos-event: EventFrame
               schema: {type: string, description: "For a node that asks for it: the run's events, as at `events_url`."}
+              examples:
+                one: {externalValue: examples/runs-forward.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
