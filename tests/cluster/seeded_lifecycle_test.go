@@ -16,7 +16,7 @@ var lifecycleBugs = []struct {
 	violates string
 	edits    []edit
 }{
-	{"deadlines that come together share one command", "deadline|progress|leader task", []edit{{
+	{"deadlines that come together share one command", "deadline|progress|leader task|log no errors", []edit{{
 		"agent/run/deadline.go", "answer.Outcome = leader.Batch(tx, ",
 		`answer.Outcome = func(n int, do func(int) error) leader.Outcome {
 			for i := range n {
@@ -24,6 +24,8 @@ var lifecycleBugs = []struct {
 			}
 			return leader.Outcome{Tried: n}
 		}(`,
+	}, {
+		"agent/run/reconciler.go", "const deadlinesPerTenant = 8", "const deadlinesPerTenant = batch",
 	}}},
 	{"a turn is not bound like its history", "data class|region", []edit{
 		{"agent/run/create.go", "req.conversationID(), &meta.Constraints)", "req.conversationID(), new(Constraints))"},
