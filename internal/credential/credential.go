@@ -73,7 +73,7 @@ func (r Record[T, P]) Renew(
 ) (T, error) {
 	for {
 		var v T
-		sealed, err := r.Get(ctx)
+		sealed, err := persist(ctx, r.Get)
 		if err == nil {
 			v, err = r.Decode(sealed)
 		}
@@ -107,11 +107,21 @@ func (r Record[T, P]) replace(ctx context.Context, old []byte, v T) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StoreTimeout)
+	current, err := persist(context.WithoutCancel(ctx), func(ctx context.Context) ([]byte, error) {
+		return r.Swap(ctx, old, sealed)
+	})
+	if err != nil || !bytes.Equal(current, sealed) {
+		return nil, err
+	}
+	return sealed, nil
+}
+
+// persist repeats an operation of the store through an election, for at most StoreTimeout.
+func persist(ctx context.Context, op func(context.Context) ([]byte, error)) (value []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, StoreTimeout)
 	defer cancel()
-	var current []byte
 	err = retry.Do(ctx, func() (err error) {
-		current, err = r.Swap(ctx, old, sealed)
+		value, err = op(ctx)
 		return err
 	}, func(err error) error {
 		if retry.Transient(err) {
@@ -119,8 +129,5 @@ func (r Record[T, P]) replace(ctx context.Context, old []byte, v T) ([]byte, err
 		}
 		return err
 	})
-	if err != nil || !bytes.Equal(current, sealed) {
-		return nil, err
-	}
-	return sealed, nil
+	return value, err
 }

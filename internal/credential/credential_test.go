@@ -26,9 +26,15 @@ func (plain) Open(_ string, b []byte) ([]byte, error) { return b, nil }
 func TestRenew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stored []byte
+		reads := 0
 		r := credential.Record[token, *token]{
 			Seal: plain{},
-			Get:  func(context.Context) ([]byte, error) { return stored, nil },
+			Get: func(context.Context) ([]byte, error) {
+				if reads++; reads == 1 {
+					return nil, fault.New(fault.Unavailable, "The cluster has no leader.")
+				}
+				return stored, nil
+			},
 			Swap: func(_ context.Context, old, value []byte) ([]byte, error) {
 				if bytes.Equal(stored, old) {
 					stored = value
