@@ -28,7 +28,7 @@ func TestToolOAuth(t *testing.T) {
 	clients := c.Clients(tenant.Key)
 
 	tenant.Want(t, 201, "PUT", "/v1/tools/tool.crm", harness.JSON(
-		`{"tool":{"kind":"mcp","config":{"url":%q,"oauth":{"client_id":%q,"client_secret":%q}}}}`,
+		`{"tool":{"kind":"mcp","idempotent":true,"config":{"url":%q,"oauth":{"client_id":%q,"client_secret":%q}}}}`,
 		server.URL, mcpserver.ClientID, mcpserver.ClientSecret))
 	login := clients[1].Want(t, 200, "POST", "/v1/tools/tool.crm:login", harness.JSON(`{"login":{"redirect_uri":"http://127.0.0.1/"}}`))
 	back := mcpserver.Consent(t, login.Str("login.authorization_url"))
@@ -48,12 +48,13 @@ func TestToolOAuth(t *testing.T) {
 			}
 		}
 		for runID, client := range runs {
-			got := ""
+			got, failures := "", ""
 			for _, e := range client.Journal(t, runID) {
 				got += e.Str(member)
+				failures += e.Str("error.message")
 			}
 			if !strings.Contains(got, want) {
-				t.Errorf("%s of %s is %q, want %q", member, runID, got, want)
+				t.Errorf("%s of %s is %q, want %q; errors: %s", member, runID, got, want, failures)
 			}
 		}
 	}
@@ -61,6 +62,11 @@ func TestToolOAuth(t *testing.T) {
 	callEverywhere("output", "found")
 	c.Leader(t).Kill(t)
 	leader := c.Leader(t)
+	for i, n := range c.Nodes { // an election can end a node's leases, and with them its calls
+		if n.Running() {
+			clients[i].Journal(t, clients[i].Ask(t, "agt_crm", "hello"))
+		}
+	}
 	server.Expire()
 	callEverywhere("output", "found")
 	if n := server.Grants("refresh_token"); n != 2 {
