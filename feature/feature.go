@@ -77,6 +77,13 @@ const (
 	BudgetBlocks    Feature = 8
 	PackedJournals  Feature = 8 // one key for each append
 	StoredResponses Feature = 8
+
+	A2ATools       Feature = 9 // outside agents, called over the Agent2Agent protocol
+	Introductions  Feature = 9
+	ModelCanaries  Feature = 9
+	Reattachment   Feature = 9 // of a peering to a restored cluster
+	Receipts       Feature = 9
+	RunReplacement Feature = 9 // a new run at the next target when a peer is lost
 )
 
 // The keys that a gate reads. Package peer/registry writes them.
