@@ -1,0 +1,186 @@
+package receipt
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/trust"
+)
+
+// The DSSE payload types of what is signed.
+const (
+	headType     = "application/vnd.agentos.ledger-head.v1+json"
+	verdictType  = "application/vnd.agentos.ledger-countersignature.v1+json"
+	manifestType = "application/vnd.agentos.ledger-export.v1+json"
+)
+
+// pae returns the pre-authentication encoding of DSSE.
+func pae(payloadType, payload string) []byte {
+	return fmt.Appendf(nil, "DSSEv1 %d %s %d %s", len(payloadType), payloadType, len(payload), payload)
+}
+
+// Key signs as a node. *trust.Credentials implements it.
+type Key interface {
+	Sign(message []byte) (trust.Signature, error)
+}
+
+// Signature is a node's signature. It refers to the node's certificates, which are stored once.
+type Signature struct {
+	Signer Hash   `json:"signer"` // Signer.ID
+	Value  []byte `json:"value"`
+}
+
+// Signer is a node's certificate and that of its CA, in DER.
+type Signer struct {
+	Certificate []byte `json:"certificate"`
+	CA          []byte `json:"ca"`
+}
+
+// MaxCertificateBytes limits a certificate in DER.
+const MaxCertificateBytes = 16 << 10
+
+// ID returns the hash by which signatures refer to s.
+func (s Signer) ID() Hash { return hashOf(string(s.Certificate) + string(s.CA)) }
+
+// In reports whether the signer's CA is in a bundle of CA certificates in PEM.
+func (s Signer) In(bundle []byte) bool {
+	authorities, _, _ := trust.ParseBundle(bundle)
+	return slices.ContainsFunc(authorities, func(ca *x509.Certificate) bool { return string(ca.Raw) == string(s.CA) })
+}
+
+func sign(key Key, payloadType, payload string) (Signature, Signer, error) {
+	s, err := key.Sign(pae(payloadType, payload))
+	signer := Signer{Certificate: s.Certificate, CA: s.CA}
+	return Signature{Signer: signer.ID(), Value: s.Value}, signer, err
+}
+
+// verify checks that sig is by s, a node of the party. The certificate must not have expired at the
+// given time. It may be younger, because a page can be signed, or signed anew, long after it was made.
+func (s Signer) verify(sig Signature, payloadType, payload string, by Party, at time.Time) error {
+	if max(len(s.Certificate), len(s.CA)) > MaxCertificateBytes || s.ID() != sig.Signer {
+		return fmt.Errorf("the certificates of %s's signature are missing or were changed", by.Organization)
+	}
+	for _, der := range [][]byte{s.Certificate, s.CA} {
+		if cert, err := x509.ParseCertificate(der); err == nil && cert.NotBefore.After(at) {
+			at = cert.NotBefore
+		}
+	}
+	signature := trust.Signature{Value: sig.Value, Certificate: s.Certificate, CA: s.CA}
+	node, _, err := signature.Verify(pae(payloadType, payload), at)
+	if err != nil {
+		why := strings.TrimSuffix(fault.Of(err).Message, ".")
+		return fmt.Errorf("the signature of %s is not valid (%s)", by.Organization, why)
+	}
+	if node.TrustDomain != by.TrustDomain {
+		return fmt.Errorf("the signature is by %s, which is no node of %s", node, by.TrustDomain)
+	}
+	return nil
+}
+
+// Sign sets the executor's signature, and returns the certificates that it refers to.
+func (p *Page) Sign(key Key) (Signer, error) {
+	sig, signer, err := sign(key, headType, p.Head)
+	if err == nil {
+		p.Signature = &sig
+	}
+	return signer, err
+}
+
+// VerifyHead checks that sig is a signature of the encoded head by s, a node of the head's executor.
+// Anybody can create a CA, so the caller must also know the signer's: see Signer.In.
+func (s Signer) VerifyHead(head string, sig *Signature) error {
+	h, err := DecodeHead(head)
+	if err != nil {
+		return err
+	}
+	if sig == nil {
+		return fmt.Errorf("%s has not signed it", h.Executor.Organization)
+	}
+	return s.verify(*sig, headType, head, h.Executor, h.Time)
+}
+
+// Dispute says that the origin doesn't accept a line.
+type Dispute struct {
+	Position int `json:"position"` // on the page, from 0
+	// Reason is the name of the member that differs (Line.Diff), or one of the Reason constants.
+	// Readers accept any word of up to 32 lower-case letters, digits and underscores.
+	Reason string `json:"reason"`
+}
+
+// The reasons for a dispute, besides the name of a member.
+const (
+	ReasonMalformed  = "malformed"  // the line doesn't decode
+	ReasonUnknown    = "unknown"    // the origin sent no such run
+	ReasonRepeated   = "repeated"   // the run already has a line
+	ReasonSuperseded = "superseded" // the origin had given the run up
+	ReasonStatement  = "statement"  // the statement's sums are not the origin's
+)
+
+// Countersignature is the origin's answer to a page: it accepts every line but the disputed ones.
+type Countersignature struct {
+	Disputes []Dispute `json:"disputes,omitempty"` // by ascending position
+	Signature
+}
+
+// verdict returns what a countersignature signs.
+func verdict(head string, disputes []Dispute) string {
+	return encode(struct {
+		Head     Hash      `json:"head"`
+		Disputes []Dispute `json:"disputes,omitempty"`
+	}{hashOf(head), disputes})
+}
+
+// Countersign signs the hash of an encoded head and the disputes, as the origin.
+func Countersign(key Key, head string, disputes []Dispute) (*Countersignature, Signer, error) {
+	sig, signer, err := sign(key, verdictType, verdict(head, disputes))
+	if err != nil {
+		return nil, Signer{}, err
+	}
+	return &Countersignature{Disputes: disputes, Signature: sig}, signer, nil
+}
+
+// VerifyCountersignature checks that c answers the encoded head and is by s, a node of the head's
+// origin. The caller must also know the signer's CA: see Signer.In.
+func (s Signer) VerifyCountersignature(head string, c *Countersignature) error {
+	h, err := DecodeHead(head)
+	if err != nil {
+		return err
+	}
+	if c == nil {
+		return fmt.Errorf("%s has not countersigned it", h.Origin.Organization)
+	}
+	last := -1
+	for _, d := range c.Disputes {
+		word := d.Reason != "" && len(d.Reason) <= 32 && strings.Trim(d.Reason, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
+		if d.Position <= last || d.Position >= h.Count || !word {
+			return errors.New("the disputes are malformed, out of order, or beyond the page")
+		}
+		last = d.Position
+	}
+	return s.verify(c.Signature, verdictType, verdict(head, c.Disputes), h.Origin, h.Time)
+}
+
+// State returns the state of the line at a position, and the reason if it is disputed. c may be nil.
+func (c *Countersignature) State(position int) (state State, reason string) {
+	if c == nil {
+		return Unsettled, ""
+	}
+	i, found := slices.BinarySearchFunc(c.Disputes, position, func(d Dispute, at int) int { return d.Position - at })
+	if found {
+		return Disputed, c.Disputes[i].Reason
+	}
+	return Agreed, ""
+}
+
+// node returns the identity in the signer's certificate, unverified, or the zero ID.
+func (s Signer) node() (node trust.ID) {
+	if cert, err := x509.ParseCertificate(s.Certificate); err == nil {
+		node, _ = trust.IDOf(cert)
+	}
+	return node
+}

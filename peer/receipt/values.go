@@ -1,0 +1,104 @@
+package receipt
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+)
+
+// Nanos is money in nano-dollars, never negative. In JSON it is a string of decimal digits, which
+// no reader rounds.
+type Nanos int64
+
+// MarshalText implements encoding.TextMarshaler.
+func (n Nanos) MarshalText() ([]byte, error) { return strconv.AppendInt(nil, int64(n), 10), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (n *Nanos) UnmarshalText(b []byte) error {
+	v, err := strconv.ParseUint(string(b), 10, 63)
+	if err != nil {
+		return errors.New("an amount is a string of digits, in nano-dollars")
+	}
+	*n = Nanos(v)
+	return nil
+}
+
+// USD returns n in dollars with nine decimals.
+func (n Nanos) USD() string { return fmt.Sprintf("%d.%09d", n/1e9, n%1e9) }
+
+// add adds two numbers that aren't negative. It saturates, so that a hostile peer's amounts can
+// neither wrap a sum around nor stop a statement, and the order of additions doesn't matter.
+func add[T ~int64](a, b T) T { return a + min(b, math.MaxInt64-a) }
+
+// Hash is a SHA-256 hash. In JSON it is lower-case hexadecimal.
+type Hash [sha256.Size]byte
+
+// String returns h in hexadecimal.
+func (h Hash) String() string { return hex.EncodeToString(h[:]) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (h Hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, h[:]), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (h *Hash) UnmarshalText(b []byte) error {
+	if len(b) == hex.EncodedLen(len(h)) {
+		if _, err := hex.Decode(h[:], b); err == nil && h.String() == string(b) {
+			return nil
+		}
+	}
+	return errors.New("a hash is 64 lower-case hexadecimal digits")
+}
+
+func hashOf(text string) Hash { return sha256.Sum256([]byte(text)) }
+
+// SaltSize is the length of a salt in bytes.
+const SaltSize = 32
+
+// Month is a month in UTC, such as "2026-12". Months compare as strings.
+type Month string
+
+const monthLayout = "2006-01"
+
+// MonthOf returns the month of t.
+func MonthOf(t time.Time) Month { return Month(t.UTC().Format(monthLayout)) }
+
+// Valid reports whether m is well-formed.
+func (m Month) Valid() bool { return MonthOf(m.Start()) == m }
+
+// Start returns the first instant of m.
+func (m Month) Start() time.Time {
+	t, _ := time.Parse(monthLayout, string(m))
+	return t
+}
+
+// End returns the first instant after m.
+func (m Month) End() time.Time { return m.Start().AddDate(0, 1, 0) }
+
+func validTime(t time.Time) bool {
+	_, offset := t.Zone()
+	return offset == 0 && t.Year() >= 1970 && t.Year() < 9999
+}
+
+// encode returns the one encoding of a signed value. It returns "", which no decoder accepts, for a
+// time that JSON can't hold.
+func encode(v any) string {
+	b, _ := json.Marshal(v)
+	return string(b)
+}
+
+// decodeExact decodes signed text, and accepts only what encode writes. So the text has a single
+// meaning: no repeated, unknown or missing member, and no other spelling of a value.
+func decodeExact(what, text string, limit int, v any) error {
+	if len(text) > limit {
+		return fmt.Errorf("the %s has more than %d bytes", what, limit)
+	}
+	if json.Unmarshal([]byte(text), v) != nil || encode(v) != text {
+		return fmt.Errorf("the %s is malformed", what)
+	}
+	return nil
+}
