@@ -16,14 +16,19 @@ import (
 )
 
 // EndAll asks a tenant's runs to end, because the tenant is being deleted, and since when. It returns how many of them have not ended yet, or still have a
-// worker or another organisation that has to be told of the end. One that can't be told by then (toldWithin) isn't waited for. Repeating EndAll is
+// worker, a receipt's line to be written, or another organisation that has to be told of the end.
+// One that can't be told by then (toldWithin) isn't waited for. Repeating EndAll is
 // harmless.
 func (s *Service) EndAll(ctx context.Context, tenantID string, since time.Time) (left int, err error) {
 	var open []string
 	var leases []Lease
+	var markers []Facts
 	err = s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) (err error) {
 		if open, err = openRuns(v, tenantID, onePage); err == nil {
 			leases, err = leasesOf(v, tenantID)
+		}
+		if err == nil {
+			markers, err = listMarkers(v, tenantID, onePage)
 		}
 		damaged := func(runID string) bool { // nobody can end such a run
 			_, err := readState(v, keys{tenantID, runID})
@@ -46,7 +51,7 @@ func (s *Service) EndAll(ctx context.Context, tenantID string, since time.Time) 
 			err = errors.Join(err, s.RecordAck(ctx, l, nil)) // which does nothing for a run that has not ended
 		}
 	}
-	return len(open) + len(leases), err
+	return len(open) + len(leases) + len(markers), err
 }
 
 // openRuns returns the ids of a tenant's unfinished runs, and at most limit with each status.

@@ -21,6 +21,7 @@ func (st *state) end(tx storage.Tx, d *event.Draft) error {
 	if err := st.append(tx, d); err != nil {
 		return err
 	}
+	st.endedHere = true
 	return st.finish(tx)
 }
 
@@ -97,6 +98,7 @@ func (st *state) finish(tx storage.Tx) error {
 			return err
 		}
 	}
+	st.markLines(tx)
 	st.watch(tx, 0)
 	if st.Remote.awaits() { // until its origin has reported how it ended there
 		st.watch(tx, max(st.DeadlineMS, st.CompletedMS))

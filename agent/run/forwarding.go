@@ -67,6 +67,11 @@ type Forwarding struct {
 	// had by then.
 	Lost bool        `json:"lost,omitempty"`
 	Late *LateResult `json:"late_result,omitempty"`
+	// Salt and ClusterID, which is this cluster's, are set if any target has receipts. Sent is set while
+	// the run is with such a target.
+	Salt      []byte `json:"salt,omitempty"`
+	ClusterID string `json:"cluster_id,omitempty"`
+	Sent      *sent  `json:"sent,omitempty"`
 }
 
 // Hop is a node that forwarded a run, and its cluster.

@@ -17,6 +17,9 @@ type Relay struct {
 	After uint64 `json:"after"`
 	// Events are envelopes that CheckRelayed has accepted, in order.
 	Events [][]byte `json:"events"`
+	// Input is the digest of the input with which the relay has sent the run, or nil. It is stored with
+	// the first events.
+	Input *InputDigest `json:"input,omitempty"`
 }
 
 // maxJournal limits the number of events in the journal of a run that another organisation executes.
@@ -42,7 +45,9 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 			}
 		}
 		if f.Phase == Offered {
-			f.Phase = Accepted
+			if f.Phase = Accepted; f.Sent != nil {
+				f.Sent.Input = a.Input
+			}
 			if err := f.save(tx, st.keys); err != nil {
 				return err
 			}

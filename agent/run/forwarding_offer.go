@@ -63,6 +63,10 @@ func (f *Forwarding) offer(tx storage.Tx, st *state, offerID string) error {
 	if t.FinalAck {
 		st.Remote |= owing
 	}
+	if t.Receipts && f.Salt != nil {
+		st.Remote |= receiptOut
+		f.Sent = &sent{Attempt: f.Attempt}
+	}
 	return nil
 }
 
@@ -108,6 +112,8 @@ type offerArgs struct {
 	StackID string `json:"stack_id"` // the node that is asked, if it isn't the one that the target names
 	// Redaction is how this offer's request is redacted, or nil.
 	Redaction *Redaction `json:"redaction,omitempty"`
+	// ClusterID is this cluster's, which a restore may have changed since the run was created.
+	ClusterID string `json:"cluster_id,omitempty"`
 }
 
 // evalOffer records that a run is about to be sent to a target, or queues the run here if this cluster is the target. A retry is
@@ -131,7 +137,9 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		} else if err != nil {
 			return err
 		}
-		f.Redaction = a.Redaction
+		if f.Redaction = a.Redaction; f.Salt != nil {
+			f.ClusterID = a.ClusterID
+		}
 		if err := f.offer(tx, st, a.EventID); err != nil {
 			return err
 		}
@@ -159,8 +167,8 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 		if err := st.releaseSlice(tx); err != nil {
 			return err
 		}
-		f.Phase = Held
-		st.Remote &^= owing
+		f.Phase, f.Sent = Held, nil
+		st.Remote &^= owing | receiptOut
 		left := f.refuse(a.Why)
 		if canceled := st.CancelMS != 0; !canceled && left && tx.Now().UnixMilli() < st.DeadlineMS {
 			return c.proceed(tx, st, f, a.EventID)

@@ -143,7 +143,7 @@ func (s *Service) Offer(ctx context.Context, l Lease, target int, stackID, offer
 	if err != nil || failed {
 		return err
 	}
-	args := offerArgs{Lease: l, EventID: offerID, Target: target, StackID: stackID, Redaction: redaction}
+	args := offerArgs{Lease: l, EventID: offerID, Target: target, StackID: stackID, Redaction: redaction, ClusterID: s.clusterID}
 	_, _, err = s.commands.offer.Do(ctx, s.store, "", args)
 	return err
 }

@@ -57,6 +57,8 @@ type Inbound struct {
 	// MayApprove that its grant has calls:approve.
 	LiftsCalls bool `json:"lifts_calls,omitempty"`
 	MayApprove bool `json:"may_approve,omitempty"`
+	// Receipt is set if the origin gets a receipt.
+	Receipt *received `json:"receipt,omitempty"`
 	// Hops is how many more organisations the run may cross.
 	Hops   int        `json:"hops,omitempty"`
 	Create createArgs `json:"create"`
@@ -98,6 +100,8 @@ type inboundRecord struct {
 	Lifted     string `json:"lifted,omitempty"`
 	// Final is the event that ended the run at its origin, once the origin has reported it.
 	Final *final `json:"final,omitempty"`
+	// Receipt is Inbound.Receipt.
+	Receipt *received `json:"receipt,omitempty"`
 }
 
 // final identifies the event that ended a run.
@@ -129,6 +133,8 @@ type Arrival struct {
 	Request Request
 	// Described are the files of the input, with the sender's ids.
 	Described []file.Description
+	// Salt is the origin's for the hashes of the receipt; empty if it wants none.
+	Salt []byte
 	// Journal is the journal so far, as received.
 	Journal []json.RawMessage
 	Meta    Meta
@@ -143,6 +149,9 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", maxPrefix)
 	}
 	if err := a.restrictCheck(); err != nil {
+		return nil, err
+	}
+	if err := s.prepareReceipt(ctx, a); err != nil {
 		return nil, err
 	}
 	a.Request.Conversation = nil // it belongs to the origin

@@ -108,6 +108,11 @@ func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 			return done, err
 		}
 	}
+	if in.Final == nil {
+		if err := st.markConcluded(tx); err != nil {
+			return done, err
+		}
+	}
 	if in.Superseded != done.Superseded || in.Final == nil {
 		in.Superseded, in.Final = done.Superseded, &final{a.Sequence, a.FinalID}
 		if err := in.save(tx, at); err != nil {

@@ -51,6 +51,7 @@ func declareKinds(reg *storage.Registry) {
 		deadlineKeys+"{ms}/{tenant}/{run}",           // when to check a run
 		waitKeys+"{tenant}/{run}",                    // a forwarded run that no node relays at the moment
 		inboundKeys+"{trust domain}/{cluster}/{run}", // a knownRun
+		MarkerKeys+"{tenant}/{run}/{side}",
 		NewsKeys+"{peering}/{origin tenant}/{tenant}/{run}",
 		toolCallKeys+"{tenant}/queue/{queue}/{ms}/{run}/{call}",
 		toolCallKeys+"{tenant}/worker/{worker}/{call}",

@@ -115,6 +115,8 @@ type account struct {
 	Held amount `json:"held,omitzero"`
 	// Slice is set while another organisation has the run, or may have it.
 	Slice *slice `json:"slice,omitempty"`
+	// Bought replaces Slice when a priced run with a receipt ends.
+	Bought *purchase `json:"bought,omitempty"`
 	// Sale and Grant are set for a peer's run that has a price, and whose grant has a budget.
 	Sale  *sale      `json:"sale,omitempty"`
 	Grant *grantHold `json:"grant,omitempty"`

@@ -134,6 +134,17 @@ func (in *Inbound) grantedCost() int64 {
 	return min(granted, budget)
 }
 
+// terms returns the terms that the run's origin is told. If the grant allows less than the offer's
+// cap, that is their cap: the origin could not compute the same charge otherwise.
+func (ad *admission) terms(offered *negotiation.Terms) *negotiation.Terms {
+	if ad == nil || ad.Sale == nil || ad.Sale.Source != byGrant {
+		return offered
+	}
+	limited := *offered
+	limited.Cap = negotiation.Amount(ad.Sale.LimitNUSD)
+	return &limited
+}
+
 // open stores the account of the admitted run, and reserves its limit in the grant's budget.
 func (ad *admission) open(tx storage.Tx, st *state) error {
 	if ad == nil {
@@ -168,14 +179,22 @@ func (st *state) settleGrant(tx storage.Tx, a *account, own *counter) error {
 	return a.Grant.settle(tx, st.tenantID, a.Grant.CostNUSD, charge)
 }
 
-// bookSale adds the charge of a priced run that has ended to the tenant's sales, and returns it.
-func (st *state) bookSale(tx storage.Tx, s *sale) (int64, error) {
-	last, err := st.lastEvent(tx)
+// saleCharge returns the charge of a priced run that has ended.
+func (st *state) saleCharge(r storage.Reader, s *sale) (int64, error) {
+	last, err := st.lastEvent(r)
 	if err != nil {
 		return 0, err
 	}
 	fee := st.feeDue(event.Type(last.Type), last.Payload, strings.HasSuffix(st.CancelBy, "@"+s.Buyer))
-	charge := min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.LimitNUSD)
+	return min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.LimitNUSD), nil
+}
+
+// bookSale adds the charge of a priced run that has ended to the tenant's sales, and returns it.
+func (st *state) bookSale(tx storage.Tx, s *sale) (int64, error) {
+	charge, err := st.saleCharge(tx, s)
+	if err != nil {
+		return 0, err
+	}
 	in, err := readInbound(tx, st.keys)
 	if err != nil || charge == 0 {
 		return charge, err

@@ -242,12 +242,15 @@ func (st *state) settleSlice(tx storage.Tx, a *account, lost bool) error {
 	if r := s.Reservation; r != nil {
 		used[cost] = st.ChargeNUSD
 		input := min(max(st.InputTokens, 0), s.Limit[tokens])
-		err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID, Usage: &quota.Usage{
+		usage := &quota.Usage{
 			PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.runID, Model: r.Model, Operation: quota.BoughtRun, Requests: 1,
 			InputTokens: input, OutputTokens: min(max(st.OutputTokens, 0), s.Limit[tokens]-input),
 			CostNUSD: st.ChargeNUSD, Estimated: lost,
-		}})
-		if err != nil {
+		}
+		if err := st.recordPurchase(tx, a, usage); err != nil {
+			return err
+		}
+		if err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID, Usage: usage}); err != nil {
 			return err
 		}
 	}

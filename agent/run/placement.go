@@ -71,6 +71,8 @@ type Target struct {
 	RouteID  string `json:"route_id,omitempty"`
 	// FinalAck says that the peer wants to be told how the run ended here.
 	FinalAck bool `json:"final_ack,omitempty"`
+	// Receipts says that the peer issues a receipt for the run.
+	Receipts bool `json:"receipts,omitempty"`
 	// Waiting says that the run may wait for calls there.
 	Waiting bool `json:"run_waiting,omitempty"`
 	// Files says that the peer takes files.
@@ -156,6 +158,7 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 	a.Forwarding = &Forwarding{
 		Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact, Given: a.Given,
 	}
+	a.Forwarding.prepareReceipts(s.clusterID)
 	a.Forwarding.forwardHops(&meta.Constraints, &asked, placed)
 	if err := s.agreeToWait(ctx, a.Forwarding, meta.MultiHopWaiting); err != nil {
 		return err

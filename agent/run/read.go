@@ -31,6 +31,7 @@ func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runI
 	out, index, err := s.Get(ctx, r, tenantID, runID)
 	if err == nil {
 		out.ParentRunID, out.Children, out.TotalUsage = "", nil, nil // our runs above and below are none of its business
+		out.ReceiptID = ""                                           // it may be that of a further hop
 		out.Bounds = Bounds{}                                        // they include those of our grant
 	}
 	if err == nil && out.Error != nil {
@@ -112,7 +113,9 @@ func (r *Run) crossed(s storage.Reader, st *state) error {
 		if err != nil {
 			return err
 		}
-		r.Placement = a.placement()
+		if r.Placement = a.placement(); a.Sent != nil && st.Status.Final() {
+			r.ReceiptID = a.crossing(st.runID).ReceiptID
+		}
 	}
 	if st.Remote.in() {
 		in, err := readInbound(s, st.keys)
@@ -120,6 +123,9 @@ func (r *Run) crossed(s storage.Reader, st *state) error {
 			return err
 		}
 		r.Placement.ForwardedFrom, r.Placement.Superseded = in.Organization, in.Superseded
+		if in.Receipt != nil && st.Status.Final() && r.ReceiptID == "" {
+			r.ReceiptID = in.crossing(st.runID).ReceiptID
+		}
 	}
 	return nil
 }

@@ -236,6 +236,9 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*expiredRun, err
 	if err != nil || !st.settled() || !s.periods.over(st, s.nowMS) {
 		return nil, err
 	}
+	if due, err := st.awaitsLine(r); due || err != nil {
+		return nil, err
+	}
 	if alive, err := st.relativeAlive(r); alive || err != nil {
 		return nil, err
 	}

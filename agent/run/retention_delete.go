@@ -87,6 +87,9 @@ func (e *expiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	if due, err := st.awaitsLine(tx); due || err != nil {
+		return false, err
+	}
 	if e.ConversationID != "" {
 		c, err := readConversation(tx, tenantID, e.ConversationID)
 		if err != nil || c != nil && (c.LastRunID != e.LastRunID || len(c.Waiting) > 0) { // it went on meanwhile

@@ -33,8 +33,8 @@ type Options struct {
 	Store         storage.Store
 	Commands      *Commands
 	QueueCommands *queue.Commands
-	// StackID, Organization and Region are this node's.
-	StackID, Organization, Region string
+	// ClusterID, StackID, Organization and Region are this node's.
+	ClusterID, StackID, Organization, Region string
 	// Session, if set, allows runs created at this node to be executed at this node.
 	Session Session
 	// Policy, if set, is consulted by DryRun.
@@ -73,6 +73,7 @@ const defaultGrace = 15 * time.Second
 type Service struct {
 	store      storage.Store
 	commands   *Commands
+	clusterID  string
 	stackID    string
 	org        string
 	region     string
@@ -112,7 +113,7 @@ func New(o Options) *Service {
 		fetches: newFetches(o.Store), rulesets: o.Rulesets, principals: o.Principals, peerings: o.Peerings,
 	}
 	s.filePolicy, s.values, s.inputValue = o.FilePolicy, o.CheckValue, o.InputValue
-	s.toolInput = o.CheckToolInput
+	s.toolInput, s.clusterID = o.CheckToolInput, o.ClusterID
 	s.review = s.startReview()
 	return s
 }

@@ -70,18 +70,21 @@ type state struct {
 	stored []byte // the encoding in the store; nil for a new run
 	listed Status // under which the run is in the index by status
 
-	pack *event.Pack // see beginPack
+	pack      *event.Pack // see beginPack
+	endedHere bool        // by end, in this command
 }
 
 // remote says how a run crosses organisations: not at all, to another one, from another one, or through this one.
 type remote uint8
 
 const (
-	outward  remote = 1 << iota // another organisation executes it
-	inward                      // it came from another organisation
-	awaiting                    // its origin will report how it ended there (inbound_end.go)
-	owing                       // the executor that it was offered to must still be told how it ended (inbound_end.go)
-	patient                     // it came from another organisation, which knows that it may wait here for calls (inbound_waiting.go)
+	outward    remote = 1 << iota // another organisation executes it
+	inward                        // it came from another organisation
+	awaiting                      // its origin will report how it ended there (inbound_end.go)
+	owing                         // the executor that it was offered to must still be told how it ended (inbound_end.go)
+	patient                       // it came from another organisation, which knows that it may wait here for calls (inbound_waiting.go)
+	receiptOut                    // the executor that it was offered to issues a receipt (receipt_marker.go)
+	receiptIn                     // this cluster issues a receipt to its origin
 )
 
 func (r remote) out() bool { return r&outward != 0 }

@@ -19,6 +19,7 @@ import (
 // retries the command, the second evaluation must not fail because of the token used by the first.
 type Commands struct {
 	runs   *run.Commands
+	ledger LedgerCheck // may be nil
 	accept storage.Call[acceptArgs, run.InboundResult]
 	refuse storage.Call[refuseArgs, run.InboundResult]
 	cancel storage.Call[cancelArgs, struct{}]
@@ -125,7 +126,10 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
 	in.Budget, in.MaxRunCostUSD = grant.Budget(), grant.MaxRunCost()
 	in.Withheld = grant.Withholds()
-	if err := applyOffer(tx, &grant, in); fault.Is(err, fault.Internal) {
+	if err = applyOffer(tx, &grant, in); err == nil {
+		err = c.checkLedger(tx, in)
+	}
+	if fault.Is(err, fault.Internal) {
 		return run.InboundResult{}, err
 	} else if err != nil {
 		return c.runs.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)

@@ -79,7 +79,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 func (r *relay) appendFrames(first frame, frames <-chan frame) error {
 	it := r.it
 	g := group{Relay: run.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
-	g.theirs.TenantID, g.check = it.Target().TenantID, r.f.o.CheckOutput
+	g.theirs.TenantID, g.check, g.Input = it.Target().TenantID, r.f.o.CheckOutput, r.input
 	end := g.add(&first, r.f.o.Deltas)
 	for more := true; more && end == nil && len(g.Events) < groupEvents && g.size < groupBytes; {
 		select {
@@ -94,6 +94,7 @@ func (r *relay) appendFrames(first frame, frames <-chan frame) error {
 			return err
 		}
 		it.Last, it.LastID, r.tries, r.lastSeen = g.last, g.lastID, 0, r.f.o.Now()
+		r.input = nil
 		if g.turn != "" {
 			r.setWaits(g.turn == event.RunWaiting && it.Target().Waiting)
 		}

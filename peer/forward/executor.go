@@ -138,7 +138,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	return &run.Arrival{
 		Inbound: run.Inbound{Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting, Terms: o.Terms},
 		RunID:   o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID}, Request: create, Journal: o.Journal, Meta: meta,
-		Described: o.Files,
+		Described: o.Files, Salt: o.ReceiptSalt,
 	}, nil
 }
 

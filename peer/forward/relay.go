@@ -47,6 +47,8 @@ type relay struct {
 	// files go with the run. uploadedFor is the latest attempt in which all of them were sent.
 	files       []run.OutgoingFile
 	uploadedFor uint64
+	// input is the digest of the latest request's input, until it has been stored with the first events.
+	input *run.InputDigest
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
 	opened *http.Response
 	// sending has the calls whose outcomes are being sent to the executor.

@@ -142,6 +142,11 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	files := r.describeFiles()
+	var salt []byte
+	if salt, r.input, err = it.DigestInput(&out.Input, files); err != nil {
+		return nil, err
+	}
 	journal := make([]json.RawMessage, len(it.Prefix))
 	for i := range it.Prefix {
 		journal[i] = it.Prefix[i]
@@ -152,7 +157,8 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
 			RemainingMS: max(time.Until(it.Deadline).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
 			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
-			Files:           r.describeFiles(),
+			Files:           files,
+			ReceiptSalt:     salt,
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  len(it.Request.Tooling.RequireApproval) > 0 && !it.Child && it.Origin == "",
 		},

@@ -51,6 +51,8 @@ type Sender struct {
 	CorrelationID string `json:"correlation_id,omitempty"`
 	// FinalAck says that the origin will report how the run ended there (Final).
 	FinalAck bool `json:"final_ack,omitempty"`
+	// ReceiptSalt asks for a receipt, and salts its hashes.
+	ReceiptSalt []byte `json:"receipt_salt,omitempty"`
 	// RunWaiting says that the origin knows runs that wait for calls at their executor.
 	RunWaiting bool `json:"run_waiting,omitempty"`
 	// Terms are the terms that the origin has accepted for the agent's offer.

@@ -77,6 +77,7 @@ func (d *decision) remote(p *Peer) *option {
 	d.checkAgent(o, p)
 	d.checkGrant(o, p)
 	d.checkTerms(o, p)
+	d.checkLedger(o)
 	d.checkRegion(o, p.Region)
 	d.checkDistance(o)
 	d.checkSubcontracting(o)

@@ -34,6 +34,8 @@ type Here struct {
 	Nodes []Node
 	// Supports returns the features of this cluster; nil means none.
 	Supports func() map[string]bool
+	// LedgerStopped is Options.LedgerStopped, and may be nil.
+	LedgerStopped func(peeringID string) bool
 }
 
 // Node is one node of this cluster.

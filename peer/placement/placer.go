@@ -41,7 +41,7 @@ type Agents interface {
 
 var _ Agents = (*agent.Catalog)(nil)
 
-// Options configure a Placer. All fields but Unmet are required.
+// Options configure a Placer. All fields but Unmet and LedgerStopped are required.
 type Options struct {
 	Routes   *Routes
 	Agents   Agents
@@ -50,6 +50,8 @@ type Options struct {
 	Peerings Peerings
 	// Unmet describes a paired organisation none of whose nodes has ever answered, from memory.
 	Unmet func(organization string) (registry.Peer, bool)
+	// LedgerStopped reports, from memory, whether the ledger of the runs sent by a peering has stopped.
+	LedgerStopped func(peeringID string) bool
 	// StackID is this node's id, Organization its organisation's name, and Supports its features.
 	StackID, Organization string
 	Supports              func() map[string]bool
@@ -132,6 +134,7 @@ func (p *Placer) Explain(ctx context.Context, a run.Placing) (*run.Placed, error
 func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fresh bool) (*Decision, error) {
 	in := &Input{Asked: *a, Now: time.Now(), Routes: routes, Here: Here{
 		StackID: p.o.StackID, Organization: p.o.Organization, Nodes: p.o.Nodes.Nodes(), Supports: p.o.Supports,
+		LedgerStopped: p.o.LedgerStopped,
 	}}
 	var complete bool
 	var maxHops *int

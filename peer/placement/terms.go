@@ -90,3 +90,13 @@ func (d *decision) checkTerms(o *option, p *Peer) {
 		}
 	}
 }
+
+// checkLedger leaves out a peer for priced runs while their receipts can't be agreed on.
+func (d *decision) checkLedger(o *option) {
+	if stopped := d.in.Here.LedgerStopped; stopped == nil || !o.target.Terms.Priced() || !stopped(o.target.PeeringID) {
+		return
+	}
+	o.check("terms", false, "ledger", "The ledger with %s has stopped, so priced runs aren't sent there; "+
+		"see 'agentos peering statement %[1]s'.", o.Organization)
+	o.cause = "The ledger of receipts with the seller has stopped; an operator has to begin a new one with 'agentos peering reattach'"
+}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -151,20 +150,13 @@ func revise(tx storage.Tx, tenantID string, s Settlement) error {
 	}
 	tx.Delete(key)
 	charged := h.whole(lostOperation)
-	// A budget that has been given another kind of window since may have started with the charge, from the usage records.
-	windows := []string{"day", "month"}
-	if !slices.Contains(windows, h.window) {
-		windows = append(windows, h.window)
-	}
-	for _, h.window = range windows {
-		err = h.change(tx, tenantID, func(w *spend) {
-			w.tokens = max(w.tokens-charged.OutputTokens, 0)
-			w.cost = max(w.cost-charged.CostNUSD, 0)
-			w.add(s.Usage)
-		})
-		if err != nil {
-			return err
-		}
+	err = h.refund(tx, tenantID, func(w *spend) {
+		w.tokens = max(w.tokens-charged.OutputTokens, 0)
+		w.cost = max(w.cost-charged.CostNUSD, 0)
+		w.add(s.Usage)
+	})
+	if err != nil {
+		return err
 	}
 	if err := unbook(tx, tenantID, h.made, charged); err != nil || s.Usage == nil {
 		return err

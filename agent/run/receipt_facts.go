@@ -1,0 +1,256 @@
+package run
+
+import (
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// Facts are what one side knows of a run that has crossed between two clusters and ended. Honest
+// sides have the same values from ReceiptID to EventsSHA256, except for PeeringID, unless the origin's
+// Superseded is set or its Estimate covers the executor's amount.
+type Facts struct {
+	Marker
+	ReceiptID string `json:"receipt_id"`
+	PeeringID string `json:"peering_id"`
+	// The ids of the clusters are those of the time when the run crossed.
+	OriginClusterID   string `json:"origin_cluster_id"`
+	ExecutorClusterID string `json:"executor_cluster_id"`
+	OriginTenantID    string `json:"origin_tenant_id"`
+	ExecutorTenantID  string `json:"executor_tenant_id"`
+	AgentID           string `json:"agent_id"`
+	Attempt           uint64 `json:"attempt"`
+	Status            Status `json:"status"`
+	// StartedMS is 0 for a run that never started.
+	StartedMS    int64 `json:"started_ms"`
+	CompletedMS  int64 `json:"completed_ms"`
+	InputTokens  int64 `json:"input_tokens"`
+	OutputTokens int64 `json:"output_tokens"`
+	TotalTokens  int64 `json:"total_tokens"`
+	// Terms are nil for a free run, and for one that never started: run.started names them.
+	Terms        *negotiation.Terms `json:"terms,omitempty"`
+	Amount       negotiation.Amount `json:"amount"`
+	InputSHA256  string             `json:"input_sha256"`
+	OutputSHA256 string             `json:"output_sha256"`
+	EventsSHA256 string             `json:"events_sha256"`
+
+	// Repeated says that the executor's line was taken before the run was concluded. These facts only
+	// report the conclusion, and must not become a second line.
+	Repeated bool `json:"repeated,omitempty"`
+	// Superseded says that the origin has ended the run without the executor's final event.
+	Superseded bool `json:"superseded,omitempty"`
+	// Lost says that the origin has given up the executor as lost. Unconfirmed says that no event has
+	// come from there, so that the executor may never have had the run.
+	Lost        bool `json:"lost,omitempty"`
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// Estimate is set at the origin if only the executor knows the exact amount.
+	Estimate *Estimate `json:"estimate,omitempty"`
+	// Damaged says that the run can't be read. Only Marker is set then.
+	Damaged bool `json:"damaged,omitempty"`
+}
+
+// Crossing identifies the receipt of one hop of a run.
+type Crossing struct {
+	Side                               Side
+	ReceiptID, PeeringID               string
+	OriginClusterID, ExecutorClusterID string
+}
+
+// sent is the origin's record of an offer to a peer with receipts.
+type sent struct {
+	Attempt uint64 `json:"attempt"`
+	// Input is nil until the relay that sent the run appends its first event.
+	Input *InputDigest `json:"input,omitempty"`
+}
+
+// received is the executor's record of a run from a peer with receipts.
+type received struct {
+	Salt      []byte      `json:"salt"`
+	ClusterID string      `json:"cluster_id"` // this cluster's
+	Attempt   uint64      `json:"attempt"`
+	Input     InputDigest `json:"input"`
+}
+
+// ReceiptID returns the id of the receipt for one hop of a run. It has the time of the run's id.
+func ReceiptID(originClusterID, executorClusterID, runID string) string {
+	const ordered = len(id.Receipt) + 10 // the prefix and the time
+	hop := id.Derive(id.Receipt, hashOf(originClusterID, executorClusterID, runID), 0)
+	return id.Derive(id.Receipt, runID, 0)[:ordered] + hop[ordered:]
+}
+
+func (f *Forwarding) crossing(runID string) Crossing {
+	t := f.Target()
+	return Crossing{AsOrigin, ReceiptID(f.ClusterID, t.ClusterID, runID), t.PeeringID, f.ClusterID, t.ClusterID}
+}
+
+func (in *inboundRecord) crossing(runID string) Crossing {
+	here := in.Receipt.ClusterID
+	return Crossing{AsExecutor, ReceiptID(in.ClusterID, here, runID), in.PeeringID, in.ClusterID, here}
+}
+
+// Crossings returns the hops of a run that get a receipt, first the one that this cluster is the
+// origin of. The error is fault.NotFound if there is no such run.
+func Crossings(r storage.Reader, tenantID, runID string) (all []Crossing, err error) {
+	if !id.Valid(runID) {
+		return nil, errNoRun()
+	}
+	st, err := readState(r, keys{tenantID, runID})
+	if err != nil {
+		return nil, err
+	}
+	if st.Remote&receiptOut != 0 {
+		f, err := st.readSent(r)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, f.crossing(runID))
+	}
+	if st.Remote&receiptIn != 0 {
+		in, err := st.readReceived(r)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, in.crossing(runID))
+	}
+	return all, nil
+}
+
+// readSent is readForwarding for a run whose Sent must be set.
+func (k keys) readSent(r storage.Reader) (*Forwarding, error) {
+	f, err := readForwarding(r, k)
+	if err == nil && f.Sent == nil {
+		err = broken("forward", k, nil)
+	}
+	return f, err
+}
+
+// readReceived is readInbound for a run whose Receipt must be set.
+func (k keys) readReceived(r storage.Reader) (*inboundRecord, error) {
+	in, err := readInbound(r, k)
+	if err == nil && in.Receipt == nil {
+		err = broken("origin", k, nil)
+	}
+	return in, err
+}
+
+// read completes the facts of a marker.
+func (f *Facts) read(r storage.Reader) error {
+	st, err := readState(r, keys{f.TenantID, f.RunID})
+	if err != nil {
+		return err
+	}
+	a, err := st.readAccount(r)
+	if err != nil {
+		return err
+	}
+	f.AgentID, f.Status, f.StartedMS, f.CompletedMS = st.AgentID, st.Status, st.StartedMS, st.CompletedMS
+	f.InputTokens, f.OutputTokens, f.TotalTokens = st.InputTokens, st.OutputTokens, st.TotalTokens
+	if f.Side == AsOrigin {
+		err = f.readOrigin(r, st, a.Bought)
+	} else {
+		err = f.readExecutor(r, st, a.Sale)
+	}
+	if !f.Terms.Priced() || st.StartedMS == 0 {
+		f.Terms = nil
+	}
+	return err
+}
+
+func (f *Facts) setCrossing(c Crossing) {
+	f.ReceiptID, f.PeeringID, f.OriginClusterID, f.ExecutorClusterID = c.ReceiptID, c.PeeringID, c.OriginClusterID, c.ExecutorClusterID
+}
+
+func (f *Facts) readOrigin(r storage.Reader, st *state, b *purchase) error {
+	fwd, err := st.readSent(r)
+	if err != nil {
+		return err
+	}
+	f.setCrossing(fwd.crossing(st.runID))
+	f.OriginTenantID, f.ExecutorTenantID, f.Attempt = st.tenantID, fwd.Target().TenantID, fwd.Sent.Attempt
+	f.Lost, f.Unconfirmed = fwd.Lost, fwd.Phase != Accepted
+	if b != nil {
+		f.Terms, f.Amount, f.Estimate = &b.Terms, negotiation.Amount(st.ChargeNUSD), b.Estimate
+	}
+	if digest := fwd.Sent.Input; digest != nil {
+		f.InputSHA256 = digest.SHA256
+	} else if input, err := st.rebuildInput(r, fwd); err != nil {
+		return err
+	} else {
+		f.InputSHA256 = saltedHash(fwd.Salt, inputLabel, input)
+	}
+	f.EventsSHA256, f.OutputSHA256, err = st.hashJournal(r, fwd.Salt)
+	return err
+}
+
+func (f *Facts) readExecutor(r storage.Reader, st *state, s *sale) error {
+	in, err := st.readReceived(r)
+	if err != nil {
+		return err
+	}
+	f.setCrossing(in.crossing(st.runID))
+	f.OriginTenantID, f.ExecutorTenantID, f.Attempt = in.TenantID, st.tenantID, in.Receipt.Attempt
+	f.Terms, f.InputSHA256, f.Superseded = in.Terms, in.Receipt.Input.SHA256, in.Superseded
+	if s != nil {
+		charge, err := st.saleCharge(r, s)
+		if err != nil {
+			return err
+		}
+		f.Amount = negotiation.Amount(charge)
+	}
+	f.EventsSHA256, f.OutputSHA256, err = st.hashJournal(r, in.Receipt.Salt)
+	return err
+}
+
+// purchase is what remains of the slice of a priced run for its receipt.
+type purchase struct {
+	Terms    negotiation.Terms `json:"terms"`
+	Estimate *Estimate         `json:"estimate,omitempty"`
+}
+
+// Estimate is a charge that the executor's line may lower. A lost run was charged its whole slice.
+// A run that both sides canceled at once was charged the fee, which is due only if the buyer was first.
+type Estimate struct {
+	Charge quota.Charge `json:"charge"`
+	// WithoutFee is set for a canceled run.
+	WithoutFee *negotiation.Amount `json:"without_fee,omitempty"`
+}
+
+// recordPurchase notes the terms of a slice in a, before its reservation is settled with u.
+func (st *state) recordPurchase(r storage.Reader, a *account, u *quota.Usage) error {
+	if st.Remote&receiptOut == 0 {
+		return nil
+	}
+	s := a.Slice
+	a.Bought = &purchase{Terms: *s.Terms}
+	feeInDoubt := st.Status == Canceled && st.feeDue(event.RunCanceled, nil, st.CancelBy != "")
+	if !u.Estimated && !feeInDoubt {
+		return nil
+	}
+	charge, err := quota.ChargeFor(r, st.tenantID, s.Reservation.ID, u)
+	if err != nil || charge == nil {
+		return err
+	}
+	a.Bought.Estimate = &Estimate{Charge: *charge}
+	if feeInDoubt {
+		tokens := s.Terms.Charge(st.InputTokens, st.OutputTokens, false)
+		a.Bought.Estimate.WithoutFee = new(min(tokens, negotiation.Amount(s.Limit[cost])))
+	}
+	return nil
+}
+
+// Covers reports whether an honest executor may have this amount instead of the origin's. e may be nil.
+func (e *Estimate) Covers(amount negotiation.Amount) bool {
+	return e != nil && e.WithoutFee != nil && *e.WithoutFee == amount
+}
+
+// CorrectCharge lowers an estimated charge to the amount of the executor's line, in the buyer's usage
+// and budget. It must be called at most once for e, which may be nil. The run keeps the cost that it
+// ended with, which is what counted against its limits.
+func CorrectCharge(tx storage.Tx, e *Estimate, amount negotiation.Amount) error {
+	if e == nil {
+		return nil
+	}
+	return e.Charge.Lower(tx, int64(amount))
+}

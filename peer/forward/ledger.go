@@ -1,0 +1,44 @@
+package forward
+
+import (
+	"time"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+)
+
+// The reasons for refusing a priced run because of the ledger of its receipts.
+const (
+	LedgerStopped    = "ledger_stopped"
+	NotCountersigned = "not_countersigned"
+)
+
+// LedgerCheck returns the reason to refuse the priced runs of a peering, or "". It runs in the writer.
+type LedgerCheck func(r storage.Reader, peeringID string, now time.Time) (reason string, err error)
+
+// CheckLedgerWith makes check a condition for accepting priced runs. It must be called before the
+// store starts.
+func (c *Commands) CheckLedgerWith(check LedgerCheck) { c.ledger = check }
+
+// checkLedger refuses a priced run while its buyer doesn't confirm receipts. That applies whether or
+// not the run asks for one. An error of the store is fault.Internal.
+func (c *Commands) checkLedger(tx storage.Tx, in *run.Inbound) error {
+	if c.ledger == nil || !in.Terms.Priced() {
+		return nil
+	}
+	reason, err := c.ledger(tx, in.Origin.PeeringID, tx.Now())
+	if err != nil || reason == "" {
+		return err
+	}
+	cluster, err := registry.GetCluster(tx)
+	if err != nil {
+		return err
+	}
+	why := "the ledger of their receipts has stopped; both operators have to begin a new one with 'agentos peering reattach'"
+	if reason == NotCountersigned {
+		why = "receipts have gone without a countersignature for 7 days; see 'agentos peering statement " + cluster.Organization + "'"
+	}
+	return fault.New(fault.Conflict, "Priced runs are refused, because %s.", why).With("reason", reason)
+}
