@@ -7,9 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode"
 
+	"github.com/nexixai/agentos/internal/csvtext"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -21,7 +20,7 @@ func (c *call) replyUsageCSV(groupBy []string, rows []quota.UsageRow, sales []qu
 	for _, row := range rows {
 		var record []string
 		for _, name := range groupBy {
-			record = append(record, csvText(row.Group[name]))
+			record = append(record, csvtext.Cell(row.Group[name]))
 		}
 		for _, n := range []int64{row.Requests, row.InputTokens, row.OutputTokens, row.InputTokens + row.OutputTokens} {
 			record = append(record, strconv.FormatInt(n, 10))
@@ -56,7 +55,7 @@ func (c *call) withSales(records [][]string, groupBy []string, sales []quota.Sal
 	for _, row := range regroup(sold, groupBy) {
 		var record []string
 		for _, name := range groupBy {
-			record = append(record, csvText(row.Group[name]))
+			record = append(record, csvtext.Cell(row.Group[name]))
 		}
 		record = append(record, "0", "0", "0", "0", csvUSD(0), "false")
 		records = append(records, append(record, strconv.FormatInt(row.Requests, 10), csvUSD(row.CostNUSD)))
@@ -67,23 +66,4 @@ func (c *call) withSales(records [][]string, groupBy []string, sales []quota.Sal
 func csvUSD(nusd int64) string {
 	const nano = 1_000_000_000
 	return fmt.Sprintf("%d.%09d", nusd/nano, nusd%nano)
-}
-
-// csvText returns a cell that spreadsheets show as text. Where a formula could begin, it inserts an
-// apostrophe: at the start, and after a semicolon, which separates cells in many locales. Control
-// characters become spaces.
-func csvText(text string) string {
-	var b strings.Builder
-	start := true
-	for _, r := range text {
-		if unicode.IsControl(r) {
-			r = ' '
-		}
-		if start && strings.ContainsRune("=+-@", r) {
-			b.WriteByte('\'')
-		}
-		start = r == ';' || start && (r == ' ' || r == '"')
-		b.WriteRune(r)
-	}
-	return b.String()
 }

@@ -1,8 +1,10 @@
 package receipt
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/negotiation"
@@ -79,10 +81,14 @@ func (p *Page) Receipts(certs *Certificates, positions ...int) ([]Receipt, error
 		return nil, errors.New("the page is not signed yet")
 	}
 	shared := Proof{Head: p.Head, Signature: *p.Signature, Countersignature: p.Countersignature}
-	shared.Authorities = certs.Authorities
 	shared.AddSigner(certs.Signer(p.Signature.Signer))
 	if c := p.Countersignature; c != nil {
 		shared.AddSigner(certs.Signer(c.Signer))
+	}
+	for _, der := range certs.Authorities {
+		if !slices.ContainsFunc(shared.Signers, func(s Signer) bool { return bytes.Equal(s.CA, der) }) {
+			shared.Authorities = append(shared.Authorities, der)
+		}
 	}
 	t, receipts := p.tree(), make([]Receipt, len(positions))
 	for i, at := range positions {

@@ -1,0 +1,221 @@
+package receipt
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/internal/textfile"
+)
+
+// Export is what VerifyExport has found.
+type Export struct {
+	By          Party // who has exported it
+	Time        time.Time
+	Statements  []Standing
+	Pages       int64
+	Authorities []Authority
+}
+
+// exportCheck is one run of VerifyExport.
+type exportCheck struct {
+	*verifier
+	dir fs.FS
+}
+
+// VerifyExport checks an export: its manifest, each ledger's chain of signed pages, that each
+// statement has the sums of its lines, and the CSV. It holds one page at a time. An error begins
+// with the path of the file that fails.
+func VerifyExport(ctx context.Context, dir fs.FS, expect Expect) (*Export, error) {
+	x := &exportCheck{dir: dir}
+	inv, err := x.manifest(expect)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", ManifestFile, err)
+	}
+	e := &Export{By: inv.By, Time: inv.Time}
+	for _, entry := range inv.Statements {
+		s, err := x.statement(entry, inv.By)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", StatementFile(entry.Ledger), err)
+		}
+		if err := x.pages(ctx, s); err != nil {
+			return nil, err
+		}
+		e.Statements, e.Pages = append(e.Statements, s), e.Pages+s.End()-s.FirstPage+1
+	}
+	if err := x.csv(e.Statements); err != nil {
+		return nil, fmt.Errorf("%s: %w", CSVFile, err)
+	}
+	e.Authorities = x.authorities
+	return e, x.nothingElse(e.Statements)
+}
+
+// read returns a regular file of up to MaxPageBytes.
+func (x *exportCheck) read(path string) ([]byte, error) {
+	info, err := fs.Stat(x.dir, path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, errors.New("it is missing")
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular() || info.Size() > MaxPageBytes:
+		return nil, fmt.Errorf("it is not a file of at most %d MiB", MaxPageBytes>>20)
+	}
+	f, err := x.dir.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, MaxPageBytes))
+}
+
+func (x *exportCheck) decode(path string, v any) error {
+	raw, err := x.read(path)
+	if err != nil {
+		return err
+	}
+	return decodeFile(raw, v)
+}
+
+func (x *exportCheck) manifest(expect Expect) (*inventory, error) {
+	var m Manifest
+	if err := x.decode(ManifestFile, &m); err != nil {
+		return nil, err
+	}
+	inv, signer, err := m.open()
+	if err != nil {
+		return nil, err
+	}
+	if x.verifier, err = newVerifier(&m.Certificates, expect); err != nil {
+		return nil, err
+	}
+	return inv, x.accept(signer, inv.By)
+}
+
+func (x *exportCheck) statement(entry statement, by Party) (Standing, error) {
+	raw, err := x.read(StatementFile(entry.Ledger))
+	if err != nil {
+		return Standing{}, err
+	}
+	var text bytes.Buffer
+	if json.Compact(&text, textfile.Decode(raw)) != nil || hashOf(text.String()) != entry.Hash {
+		return Standing{}, errors.New("it was changed: its hash is not the one in the manifest")
+	}
+	s, err := DecodeStatement(text.String())
+	if err != nil {
+		return Standing{}, err
+	}
+	is := func(p Party) bool { return p.Organization == by.Organization && p.TrustDomain == by.TrustDomain }
+	if s.Ledger != entry.Ledger || !is(s.Origin) && !is(s.Executor) {
+		return Standing{}, errors.New("it is of another ledger than the manifest says, or not the exporter's")
+	}
+	if entry.State == Unsettled && len(x.expect.of(s.Origin)) > 0 {
+		return Standing{}, fmt.Errorf("%s had not countersigned it when it was exported", s.Origin.Organization)
+	}
+	if !slices.Contains([]State{Provisional, Unsettled, Agreed, Disputed}, entry.State) {
+		return Standing{}, errors.New("its state in the manifest is unknown")
+	}
+	return Standing{s, entry.State}, x.concerns(s.Parties)
+}
+
+// pages verifies the pages of a statement, and compares its sums with theirs.
+func (x *exportCheck) pages(ctx context.Context, s Standing) error {
+	tally := Tally{}
+	var prev Hash
+	for number := s.FirstPage; number <= s.End(); number++ {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		p, c, err := x.page(s, number, prev)
+		if err != nil {
+			return fmt.Errorf("%s: %w", PageFile(s.Ledger, number), err)
+		}
+		prev = p.Hash()
+		for i, l := range c.Lines {
+			if l != nil && number <= s.Countersigned && s.Covers(number, l) {
+				state, _ := p.Countersignature.State(i)
+				tally.Add(l.Group(state), l.Total())
+			}
+		}
+	}
+	// These rows sort first, so the others have no effect on which of them Rows adds up.
+	signed := slices.DeleteFunc(slices.Clone(s.Rows), func(r Row) bool { return r.State != Agreed && r.State != Disputed })
+	if !slices.Equal(signed, tally.Rows(s.Month)) {
+		return fmt.Errorf("%s: its agreed and disputed rows are not the sums of its pages", StatementFile(s.Ledger))
+	}
+	return nil
+}
+
+// page verifies the page that has to follow the head with the hash prev.
+func (x *exportCheck) page(s Standing, number int64, prev Hash) (*Page, *Contents, error) {
+	var p Page
+	if err := x.decode(PageFile(s.Ledger, number), &p); err != nil {
+		return nil, nil, err
+	}
+	c, err := p.Open()
+	if err != nil {
+		return nil, nil, err
+	}
+	final := number > s.LastPage
+	state, _ := p.Countersignature.State(0)
+	switch {
+	case c.Parties != s.Parties:
+		err = errors.New("it is of another ledger")
+	case c.Number != number:
+		err = fmt.Errorf("it holds page %d", c.Number)
+	case number > s.FirstPage && c.Prev != prev:
+		err = errors.New("it doesn't follow the page before it")
+	case p.Countersignature == nil && (number <= s.Countersigned || final && s.State != Unsettled):
+		err = fmt.Errorf("the countersignature of %s is missing", s.Origin.Organization)
+	case final && (c.Statement == nil || p.Lines[0] != s.Encode()):
+		err = errors.New("it doesn't hold the exported statement")
+	case final && s.State != Unsettled && state != s.State:
+		err = fmt.Errorf("its statement is %s, and the manifest says %s", state, s.State)
+	default:
+		err = x.signatures(c.Head, p.Head, p.Signature, p.Countersignature)
+	}
+	return &p, c, err
+}
+
+func (x *exportCheck) csv(statements []Standing) error {
+	raw, err := x.read(CSVFile)
+	if err != nil {
+		return err
+	}
+	split := func(text []byte) []string {
+		return strings.Split(strings.ReplaceAll(string(textfile.Decode(text)), "\r\n", "\n"), "\n")
+	}
+	got, want := split(raw), split(CSV(statements))
+	for i := range max(len(got), len(want)) {
+		if i >= min(len(got), len(want)) || got[i] != want[i] {
+			return fmt.Errorf("line %d is not what the statements give", i+1)
+		}
+	}
+	return nil
+}
+
+// nothingElse returns an error for a file that is not part of the export, which a reader might take
+// for verified. Hidden files, which file managers leave, don't count.
+func (x *exportCheck) nothingElse(statements []Standing) error {
+	return fs.WalkDir(x.dir, ".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || path == "." || path == ManifestFile || path == CSVFile || d.Name()[0] == '.' && !d.IsDir() {
+			return err
+		}
+		var number int64
+		_, _ = fmt.Sscanf(d.Name(), "page-%d.json", &number)
+		if slices.ContainsFunc(statements, func(s Standing) bool {
+			page := path == PageFile(s.Ledger, number) && number >= s.FirstPage && number <= s.End()
+			return page || path == s.Ledger || path == StatementFile(s.Ledger)
+		}) {
+			return nil
+		}
+		return fmt.Errorf("%s: it is not part of the export", path)
+	})
+}

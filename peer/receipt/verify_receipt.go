@@ -1,0 +1,101 @@
+package receipt
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// MaxReceiptBytes limits a receipt's file, with its content.
+const MaxReceiptBytes = 64 << 20
+
+// DecodeReceipt decodes a receipt's file, or a saved response of the API. It verifies nothing.
+func DecodeReceipt(raw []byte) (*Receipt, error) {
+	if len(raw) > MaxReceiptBytes {
+		return nil, fmt.Errorf("it has more than %d MiB", MaxReceiptBytes>>20)
+	}
+	var file struct {
+		Receipt
+		// Every response has these two. They are not part of the receipt.
+		TenantID      string `json:"tenant_id"`
+		CorrelationID string `json:"correlation_id"`
+	}
+	if err := decodeFile(raw, &file); err != nil {
+		return nil, err
+	}
+	if file.Proof.Head == "" {
+		return nil, errors.New("it is no receipt: it has no proof")
+	}
+	return &file.Receipt, nil
+}
+
+// Verify checks that the receipt's line is on a signed page, and that its readable members and its
+// content are those of the line. It returns the CAs of the signers. A receipt without a
+// countersignature is valid only if its origin is not among the expected organisations.
+func (r *Receipt) Verify(expect Expect) ([]Authority, error) {
+	p := &r.Proof
+	h, err := DecodeHead(p.Head)
+	if err != nil {
+		return nil, err
+	}
+	v, err := newVerifier(&p.Certificates, expect)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.concerns(h.Parties); err != nil {
+		return nil, err
+	}
+	if err := v.signatures(h, p.Head, &p.Signature, p.Countersignature); err != nil {
+		return nil, err
+	}
+	if h.Kind != KindLines || !h.includes(p.Line, p.Position, p.Path) {
+		return nil, errors.New("its line is not on the signed page: the line, its position or its path was changed")
+	}
+	if p.Countersignature == nil && len(expect.of(h.Origin)) > 0 {
+		return nil, fmt.Errorf("%s has not countersigned it, or the countersignature was removed", h.Origin.Organization)
+	}
+	summary, signatures, err := p.summarize()
+	if err != nil {
+		return nil, err
+	}
+	if name := differingMember(summary, r.Summary); name != "" {
+		return nil, fmt.Errorf("receipt.%s is not what was signed", name)
+	}
+	if encode(signatures) != encode(r.Signatures) {
+		return nil, errors.New("its list of signatures is not that of its proof")
+	}
+	if r.Content != nil {
+		if err := r.Content.verify(summary); err != nil {
+			return nil, err
+		}
+	}
+	return v.authorities, nil
+}
+
+// differingMember returns the name of a member in which two summaries differ, or "".
+func differingMember(a, b Summary) string {
+	var first, second map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(encode(a)), &first)
+	_ = json.Unmarshal([]byte(encode(b)), &second)
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(first)), slices.Sorted(maps.Keys(second))) {
+		if string(first[name]) != string(second[name]) {
+			return name
+		}
+	}
+	return ""
+}
+
+func (c *Content) verify(s Summary) error {
+	hash := func(label, text string) Hash { return hashOf(string(c.Salt) + label + "\x00" + text) }
+	switch {
+	case len(c.Salt) != SaltSize:
+		return fmt.Errorf("content.salt doesn't have %d bytes", SaltSize)
+	case c.Input != nil && hash("input", *c.Input) != s.Input:
+		return errors.New("content.input and content.salt don't give the signed hash")
+	case hash("output", c.Output) != s.Output:
+		return errors.New("content.output and content.salt don't give the signed hash")
+	}
+	return nil
+}
