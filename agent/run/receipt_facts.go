@@ -73,21 +73,14 @@ type received struct {
 	Input     InputDigest `json:"input"`
 }
 
-// ReceiptID returns the id of the receipt for one hop of a run. It has the time of the run's id.
-func ReceiptID(originClusterID, executorClusterID, runID string) string {
-	const ordered = len(id.Receipt) + 10 // the prefix and the time
-	hop := id.Derive(id.Receipt, hashOf(originClusterID, executorClusterID, runID), 0)
-	return id.Derive(id.Receipt, runID, 0)[:ordered] + hop[ordered:]
-}
-
 func (f *Forwarding) crossing(runID string) Crossing {
 	t := f.Target()
-	return Crossing{AsOrigin, ReceiptID(f.ClusterID, t.ClusterID, runID), t.PeeringID, f.ClusterID, t.ClusterID}
+	return Crossing{AsOrigin, id.OfReceipt(f.ClusterID, t.ClusterID, runID), t.PeeringID, f.ClusterID, t.ClusterID}
 }
 
 func (in *inboundRecord) crossing(runID string) Crossing {
 	here := in.Receipt.ClusterID
-	return Crossing{AsExecutor, ReceiptID(in.ClusterID, here, runID), in.PeeringID, in.ClusterID, here}
+	return Crossing{AsExecutor, id.OfReceipt(in.ClusterID, here, runID), in.PeeringID, in.ClusterID, here}
 }
 
 // Crossings returns the hops of a run that get a receipt, first the one that this cluster is the

@@ -5,7 +5,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -32,13 +31,9 @@ func (c *Commands) checkLedger(tx storage.Tx, in *run.Inbound) error {
 	if err != nil || reason == "" {
 		return err
 	}
-	cluster, err := registry.GetCluster(tx)
-	if err != nil {
-		return err
-	}
 	why := "the ledger of their receipts has stopped; both operators have to begin a new one with 'agentos peering reattach'"
 	if reason == NotCountersigned {
-		why = "receipts have gone without a countersignature for 7 days; see 'agentos peering statement " + cluster.Organization + "'"
+		why = "receipts have gone without a countersignature for 7 days; an operator can see why with 'agentos peering statement'"
 	}
 	return fault.New(fault.Conflict, "Priced runs are refused, because %s.", why).With("reason", reason)
 }

@@ -70,6 +70,8 @@ type wire struct {
 	instead func(c forward.Call) *http.Response
 	// frames, if set, replaces the body of a stream.
 	frames func(after uint64) io.Reader
+	// filtered makes streams withhold and name terms, as the listener's do.
+	filtered bool
 	// cut, if set, chooses the bytes at which streams are interrupted.
 	cut *rand.Rand
 	// gate, if set, keeps streams from ending until it is closed; each stream is then sent to bodies.
@@ -224,6 +226,9 @@ func (w *wire) stream(ctx context.Context, by *forward.Caller, runID, query stri
 	cursor, err := w.to.hub.FollowForPeer(ctx, storage.Read{}, tenantID, runID, after)
 	if err != nil {
 		return answer(nil, err)
+	}
+	if w.filtered {
+		cursor.Filter(w.to.runs.OriginFilter(tenantID, runID))
 	}
 	out, in := io.Pipe()
 	w.mu.Lock()

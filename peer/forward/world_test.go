@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -42,6 +43,7 @@ type cell struct {
 	origin   origin
 	put      storage.Call[[2]string, struct{}]
 	asked    asked
+	ledger   *fakeLedger
 }
 
 // counted counts the offers that needed a separate command, and lets the first ones fail, as many as faults says.
@@ -100,12 +102,14 @@ type toGlobex struct {
 	multiHop       bool          // globex may pass runs on, and acme may approve their calls
 	grace          time.Duration // after a run's deadline; 0 means one second
 	others         []run.Target
+	receipts       bool
+	terms          *negotiation.Terms // that the route has accepted
 }
 
 func (a toGlobex) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 	return &run.Placed{RouteID: "rte_1", Live: a.live, Targets: append([]run.Target{{
 		PeeringID: "prg_1", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_globex_1", TenantID: tenantID, LostAfterMS: a.lostAfterMS, FinalAck: a.finalAck, Waiting: a.waiting,
-		MultiHop: a.multiHop, Approving: a.multiHop,
+		MultiHop: a.multiHop, Approving: a.multiHop, Receipts: a.receipts, Terms: a.terms,
 	}}, a.others...)}, nil
 }
 
@@ -137,6 +141,7 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 		tx.Set(kv[0], []byte(kv[1]))
 		return struct{}{}, nil
 	})
+	c.ledger = newFakeLedger(reg, c.commands)
 	c.store = mem.New(mem.Options{Registry: reg})
 	c.tenants = tenancy.New(tenancy.Options{Store: c.store, Commands: tenantCommands})
 	c.catalog = agent.New(agent.Options{Store: c.store, Commands: agentCommands})
@@ -147,7 +152,8 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	}
 	c.runs = run.New(run.Options{
 		Store: c.store, Commands: runCommands, QueueCommands: c.queue, StackID: "stk_" + name + "_1", Organization: name, Region: "r1",
-		Session: &c.asked, Placer: placer, Grace: grace, CheckValue: checkValue,
+		Session: &c.asked, Placer: placer, Grace: grace, CheckValue: checkValue, ClusterID: "clu_" + name,
+		Peerings: forward.Grants{},
 	})
 	c.executor = c.through(c.store)
 	away := new(peers)
