@@ -284,6 +284,7 @@ func (n *Node) openAgents(context.Context) error {
 		Store:             w.store,
 		Commands:          w.commands.run,
 		QueueCommands:     w.commands.queue,
+		ClusterID:         who.ClusterID,
 		StackID:           who.StackID,
 		Organization:      n.o.Organization,
 		Region:            n.o.Region,

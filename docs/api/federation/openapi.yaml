@@ -2546,6 +2546,7 @@ components:
         remaining_ms: {type: integer, format: int64, description: "Of the run's time, above 0."}
         correlation_id: {type: string}
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
+        receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none."}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array

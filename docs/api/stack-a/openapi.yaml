@@ -5685,7 +5685,7 @@ components:
             stack_id: {type: string}
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
-            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why."}
+            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts."}
             permanent: {type: boolean, description: Asking it again would not help.}
             resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
         late_result:
