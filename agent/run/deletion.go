@@ -15,10 +15,10 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// EndAll asks a tenant's runs to end, because the tenant is being deleted, and since when. It returns how many of them have not ended yet, or still have a
-// worker, a receipt's line to be written, or another organisation that has to be told of the end.
-// One that can't be told by then (toldWithin) isn't waited for. Repeating EndAll is
-// harmless.
+// EndAll asks a tenant's runs to end, because the tenant is being deleted, and since when. It returns
+// how many of them have not ended yet, or still have a worker, a marker for their receipt, or another
+// organisation that has to be told of the end. One that can't be told by then (toldWithin) isn't
+// waited for. Repeating EndAll is harmless.
 func (s *Service) EndAll(ctx context.Context, tenantID string, since time.Time) (left int, err error) {
 	var open []string
 	var leases []Lease
