@@ -39,11 +39,17 @@ func (c *Certificates) Signer(id Hash) Signer {
 func (c *Certificates) AddAuthorities(bundles ...[]byte) (added bool) {
 	for _, bundle := range bundles {
 		for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-			known := slices.ContainsFunc(c.Authorities, func(der []byte) bool { return string(der) == string(block.Bytes) })
-			if !known && len(block.Bytes) <= MaxCertificateBytes && len(c.Authorities) < MaxAuthorities {
-				c.Authorities, added = append(c.Authorities, block.Bytes), true
-			}
+			added = c.AddAuthority(block.Bytes) || added
 		}
+	}
+	return added
+}
+
+// AddAuthority is AddAuthorities for one certificate in DER.
+func (c *Certificates) AddAuthority(der []byte) (added bool) {
+	known := slices.ContainsFunc(c.Authorities, func(other []byte) bool { return string(other) == string(der) })
+	if added = !known && len(der) <= MaxCertificateBytes && len(c.Authorities) < MaxAuthorities; added {
+		c.Authorities = append(c.Authorities, der)
 	}
 	return added
 }

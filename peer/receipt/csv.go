@@ -10,20 +10,10 @@ import (
 	"github.com/nexixai/agentos/internal/csvtext"
 )
 
-// Standing is a statement, and how far its ledger's two sides have signed it.
-type Standing struct {
-	*Statement
-	// State is Provisional until the statement is on a page, and then the state of that page's line.
-	State State
-}
-
-// Provisional is the state of sums that are not on a page yet. No line or row has it.
-const Provisional State = "provisional"
-
 type column struct{ name, value string }
 
 // columns returns a row's cells: the 21 mandatory columns of FOCUS 1.2, then this product's own.
-// Only agreed rows have a cost.
+// Only agreed rows have a cost. VerifyExport compares with these cells, so they must not change.
 func columns(s Standing, r Row) []column {
 	cost, class := Nanos(0), ""
 	if r.State == Agreed {
@@ -46,7 +36,7 @@ func columns(s Standing, r Row) []column {
 		{"BillingPeriodStart", s.Month.Start().Format(time.RFC3339)},
 		{"ChargeCategory", "Usage"},
 		{"ChargeClass", class},
-		{"ChargeDescription", fmt.Sprintf("Runs of %s (%s): %s", service, r.State, r.Terms.Price())},
+		{"ChargeDescription", fmt.Sprintf("Runs of %s (%s)", service, r.State)},
 		{"ChargePeriodEnd", r.Month.End().Format(time.RFC3339)},
 		{"ChargePeriodStart", r.Month.Start().Format(time.RFC3339)},
 		{"ContractedCost", cost.USD()},

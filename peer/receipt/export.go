@@ -13,6 +13,7 @@ import (
 // statement and its pages.
 const (
 	ManifestFile = "manifest.json"
+	SignersFile  = "signers.json" // the list of the Signers that the pages refer to
 	CSVFile      = "statement.csv"
 )
 
@@ -22,6 +23,25 @@ func StatementFile(ledger string) string { return ledger + "/statement.json" }
 // PageFile returns the path of a page in an export.
 func PageFile(ledger string, number int64) string {
 	return fmt.Sprintf("%s/page-%012d.json", ledger, number)
+}
+
+// Standing is a statement, and how far its ledger's two sides have signed it.
+type Standing struct {
+	*Statement
+	// State is Provisional until the statement is on a page, and then the state of that page's line.
+	State State
+	// Evidence is set if the ledger has stopped.
+	Evidence *Evidence
+}
+
+// Provisional is the state of sums that are not on a page yet. No line or row has it.
+const Provisional State = "provisional"
+
+// Evidence is a head that the executor has signed, and that contradicts its ledger's pages.
+type Evidence struct {
+	Head      string    `json:"head"`
+	Signature Signature `json:"signature"`
+	Signer    Signer    `json:"signer"`
 }
 
 // End returns the last page of the statement's export: its own, unless it is provisional.
@@ -37,63 +57,51 @@ func (s Standing) End() int64 {
 type Manifest struct {
 	Text      string    `json:"manifest"`
 	Signature Signature `json:"signature"`
-	Certificates
+	Signer    Signer    `json:"signer"`
 }
 
 // inventory is the signed text of a Manifest.
 type inventory struct {
-	By           Party       `json:"by"`
-	Time         time.Time   `json:"time"`
-	Statements   []statement `json:"statements"`
-	Certificates Hash        `json:"certificates_sha256"`
+	By          Party     `json:"by"`
+	Time        time.Time `json:"time"`
+	Statements  []listed  `json:"statements"`
+	Authorities [][]byte  `json:"authorities,omitempty"`
 }
 
-// statement is an entry of an inventory.
-type statement struct {
-	Ledger string `json:"ledger"`
-	State  State  `json:"state"`
-	Hash   Hash   `json:"sha256"`
+// listed is a statement in an inventory.
+type listed struct {
+	Ledger   string    `json:"ledger"`
+	State    State     `json:"state"`
+	Hash     Hash      `json:"sha256"`
+	Evidence *Evidence `json:"evidence,omitempty"`
 }
 
-// NewManifest signs the manifest for statements of one peering, as a node of the party by. certs
-// must have the signers of the statements' pages.
-func NewManifest(key Key, by Party, now time.Time, statements []Standing, certs Certificates) (*Manifest, error) {
-	inv := inventory{By: by, Time: now.UTC(), Certificates: certs.hash()}
+// NewManifest signs the manifest for statements with one partner, as a node of the party by.
+// authorities are those of Certificates.
+func NewManifest(key Key, by Party, now time.Time, statements []Standing, authorities [][]byte) (*Manifest, error) {
+	inv := inventory{By: by, Time: now.UTC(), Authorities: authorities}
 	for _, s := range statements {
-		inv.Statements = append(inv.Statements, statement{s.Ledger, s.State, hashOf(s.Encode())})
+		inv.Statements = append(inv.Statements, listed{s.Ledger, s.State, s.Hash(), s.Evidence})
 	}
-	m := &Manifest{Text: encode(inv), Certificates: certs}
-	sig, signer, err := sign(key, manifestType, m.Text)
+	text := encode(inv)
+	sig, signer, err := sign(key, manifestType, text)
 	if err != nil {
 		return nil, err
 	}
-	m.Signature, m.Signers = sig, append(slices.Clip(m.Signers), signer)
-	return m, nil
+	return &Manifest{text, sig, signer}, nil
 }
 
-func (c Certificates) hash() Hash {
-	if len(c.Signers) == 0 {
-		c.Signers = nil
-	}
-	return hashOf(encode(c))
-}
-
-// open verifies the manifest's signature, whose signer is the last one, and returns what it lists.
-func (m *Manifest) open() (*inventory, Signer, error) {
+// open verifies the manifest's signature, and returns what it lists.
+func (m *Manifest) open() (*inventory, error) {
 	var inv inventory
-	if err := decodeExact("manifest", m.Text, 1<<20, &inv); err != nil {
-		return nil, Signer{}, err
+	if err := decodeExact("manifest", m.Text, MaxPageBytes, &inv); err != nil {
+		return nil, err
 	}
-	malformed := func(s statement) bool { return !id.Valid(s.Ledger) }
-	if !inv.By.valid() || len(inv.Statements) == 0 || slices.ContainsFunc(inv.Statements, malformed) || len(m.Signers) == 0 {
-		return nil, Signer{}, errors.New("the manifest is malformed")
+	malformed := func(s listed) bool {
+		return !id.Valid(s.Ledger) || !slices.Contains([]State{Provisional, Unsettled, Agreed, Disputed}, s.State)
 	}
-	last := len(m.Signers) - 1
-	if err := m.Signers[last].verify(m.Signature, manifestType, m.Text, inv.By, inv.Time); err != nil {
-		return nil, Signer{}, err
+	if !inv.By.valid() || len(inv.Statements) == 0 || slices.ContainsFunc(inv.Statements, malformed) {
+		return nil, errors.New("the manifest is malformed")
 	}
-	if (Certificates{m.Signers[:last], m.Authorities}).hash() != inv.Certificates {
-		return nil, Signer{}, errors.New("its certificates were changed")
-	}
-	return &inv, m.Signers[last], nil
+	return &inv, m.Signer.verify(m.Signature, manifestType, m.Text, inv.By, inv.Time)
 }

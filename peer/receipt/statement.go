@@ -153,6 +153,9 @@ func (s Statement) Encode() string {
 	return encode(s)
 }
 
+// Hash returns the hash of the statement's bytes, by which the two sides can compare it.
+func (s *Statement) Hash() Hash { return hashOf(s.Encode()) }
+
 // DecodeStatement decodes and validates a statement.
 func DecodeStatement(text string) (*Statement, error) {
 	var s Statement

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -30,6 +31,12 @@ func (n *Nanos) UnmarshalText(b []byte) error {
 
 // USD returns n in dollars with nine decimals.
 func (n Nanos) USD() string { return fmt.Sprintf("%d.%09d", n/1e9, n%1e9) }
+
+// String returns n as people read it, such as "$0.50".
+func (n Nanos) String() string {
+	usd := n.USD()
+	return "$" + usd[:len(usd)-7] + strings.TrimRight(usd[len(usd)-7:], "0")
+}
 
 // add adds two numbers that aren't negative. It saturates, so that a hostile peer's amounts can
 // neither wrap a sum around nor stop a statement, and the order of additions doesn't matter.

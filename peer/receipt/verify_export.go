@@ -2,6 +2,7 @@ package receipt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,7 +38,7 @@ func VerifyExport(ctx context.Context, dir fs.FS, expect Expect) (*Export, error
 	x := &exportCheck{dir: dir}
 	inv, err := x.manifest(expect)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", ManifestFile, err)
+		return nil, err
 	}
 	e := &Export{By: inv.By, Time: inv.Time}
 	for _, entry := range inv.Statements {
@@ -84,22 +85,31 @@ func (x *exportCheck) decode(path string, v any) error {
 	return decodeFile(raw, v)
 }
 
+// manifest verifies the manifest, and sets up the verifier with the export's certificates.
 func (x *exportCheck) manifest(expect Expect) (*inventory, error) {
 	var m Manifest
-	if err := x.decode(ManifestFile, &m); err != nil {
-		return nil, err
+	var inv *inventory
+	err := x.decode(ManifestFile, &m)
+	if err == nil {
+		inv, err = m.open()
 	}
-	inv, signer, err := m.open()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", ManifestFile, err)
 	}
-	if x.verifier, err = newVerifier(&m.Certificates, expect); err != nil {
-		return nil, err
+	certs := &Certificates{Authorities: inv.Authorities}
+	if err := x.decode(SignersFile, &certs.Signers); err != nil {
+		return nil, fmt.Errorf("%s: %w", SignersFile, err)
 	}
-	return inv, x.accept(signer, inv.By)
+	if x.verifier, err = newVerifier(certs, expect); err == nil {
+		err = x.accept(m.Signer, inv.By)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", ManifestFile, err)
+	}
+	return inv, nil
 }
 
-func (x *exportCheck) statement(entry statement, by Party) (Standing, error) {
+func (x *exportCheck) statement(entry listed, by Party) (Standing, error) {
 	raw, err := x.read(StatementFile(entry.Ledger))
 	if err != nil {
 		return Standing{}, err
@@ -119,10 +129,12 @@ func (x *exportCheck) statement(entry statement, by Party) (Standing, error) {
 	if entry.State == Unsettled && len(x.expect.of(s.Origin)) > 0 {
 		return Standing{}, fmt.Errorf("%s had not countersigned it when it was exported", s.Origin.Organization)
 	}
-	if !slices.Contains([]State{Provisional, Unsettled, Agreed, Disputed}, entry.State) {
-		return Standing{}, errors.New("its state in the manifest is unknown")
+	if e := entry.Evidence; e != nil {
+		if err := cmp.Or(e.Signer.VerifyHead(e.Head, &e.Signature), x.accept(e.Signer, s.Executor)); err != nil {
+			return Standing{}, fmt.Errorf("the manifest's evidence against its ledger: %w", err)
+		}
 	}
-	return Standing{s, entry.State}, x.concerns(s.Parties)
+	return Standing{s, entry.State, entry.Evidence}, x.concerns(s.Parties)
 }
 
 // pages verifies the pages of a statement, and compares its sums with theirs.
@@ -205,7 +217,7 @@ func (x *exportCheck) csv(statements []Standing) error {
 // for verified. Hidden files, which file managers leave, don't count.
 func (x *exportCheck) nothingElse(statements []Standing) error {
 	return fs.WalkDir(x.dir, ".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || path == "." || path == ManifestFile || path == CSVFile || d.Name()[0] == '.' && !d.IsDir() {
+		if err != nil || slices.Contains([]string{".", ManifestFile, SignersFile, CSVFile}, path) || d.Name()[0] == '.' && !d.IsDir() {
 			return err
 		}
 		var number int64

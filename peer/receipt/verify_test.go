@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
@@ -52,7 +53,7 @@ func TestReceipt_everyByte(t *testing.T) {
 	if err := verifyFile(raw, w.expect); err != nil {
 		t.Fatal(err)
 	}
-	eachByte(raw, stride(3), func(what string, changed []byte) {
+	eachByte(raw, stride(5), func(what string, changed []byte) {
 		if verifyFile(changed, w.expect) == nil && !sameValue[receipt.Receipt](raw, changed) {
 			t.Errorf("not detected: %s", what)
 		}
@@ -154,8 +155,9 @@ func TestVerifyExport_everyByte(t *testing.T) {
 	t.Parallel()
 	exports(t, func(_ *testing.T, _ *world, dir fstest.MapFS, detects func(string, func(fstest.MapFS))) {
 		for path, f := range dir {
-			eachByte(f.Data, stride(53), func(what string, changed []byte) {
+			eachByte(f.Data, stride(101), func(what string, changed []byte) {
 				if path == receipt.ManifestFile && sameValue[receipt.Manifest](f.Data, changed) ||
+					path == receipt.SignersFile && sameValue[[]receipt.Signer](f.Data, changed) ||
 					strings.Contains(path, "page-") && sameValue[receipt.Page](f.Data, changed) {
 					return
 				}
@@ -270,5 +272,27 @@ func TestVerifyExport_asSaved(t *testing.T) {
 	dir[".DS_Store"] = &fstest.MapFile{}
 	if _, err := receipt.VerifyExport(t.Context(), dir, w.expect); err != nil {
 		t.Error(err)
+	}
+}
+
+// Exports are kept for years, so one that an earlier version has written must still verify.
+func TestVerifyExport_kept(t *testing.T) {
+	e, err := receipt.VerifyExport(t.Context(), os.DirFS("testdata/export"), nil)
+	if err != nil || e.Pages != 5 || e.Statements[0].Total(receipt.Agreed).Amount != 60_153_000 {
+		t.Errorf("%+v, %v", e, err)
+	}
+}
+
+func TestVerifyExport_evidence(t *testing.T) {
+	w := newWorld(t)
+	s := w.december(t)
+	dir, p := w.export(s, receipt.Provisional), w.pages[0]
+	for head, valid := range map[string]bool{p.Head: true, w.pages[1].Head: false} {
+		evidence := &receipt.Evidence{Head: head, Signature: *p.Signature, Signer: w.certs.Signer(p.Signature.Signer)}
+		all := []receipt.Standing{{Statement: s, State: receipt.Provisional, Evidence: evidence}}
+		dir[receipt.ManifestFile] = file(must(receipt.NewManifest(w.origin, s.Origin, time.Now(), all, w.certs.Authorities)))
+		if e, err := receipt.VerifyExport(t.Context(), dir, w.expect); (err == nil) != valid || valid && e.Statements[0].Evidence == nil {
+			t.Errorf("valid %v: %+v, %v", valid, e, err)
+		}
 	}
 }

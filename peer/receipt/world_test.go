@@ -128,7 +128,8 @@ func (w *world) export(s *receipt.Statement, state receipt.State) fstest.MapFS {
 	}
 	all := []receipt.Standing{{Statement: s, State: state}}
 	dir := fstest.MapFS{
-		receipt.ManifestFile:            file(must(receipt.NewManifest(w.origin, s.Origin, time.Now(), all, w.certs))),
+		receipt.ManifestFile:            file(must(receipt.NewManifest(w.origin, s.Origin, time.Now(), all, w.certs.Authorities))),
+		receipt.SignersFile:             file(w.certs.Signers),
 		receipt.CSVFile:                 {Data: receipt.CSV(all)},
 		receipt.StatementFile(s.Ledger): {Data: []byte(s.Encode())},
 	}
