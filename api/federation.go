@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/check"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/registry"
@@ -60,6 +61,7 @@ var federationRoutes = []Route{
 	at("POST", "/v1/federation/runs/{run_id}/calls/{tool_call_id}:resolve", tenancy.RunsRead, (*call).resolveForwarded),
 	{Method: "PUT", Template: "/v1/federation/runs/{run_id}/files/{file_id}", Scope: tenancy.RunsCreate, MaxBody: file.PieceBytes, serve: (*call).receivePiece},
 	{Method: "POST", Template: "/v1/federation/runs:notify", Node: true, serve: (*call).notifyRuns},
+	{Method: "POST", Template: ledger.SyncPath, Node: true, MaxBody: ledger.MaxRequest, serve: (*call).syncLedger},
 	{Method: "POST", Template: check.WayBackPath, Node: true, serve: (*call).probeWayBack},
 	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: health("federation")},
 	{Method: "POST", Template: pairing.JoinPath, Open: true, MaxBody: pairing.MaxJoinBody, serve: (*call).joinPeering},

@@ -27,6 +27,7 @@ import (
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/trust"
@@ -83,6 +84,8 @@ type Options struct {
 	// Seller manages this cluster's offers, and Offered lists those of other organisations.
 	Seller  *offer.Seller
 	Offered *offer.Catalog
+	// Ledger holds the receipts and statements of runs between organisations.
+	Ledger *ledger.Service
 	// Federation is what the federation listener needs; nil means that there is none.
 	Federation *Federation
 	// Executor accepts runs that other organisations forward.

@@ -178,6 +178,18 @@ tests:
       - {eval_time: 25m, expr: 'count(ALERTS{alertname="AgentOSForwardsLost", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_ledger_problems{job="agentos", instance="a", problem="disputed"}', values: '0x20 1x20'}
+    promql_expr_test:
+      - {eval_time: 20m, expr: 'count(ALERTS{alertname="AgentOSLedgerDisputed", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 22m, expr: 'count(ALERTS{alertname="AgentOSLedgerDisputed", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'agentos_ledger_problems{job="agentos", instance="a", problem="stopped"}', values: '0x20 1x20'}
+    promql_expr_test:
+      - {eval_time: 24m, expr: 'count(ALERTS{alertname="AgentOSLedgerStuck", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 30m, expr: 'count(ALERTS{alertname="AgentOSLedgerStuck", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_delivery_failures_total{job="agentos", instance="a", receiver="webhooks"}', values: '0+1x60'}
       - {series: 'agentos_deliveries_total{job="agentos", instance="a", receiver="webhooks"}', values: '0+1x20 20x40'}
     promql_expr_test:

@@ -48,6 +48,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Routes:         w.routes,
 		Seller:         offer.NewSeller(w.store, w.commands.offers, w.catalog),
 		Offered:        n.newCatalog(),
+		Ledger:         w.ledger,
 		Placement:      w.placer,
 		OpenAI:         openaiwire.Dialect{Vocabulary: w.meter.Text},
 		Anthropic:      anthropicwire.Dialect{},

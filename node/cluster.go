@@ -207,6 +207,6 @@ func (n *Node) status() cluster.Status {
 		DiskFreeBytes: n.w.replica.DiskFree(), CertificateExpiresAt: n.cluster.credentials.tls.Leaf().NotAfter,
 		CAFingerprint: n.cluster.credentials.tls.Authority(),
 		Clock:         time.Now().UTC(),
-		Warnings:      taskWarnings(n.w.store.Tasks()),
+		Warnings:      append(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings()...),
 	}
 }

@@ -105,6 +105,7 @@ func (n *Node) clusterMetrics() {
 		if leads() { // the others don't ask all members
 			n.memberMetrics(set)
 			taskMetrics(w.store.Tasks(), set)
+			n.ledgerMetrics(set)
 		}
 	}))
 }

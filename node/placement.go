@@ -52,6 +52,7 @@ func (n *Node) newPlacer() *placement.Placer {
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
 		Unmet:   n.federation.peers.Unmet,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
+		LedgerStopped: n.w.ledger.Stopped,
 	})
 }
 

@@ -35,6 +35,7 @@ import (
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -92,6 +93,7 @@ type wiring struct {
 	files                     *file.Service
 	runtime                   *loop.Runtime
 	forwarder                 *forward.Forwarder
+	ledger                    *ledger.Service
 }
 
 // commands holds the definitions of all changes that can be made to the store.
@@ -123,6 +125,7 @@ type commands struct {
 	offers   *offer.Commands
 	reports  *registry.ReportCommands
 	forward  *forward.Commands
+	ledger   *ledger.Commands
 }
 
 func define() commands {
@@ -145,6 +148,7 @@ func define() commands {
 	c.offers = offer.Define(reg, c.agent)
 	c.reports = registry.DefineReports(reg)
 	c.forward = forward.Define(reg, c.run)
+	c.ledger = defineLedger(reg, c.forward)
 	return c
 }
 
@@ -279,6 +283,7 @@ func (n *Node) openAgents(context.Context) error {
 		Store: w.store, Commands: w.commands.queue, StackID: who.StackID, Region: n.o.Region, Workers: w.maxRuns, TTL: n.o.SessionTTL, Boot: w.bootClock, Logger: n.log.Named("queue"),
 		Adaptive: w.runMemory != nil,
 	})
+	n.openLedger()
 	w.placer = n.newPlacer()
 	w.runs = run.New(run.Options{
 		Store:             w.store,

@@ -209,6 +209,19 @@ groups:
         annotations:
           summary: "{{ $labels.organization }} stopped responding during runs, or sent impossible events."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSForwardsLost'
+      - alert: AgentOSLedgerDisputed
+        expr: max by (job, problem) (agentos_ledger_problems{problem=~"disputed|missing"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Ledgers of {{ $labels.job }} with other organisations have new {{ $labels.problem }} lines."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSLedgerDisputed'
+      - alert: AgentOSLedgerStuck
+        expr: max by (job, problem) (agentos_ledger_problems{problem=~"rejected|overdue|stopped"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Ledgers of {{ $labels.job }} with other organisations make no progress: {{ $labels.problem }}."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSLedgerStuck'
       - alert: AgentOSDeliveryFailing
         expr: |-
           sum by (job, receiver) (increase(agentos_delivery_failures_total[10m])) > 0

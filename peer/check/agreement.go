@@ -52,7 +52,7 @@ func (k *check) agreement(ctx context.Context) (steps []Step, usable bool) {
 		features = skipped("there is no common version", featuresStep)[0]
 	}
 	targets := k.targets()
-	steps = slices.Concat([]Step{version, features}, k.routes(targets, agreed.Features), k.grants(ctx), k.terms(targets))
+	steps = slices.Concat([]Step{version, features}, k.routes(targets, agreed.Features), k.grants(ctx), k.terms(targets), k.ledgers(ctx))
 	return steps, features.Status == OK
 }
 

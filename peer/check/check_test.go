@@ -122,9 +122,9 @@ func TestCheck_silentPeer(t *testing.T) {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
 		const want = "peering=ok mutual_tls=ok expiry=failed cluster=ok clock=skipped released:member=skipped down:member=failed " +
-			"way_back=failed version=ok features=ok routes=ok grants=ok terms=ok " +
+			"way_back=failed version=ok features=ok routes=ok grants=ok terms=ok ledger=skipped " +
 			"forward=failed repeat=skipped resume=skipped cancel=skipped limit=skipped unknown_run=skipped"
-		if got := statuses(r); got != want || r.Passed != 8 || r.Failed != 4 || r.Skipped != 7 {
+		if got := statuses(r); got != want || r.Passed != 8 || r.Failed != 4 || r.Skipped != 8 {
 			t.Errorf("%d passed, %d failed, %d skipped: %s", r.Passed, r.Failed, r.Skipped, got)
 		}
 	})

@@ -45,7 +45,7 @@ type Members interface {
 	Probe(ctx context.Context, member string, r ProbeRequest) ([]Step, error)
 }
 
-// Options configure a Checker. All fields are required.
+// Options configure a Checker. All fields but Ledgers are required.
 type Options struct {
 	// Self describes this node.
 	Self    registry.Info
@@ -61,6 +61,8 @@ type Options struct {
 	LacksTenant func(ctx context.Context, tenantID string) bool
 	// Offer returns what this node supports.
 	Offer func() negotiation.Offer
+	// Ledgers may be nil for a cluster without any.
+	Ledgers Ledgers
 }
 
 // Checker checks peerings, and takes part in the checks of peers. It is safe for concurrent use.
@@ -125,7 +127,7 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 		if agreement == nil {
 			agreement = skipped(reason, versionStep)
 		}
-		result.add(agreementGroup, append(agreement, skipped(reason, featuresStep, routesStep, grantsStep, termsStep)...)...)
+		result.add(agreementGroup, append(agreement, skipped(reason, featuresStep, routesStep, grantsStep, termsStep, ledgerStep)...)...)
 		result.add(behaviorGroup, skipped(reason, k.behaviorSteps()...)...)
 	}
 	state := k.state()

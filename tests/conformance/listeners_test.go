@@ -204,6 +204,7 @@ func TestAnswers_FederationListener(t *testing.T) {
 	at.want(t, 400, notify, request{body: object{"runs": []any{}}}, "")
 	at.want(t, 415, notify, request{body: "{}", headers: []string{"Content-Type", "text/plain"}}, "")
 	stranger.want(t, 401, notify, request{body: object{"runs": []any{news}}}, "")
+	at.syncsLedger(t, stranger, w, from, to)
 	at.sendsFile(t, from, func(scope string) string { return at.token(t, from, to, scope) })
 	at.want(t, 200, "POST /v1/federation/peerings:probe", request{}, "")
 	stranger.want(t, 401, "POST /v1/federation/peerings:probe", request{}, "")

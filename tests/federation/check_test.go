@@ -136,7 +136,7 @@ func TestPeersCheck(t *testing.T) {
 			return steps.names("skipped") == nil
 		})
 		want := []string{
-			"cancel", "clock", "cluster", "expiry", "features", "forward", "grants", "limit", "mutual_tls", "peering", "repeat", "resume",
+			"cancel", "clock", "cluster", "expiry", "features", "forward", "grants", "ledger", "limit", "mutual_tls", "peering", "repeat", "resume",
 			"routes", protocol, "terms", "unknown_run", "version", "way_back",
 		}
 		if slices.Sort(want); !slices.Equal(steps.names("ok"), want) {
@@ -308,7 +308,7 @@ func checksReleased(t *testing.T, c *couple) {
 		return readCheck(t, tryOperate(t, c.acme.Nodes[0], c.acme.AdminKey(t), args...))
 	}
 	steps := check()
-	want := []string{"cancel", "forward", "limit", "repeat", "resume", "terms", "unknown_run", "way_back"}
+	want := []string{"cancel", "forward", "ledger", "limit", "repeat", "resume", "terms", "unknown_run", "way_back"}
 	if steps.names("failed") != nil || !slices.Equal(steps.names("skipped"), want) {
 		t.Errorf("without an agent: %+v", steps)
 	}

@@ -854,6 +854,51 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/ledger:sync:
+    post:
+      operationId: federationLedgerSync
+      summary: Fetch the pages of a ledger, and countersign earlier ones
+      description: >-
+        The origin of runs calls their executor. It needs a peering, but no grant, and reaches only the ledgers of that peering.
+        Repeating a call changes nothing.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/LedgerSyncRequest"}
+            examples:
+              one: {externalValue: examples/federation-ledger-sync.request.json}
+      responses:
+        "200":
+          description: The pages after the origin's last one.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LedgerSyncAnswer"}
+              examples:
+                one: {externalValue: examples/federation-ledger-sync.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/events:ingest:
     post:
       operationId: eventsIngest
@@ -2732,6 +2777,83 @@ components:
               address: {type: string}
               reached: {type: boolean}
         correlation_id: {type: string}
+    LedgerSyncRequest:
+      type: object
+      required: [ledger]
+      properties:
+        ledger:
+          type: object
+          required: [peering_id, origin_cluster_id, executor_cluster_id]
+          properties:
+            peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            origin_cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            executor_cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            generation: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        after: {type: integer, format: int64, minimum: 0, description: "The origin's last page, or 0."}
+        head_hash: {$ref: "#/components/schemas/SyncHash"}
+        countersignatures:
+          type: array
+          maxItems: 16
+          items:
+            type: object
+            required: [signature, countersignature]
+            properties:
+              number: {type: integer, format: int64}
+              signature: {$ref: "#/components/schemas/SyncSignature"}
+              countersignature: {$ref: "#/components/schemas/SyncSignature"}
+        signers: {$ref: "#/components/schemas/SyncSigners"}
+        statement:
+          type: object
+          required: [month]
+          properties:
+            month: {type: string, pattern: "^[0-9]{4}-(0[1-9]|1[0-2])$"}
+            missing: {type: array, maxItems: 1001, items: {type: object}, description: Rows of a statement with the state missing.}
+        stopped: {type: string, description: Why the origin has stopped the ledger.}
+    LedgerSyncAnswer:
+      type: object
+      required: [head, countersigned, pages, signers, correlation_id]
+      properties:
+        head: {type: integer, format: int64, minimum: 0, description: "The executor's last page, or 0."}
+        countersigned: {type: integer, format: int64, minimum: 0, description: The last page whose countersignature it has.}
+        pages:
+          type: array
+          maxItems: 16
+          items:
+            type: object
+            required: [head, lines, sums, signature]
+            properties:
+              head: {type: string}
+              lines: {type: array, minItems: 1, maxItems: 1000, items: {type: string}}
+              sums: {type: string}
+              signature: {$ref: "#/components/schemas/SyncSignature"}
+              countersignature: {$ref: "#/components/schemas/SyncSignature"}
+        signers: {$ref: "#/components/schemas/SyncSigners"}
+        stopped: {type: boolean, description: The ledger takes no more pages.}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    SyncHash: {type: string, pattern: "^[0-9a-f]{64}$", description: A SHA-256 hash.}
+    SyncSignature:
+      type: object
+      properties:
+        signer: {$ref: "#/components/schemas/SyncHash"}
+        value: {type: string, format: byte}
+        disputes:
+          type: array
+          description: Only in a countersignature.
+          items:
+            type: object
+            properties:
+              position: {type: integer}
+              reason: {type: string}
+    SyncSigners:
+      type: array
+      maxItems: 32
+      description: The certificates that the signatures refer to, in DER.
+      items:
+        type: object
+        properties:
+          certificate: {type: string, format: byte}
+          ca: {type: string, format: byte}
     NotifyAnswer:
       type: object
       required: [found, correlation_id]

@@ -1,0 +1,67 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/peer/ledger"
+)
+
+const (
+	ledgerStep = "ledger"
+	// receiptsFeature is the negotiated feature of peers that keep ledgers.
+	receiptsFeature = "receipts"
+	ledgerTimeout   = 5 * time.Second
+)
+
+// Ledgers reads this cluster's ledgers. *ledger.Service implements it.
+type Ledgers interface {
+	Known() []*ledger.Ledger
+	Now() time.Time
+	Probe(ctx context.Context, l *ledger.Ledger) (head int64, err error)
+}
+
+// ledgers names the head of each ledger with the peer, and fails for one that makes no progress.
+func (k *check) ledgers(ctx context.Context) []Step {
+	if !k.caps.Supports[receiptsFeature] || k.o.Ledgers == nil {
+		return skipped("its release has no receipts", ledgerStep)
+	}
+	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
+	defer cancel()
+	var failures []Step
+	var heads []string
+	for _, l := range k.o.Ledgers.Known() {
+		if l.PeeringID != k.peering.ID || l.State == ledger.Closed {
+			continue
+		}
+		for _, p := range l.Problems(k.o.Ledgers.Now()) {
+			if p.Stuck {
+				failures = append(failures, failed(ledgerStep, k.ledgerRemedy(l), "the %s %s", l.Title(), p.Text))
+			}
+		}
+		head := fmt.Sprintf("%s: page %d, countersigned %d", l.Title(), l.Head, l.Countersigned)
+		if l.Role == ledger.Origin && l.State == ledger.Open {
+			theirs, err := k.o.Ledgers.Probe(ctx, l)
+			if err != nil {
+				failures = append(failures, failed(ledgerStep, k.askPeer(), "the %s: %v", l.Title(), err))
+			}
+			head = fmt.Sprintf("%s: page %d of %d", l.Title(), l.Head, theirs)
+		}
+		heads = append(heads, fmt.Sprintf("%s, %d disputed, %d missing", head, l.DisputedLines, l.MissingLines))
+	}
+	if heads == nil {
+		heads = []string{"no run has a line yet"}
+	}
+	slices.Sort(heads)
+	return summarize(failures, passed(ledgerStep, "%s", strings.Join(heads, "; ")))
+}
+
+func (k *check) ledgerRemedy(l *ledger.Ledger) string {
+	if l.State == ledger.Stopped {
+		return "settle it with the partner; then at both sides: agentos peering reattach, here with " + k.peering.Organization
+	}
+	return k.askPeer()
+}

@@ -1,0 +1,94 @@
+package ledger
+
+import (
+	"time"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+)
+
+// entry finds the line of a run in one ledger. It holds this side's own line until that is on a
+// page, and then only the place.
+type entry struct {
+	PeeringID string `json:"peering_id"`
+	Page      int64  `json:"page,omitempty"`
+	Position  int    `json:"position,omitempty"`
+
+	Line *receipt.Line `json:"line,omitempty"`
+	// OpenMS is the entry's time in the index of open lines, or 0 if it has left it.
+	OpenMS int64 `json:"open_ms,omitempty"`
+	// MissingIn is the month of the statement that lists the line as missing.
+	MissingIn receipt.Month `json:"missing_in,omitempty"`
+	// These are the origin's run.Facts. Corrected says that the Estimate has been corrected.
+	Superseded  bool          `json:"superseded,omitempty"`
+	Unconfirmed bool          `json:"unconfirmed,omitempty"`
+	Estimate    *run.Estimate `json:"estimate,omitempty"`
+	Corrected   bool          `json:"corrected,omitempty"`
+}
+
+// runRef names a run by its tenant at this cluster.
+type runRef struct {
+	TenantID string `json:"tenant_id"`
+	RunID    string `json:"run_id"`
+}
+
+// ref returns the run of a line.
+func (l *Ledger) ref(line *receipt.Line) runRef {
+	if l.Role == Origin {
+		return runRef{line.OriginTenant, line.RunID}
+	}
+	return runRef{line.ExecutorTenant, line.RunID}
+}
+
+// entry returns a run's entry, or nil.
+func (l *Ledger) entry(r storage.Reader, ref runRef) (*entry, error) {
+	return jsonkv.Find[entry](r, entryKey(ref.TenantID, ref.RunID, l.ID))
+}
+
+func (l *Ledger) putEntry(tx storage.Tx, ref runRef, e *entry) error {
+	e.PeeringID = l.PeeringID
+	return jsonkv.Set(tx, entryKey(ref.TenantID, ref.RunID, l.ID), e)
+}
+
+// leaveOpen takes a run out of the index of open lines.
+func (l *Ledger) leaveOpen(tx storage.Tx, ref runRef, openMS int64) {
+	if openMS != 0 {
+		tx.Delete(openIndex(l.ID).Key(openMS, ref.TenantID, ref.RunID))
+		l.OpenLines--
+	}
+}
+
+// openBefore returns up to limit runs whose lines have been open since before a time.
+func (l *Ledger) openBefore(r storage.Reader, before time.Time, limit int) (refs []runRef, err error) {
+	if l.OpenLines == 0 {
+		return nil, nil
+	}
+	x := openIndex(l.ID)
+	err = r.Scan(storage.Range{From: x.Prefix, To: x.Key(before.UnixMilli())}, func(key string, _ []byte) bool {
+		e, _ := x.Parse(key)
+		refs = append(refs, runRef{e.TenantID, e.ID})
+		return len(refs) < limit
+	})
+	return refs, err
+}
+
+// placement puts the line of a run at a position of a page.
+type placement struct {
+	runRef
+	Position int `json:"position"`
+	// OpenMS is that of the entry, if there was one.
+	OpenMS int64 `json:"open_ms,omitempty"`
+}
+
+// place points the entries of runs to the ledger's last page.
+func (l *Ledger) place(tx storage.Tx, placed []placement) error {
+	for _, p := range placed {
+		l.leaveOpen(tx, p.runRef, p.OpenMS)
+		if err := l.putEntry(tx, p.runRef, &entry{Page: l.Head, Position: p.Position}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package ledger
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/peer/receipt"
+)
+
+// SyncPath is where the executor's federation listener serves its ledgers.
+const SyncPath = "/v1/federation/ledger:sync"
+
+const (
+	// MaxRequest limits the body of a SyncRequest, and maxResponse that of the response.
+	MaxRequest  = 2 << 20
+	maxResponse = 6 << 20
+	// maxPages limits the pages of a response, and the countersignatures of a request. A response
+	// gets no further page once it has enoughBytes of lines.
+	maxPages    = 16
+	enoughBytes = 1 << 20
+	// maxValues limits the JSON values of a response, which take far more memory than their text.
+	maxValues = 200_000
+)
+
+// The reasons for which a ledger stops.
+const (
+	stopGap       = "gap"
+	stopFork      = "fork"
+	stopStatement = "unexpected_statement"
+	stopStrays    = "stray_lines"
+)
+
+// SyncRequest asks the executor for the pages after the origin's last one.
+type SyncRequest struct {
+	Ledger Name `json:"ledger"`
+	// After is the origin's last page, or 0, and HeadHash the hash of its head.
+	After             int64            `json:"after"`
+	HeadHash          receipt.Hash     `json:"head_hash,omitzero"`
+	Countersignatures []Countersigned  `json:"countersignatures,omitempty"`
+	Signers           []receipt.Signer `json:"signers,omitempty"`
+	// Statement asks for the statement of a month.
+	Statement *StatementRequest `json:"statement,omitempty"`
+	// Stopped is the reason for which the origin has stopped the ledger.
+	Stopped string `json:"stopped,omitempty"`
+}
+
+// Countersigned is the origin's answer to one page. It returns the executor's signature, so that
+// both sides store the same two.
+type Countersigned struct {
+	Number           int64                     `json:"number"`
+	Signature        *receipt.Signature        `json:"signature"`
+	Countersignature *receipt.Countersignature `json:"countersignature"`
+}
+
+// StatementRequest has what only the origin knows of a month.
+type StatementRequest struct {
+	Month   receipt.Month `json:"month"`
+	Missing []receipt.Row `json:"missing"`
+}
+
+// SyncResponse is the executor's response.
+type SyncResponse struct {
+	// Head is the executor's last page, and Countersigned the last one whose countersignature it has.
+	Head          int64 `json:"head"`
+	Countersigned int64 `json:"countersigned"`
+	// Pages follow the request's After. If the executor has another page there, that one comes first.
+	Pages   []*receipt.Page  `json:"pages"`
+	Signers []receipt.Signer `json:"signers"`
+	Stopped bool             `json:"stopped,omitempty"`
+}
+
+// Validate returns an error that names the field if q is malformed or beyond its limits.
+func (q *SyncRequest) Validate() error {
+	incomplete := func(c Countersigned) bool { return c.Signature == nil || c.Countersignature == nil }
+	switch n := q.Ledger; {
+	case !id.Valid(n.PeeringID) || !id.Valid(n.OriginClusterID) || !id.Valid(n.ExecutorClusterID):
+		return fault.Invalid("ledger", "A ledger is named by the ids of a peering and of two clusters.")
+	case q.After < 0:
+		return fault.Invalid("after", "after must not be negative.")
+	case len(q.Countersignatures) > maxPages || slices.ContainsFunc(q.Countersignatures, incomplete):
+		return fault.Invalid("countersignatures", "Send at most %d, each with both signatures.", maxPages)
+	case len(q.Signers) > 2*maxPages:
+		return fault.Invalid("signers", "Send at most %d signers.", 2*maxPages)
+	case q.Stopped != "" && !id.Valid(q.Stopped):
+		return fault.Invalid("stopped", "The reason must be one word.")
+	case q.Statement != nil && !q.Statement.valid():
+		return fault.Invalid("statement", "Name a month, and at most %d rows of missing lines up to it.", receipt.MaxRows+1)
+	}
+	return nil
+}
+
+func (q *StatementRequest) valid() bool {
+	invalid := func(r receipt.Row) bool { return !r.Valid() || r.State != receipt.Missing || r.Month > q.Month }
+	return q.Month.Valid() && len(q.Missing) <= receipt.MaxRows+1 && !slices.ContainsFunc(q.Missing, invalid)
+}
+
+// DecodeResponse decodes a SyncResponse and checks its bounds, but not its pages.
+func DecodeResponse(body []byte) (*SyncResponse, error) {
+	if len(body) > maxResponse || bytes.Count(body, []byte{','}) > maxValues {
+		return nil, errors.New("the response is too large")
+	}
+	var a SyncResponse
+	switch {
+	case strictjson.Decode(body, &a) != nil || a.Pages == nil || slices.Contains(a.Pages, nil):
+		return nil, errors.New("the response is malformed")
+	case len(a.Pages) > maxPages || len(a.Signers) > 2*maxPages:
+		return nil, fmt.Errorf("the response has more than %d pages, or too many signers", maxPages)
+	case a.Countersigned < 0 || a.Countersigned > a.Head:
+		return nil, errors.New("the response's page numbers are out of range")
+	}
+	return &a, nil
+}
