@@ -16,6 +16,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"offers":         feature.Offers,
 		"input_files":    feature.RemoteFiles,
 		"output_schema":  feature.RemoteSchemas,
+		"receipts":       feature.Receipts,
 		"run_limits":     feature.RunLimits,
 		"subcontracting": feature.Subcontracting,
 
