@@ -20,6 +20,8 @@ import (
 )
 
 // Without it, a month's runs would not end in one statement that both sides have signed.
+//
+// Requirements: P8.
 func TestStatement(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -346,6 +348,38 @@ func TestPageRate(t *testing.T) {
 		pass(time.Second)
 		if all := len(p.seller.values("ledger/heads/")); first != 100 || all != 150 {
 			t.Errorf("%d pages in the first second, %d in two", first, all)
+		}
+	})
+}
+
+// A ledger that can't be read keeps its markers, so that no line is lost, and holds up no other.
+func TestDamagedLedger(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		other := connect(p.buyer, newOrg(t, "initech"))
+		key := "ledger/state/" + p.id + "/" + p.name().LedgerID()
+		p.buyer.set(key, "damaged")
+		p.end(p.facts(1))
+		other.end(other.facts(1))
+		other.wantRows(p.buyer, january, "agreed 2000-01 1")
+		p.buyer.do(func(tx storage.Tx) error { tx.Delete(key); return nil })
+		pass(time.Minute)
+		p.wantRows(p.seller, january, "agreed 2000-01 1")
+	})
+}
+
+// A restored node leads before its store has the new cluster id. A page written then would fork the
+// ledger of the cluster that was backed up.
+func TestNoPageUnderFormerID(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.seller.set("cluster/record", registry.Cluster{ID: "clu_former", Organization: "globex", TrustDomain: "globex.test"})
+		runs := p.facts(1)
+		runs[0].ExecutorClusterID = "clu_former"
+		if r := p.record(p.seller, p.end(runs)[0]); r.Number != 0 {
+			t.Errorf("the line is on page %d", r.Number)
 		}
 	})
 }

@@ -37,6 +37,8 @@ type batch struct {
 	paging bool
 	held   []ownLine
 	paged  []ownLine
+	// err is why lines were left out. Their markers stay.
+	err error
 }
 
 // linesPass turns markers into lines. The journals are read and hashed from a snapshot.
@@ -72,32 +74,34 @@ func (s *Service) sortFacts(r storage.Reader, facts []run.Facts) map[Name]*batch
 	for i := range facts {
 		f := &facts[i]
 		line, err := lineOf(f)
-		name := Name{PeeringID: f.PeeringID, OriginClusterID: f.OriginClusterID, ExecutorClusterID: f.ExecutorClusterID}
-		b := batches[name]
-		if b == nil && err == nil {
-			if b, err = s.newBatch(r, name, f.Side); err == nil {
-				batches[name] = b
-			}
-		}
-		if err == nil {
-			err = b.add(r, f, line)
-		}
 		if err != nil { // the marker must not keep its run and its tenant forever
 			s.log.Error("a run gets no receipt", zap.String("tenant_id", f.TenantID), zap.String("run_id", f.RunID), zap.Error(err))
-			b = cmp.Or(batches[Name{}], &batch{})
+			b := cmp.Or(batches[Name{}], &batch{})
 			batches[Name{}], b.held = b, append(b.held, ownLine{Marker: &f.Marker})
+			continue
+		}
+		name := Name{PeeringID: f.PeeringID, OriginClusterID: f.OriginClusterID, ExecutorClusterID: f.ExecutorClusterID}
+		if batches[name] == nil {
+			batches[name] = s.newBatch(r, name, f.Side)
+		}
+		if b := batches[name]; b.ledger != nil {
+			b.err = cmp.Or(b.err, b.add(r, f, line))
 		}
 	}
 	return batches
 }
 
-func (s *Service) newBatch(r storage.Reader, name Name, role Role) (*batch, error) {
+func (s *Service) newBatch(r storage.Reader, name Name, role Role) *batch {
 	l, err := latestOrNew(r, name, role, s.now())
 	if err != nil {
-		return nil, err
+		return &batch{err: err}
 	}
 	joins, err := l.joinsStored(r)
-	return &batch{ledger: l, paging: joins && role == Executor && l.State == Open}, err
+	if err != nil {
+		return &batch{err: err}
+	}
+	// A restored node leads before the store has its new cluster id.
+	return &batch{ledger: l, paging: joins && l.Self.ClusterID == s.o.ClusterID && role == Executor && l.State == Open}
 }
 
 // add decides what becomes of a line. The origin holds all of its lines until their page comes, and
@@ -156,7 +160,9 @@ func lineOf(f *run.Facts) (*receipt.Line, error) {
 
 // commitBatch stores a batch. A line that fails is retried alone in a later pass.
 func (s *Service) commitBatch(ctx context.Context, b *batch) error {
-	if b.ledger == nil {
+	if b.ledger == nil && b.err != nil {
+		return b.err
+	} else if b.ledger == nil {
 		_, _, err := s.o.Commands.drop.Do(ctx, s.o.Store, "", b.held)
 		return err
 	}
@@ -169,7 +175,7 @@ func (s *Service) commitBatch(ctx context.Context, b *batch) error {
 	if err = s.writePages(ctx, b.ledger, b.paged); stale(err) {
 		err = nil // the markers are still there
 	}
-	return errors.Join(held.Err(), err)
+	return errors.Join(b.err, held.Err(), err)
 }
 
 type holdArgs struct {
