@@ -98,6 +98,8 @@ func (o *others) Peers() (list []registry.Peer) {
 
 func (o *others) ByName([]string, []string) []registry.Peer { return o.Peers() }
 
+func (o *others) Subscribe(func()) {}
+
 func (o *others) All() []registry.Peering { return nil }
 
 func (o *others) First(int) []registry.Peer { return o.Peers() }

@@ -69,7 +69,7 @@ func TestServer_Receipt(t *testing.T) {
 	w := newWorld(t, nil)
 	key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
 	a := w.refuse(404, "not_found", request{method: "GET", path: "/v1/runs/" + w.create("x") + "/receipt", key: key})
-	if s := string(a.raw); !strings.Contains(s, "writes none") || strings.Contains(s, "ran here") {
+	if s := string(a.raw); !strings.Contains(s, `"reason":"not_forwarded"`) || strings.Contains(s, "ran here") {
 		t.Errorf("answered %s", s)
 	}
 }

@@ -157,6 +157,9 @@ var apiRoutes = []Route{
 	at("PUT", "/v1/federation/peerings/{peering_id}/exports", tenancy.PlatformAdmin, (*call).putExports),
 	at("PUT", "/v1/federation/peerings/{peering_id}/addresses", tenancy.PlatformAdmin, (*call).putAddresses),
 	at("PUT", "/v1/federation/peerings/{peering_id}/ca", tenancy.PlatformAdmin, (*call).putPeeringCA),
+	at("GET", "/v1/federation/peerings/{peering_id}/statements", tenancy.PlatformAdmin, (*call).listStatements),
+	at("GET", "/v1/federation/peerings/{peering_id}/pages", tenancy.PlatformAdmin, (*call).listLedgerPages),
+	at("GET", "/v1/federation/receipts", tenancy.TenantsAdmin, (*call).listReceipts),
 
 	at("POST", "/v1/federation/offers", tenancy.PlatformAdmin, (*call).addOffer),
 	at("GET", "/v1/federation/offers", tenancy.TenantsAdmin, (*call).listOffers),

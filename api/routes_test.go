@@ -95,7 +95,7 @@ var samples = map[string]sample{
 	"GET /v1/tools/{tool_id}":                           {status: 200, foreign: "tool_id"},
 	"GET /v1/memory/{ns}/{key}":                         {status: 200, foreign: "key"},
 	"GET /v1/runs/{run_id}/events":                      {status: 200, foreign: "run_id"},
-	"GET /v1/runs/{run_id}/receipt":                     {status: 404, foreign: "run_id"}, // this version writes no receipts
+	"GET /v1/runs/{run_id}/receipt":                     {status: 404, foreign: "run_id"}, // a local run has none
 	"GET /v1/policy/rulesets/{policy_id}":               {status: 200, foreign: "policy_id"},
 	"GET /v1/federation/peer/capabilities":              {status: 200},
 	"GET /v1/admin/tenants/{id}":                        {status: 200, foreign: "id"},
@@ -204,8 +204,11 @@ var samples = map[string]sample{
 	"GET /v1/calls": {status: 200},
 	"POST /v1/runs/{run_id}/calls/{tool_call_id}:resolve": {status: 200, body: `{"resolve":{"decision":"deny"}}`, foreign: "run_id"},
 
-	"PUT /v1/federation/peerings/{peering_id}/addresses": {status: 409, body: `{"addresses":["a:1"]}`}, // nobody has accepted it
-	"PUT /v1/federation/peerings/{peering_id}/ca":        {status: 409, body: `{"bundle":"-"}`},
+	"PUT /v1/federation/peerings/{peering_id}/addresses":  {status: 409, body: `{"addresses":["a:1"]}`}, // nobody has accepted it
+	"GET /v1/federation/receipts":                         {status: 200},
+	"GET /v1/federation/peerings/{peering_id}/statements": {status: 200},
+	"GET /v1/federation/peerings/{peering_id}/pages":      {status: 400}, // without a ledger_id
+	"PUT /v1/federation/peerings/{peering_id}/ca":         {status: 409, body: `{"bundle":"-"}`},
 }
 
 const daily = `{"schedule":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}},"cron":"0 8 * * *"}}`

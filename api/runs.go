@@ -110,15 +110,3 @@ func (c *call) cancelRun() error {
 	r, replayed, index, err := c.s.o.Runs.Cancel(c.ctx(), c.actor(), runID)
 	return c.result(index, err, c.replayed(replayed), member{"run", r})
 }
-
-// runReceipt checks that the run exists, and responds that it has no receipt: this version doesn't write any.
-func (c *call) runReceipt() error {
-	runID, read, err := c.readOne("run_id")
-	if err != nil {
-		return err
-	}
-	if _, _, err := c.s.o.Runs.Get(c.ctx(), read, c.auth.TenantID, runID); err != nil {
-		return err
-	}
-	return fault.New(fault.NotFound, "This run has no receipt: this version writes none.")
-}

@@ -38,6 +38,7 @@ import (
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/placement"
@@ -172,12 +173,14 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	runtime := loop.New(loop.Options{
 		StackID: "stk_a", Runs: w.runs, Leases: sessions, Agents: w.catalog, Tenants: w.tenants, Gateway: gateway, Tools: tools, Deltas: hub.Delta,
 	})
+	ledgers := ledger.New(ledger.Options{Store: w.store, Commands: ledger.Define(reg, ledger.StoredRuns{}), ClusterID: record.ID, Peerings: w.others})
 	o := api.Options{
 		Executor: forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: forwardCommands, Runs: w.runs, ClusterID: record.ID}),
 		Store:    w.store, Tenants: w.tenants, Issuers: w.issuers, Runs: w.runs, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
 		Cluster: nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
 		MCP:        mcp.Protocol{},
 		ToolLogins: toolLogins,
+		Ledger:     ledgers,
 		Anthropic:  anthropic.Dialect{},
 		Responses:  responses.Service{Store: responsestore.New(w.store, responsestore.Define(reg)), Policy: gateway},
 		Seller:     offer.NewSeller(w.store, offerCommands, w.catalog),
@@ -211,6 +214,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		w.backups.Close()
 		hub.Close()
 		w.routes.Close()
+		ledgers.Close()
 		w.store.Close()
 		w.tenants.Close()
 	})

@@ -43,7 +43,7 @@ var exitCodes = []struct {
 	meaning string
 }{
 	{exitOK, "done"},
-	{exitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check` or `audit verify`"},
+	{exitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
 	{exitUsage, "used wrongly: a flag, an argument, a setting or the request itself is not acceptable"},
 	{exitNotFound, "what was named does not exist, or there is no deployment in the state directory"},
 	{exitForbidden, "refused: the key is not valid, or may not do this, or policy forbids it"},

@@ -63,6 +63,7 @@ PEERING is the other organisation's name, or the peering's id.`,
 			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering exports globex --add --tenant tnt_demo",
 		},
 		a.peeringInviteCommand(), a.peeringAcceptCommand(), a.peeringExportsCommand(), a.peeringAddressesCommand(), a.peeringTrustCommand(), a.peeringRevokeCommand(),
+		a.peeringStatementCommand(),
 		list.command(a, &cobra.Command{Use: "list", Short: "List peerings and open invitations", Example: "  agentos peering list"}),
 		a.peeringCall(&cobra.Command{
 			Use: "show PEERING", Short: "Show one peering: fingerprints, and what each may do", Example: "  agentos peering show globex",

@@ -248,6 +248,7 @@ func (p *partners) operate(t *testing.T, c *console) {
 	})
 	c.has("#exports", "globex/tnt_repairs", "acme/tnt_claims", "agt_refund", "results only", "$500.00 per month", "$0.05 spent")
 	c.has("#imports", "acme/tnt_claims", "globex/tnt_repairs", "agt_estimate")
+	p.statements(t, c)
 	c.confirm("button[value=suspend]")
 	c.shows("No traffic passes")
 	c.lacks(".head", "Check", "Suspend")

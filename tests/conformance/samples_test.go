@@ -44,7 +44,7 @@ func expect(status int, s sample) sample {
 // samples returns a sample for every operation of the API, by method and path template. An operation without one fails the test.
 func samples() map[string]sample {
 	all := map[string]sample{}
-	for _, some := range []map[string]sample{runSamples(), catalogSamples(), toolLoginSamples(), a2aSamples(), webhookSamples(), fileSamples(), scheduleSamples(), modelSamples(), backendSamples(), issuerSamples(), backupSamples(), federationSamples(), offerSamples(), adminSamples()} {
+	for _, some := range []map[string]sample{runSamples(), catalogSamples(), toolLoginSamples(), a2aSamples(), webhookSamples(), fileSamples(), scheduleSamples(), modelSamples(), backendSamples(), issuerSamples(), backupSamples(), federationSamples(), offerSamples(), receiptSamples(), adminSamples()} {
 		for at, s := range some {
 			all[at] = s
 		}
@@ -113,7 +113,6 @@ func runSamples() map[string]sample {
 			return request{params: map[string]string{"tool_id": id}}
 		},
 		"POST /v1/tools:fetch":                     with(object{"fetch": object{"worker_id": "wrk_sample", "queue": "office", "max": 1, "wait_ms": 0, "holding": []string{}}}),
-		"GET /v1/runs/{run_id}/receipt":            expect(404, done), // receipts are not implemented yet
 		"GET /v1/federation/runs/{run_id}":         done,
 		"GET /v1/federation/runs/{run_id}/events":  done,
 		"POST /v1/federation/runs/{run_id}:cancel": live,

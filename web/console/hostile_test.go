@@ -57,6 +57,9 @@ func hostile() *answers {
 		"GET /v1/federation/catalog": page("entries", entry), "GET /v1/federation/catalog/EVIL/EVIL": `{"entry":` + entry + `}`,
 		"GET /v1/federation/routes": page("routes", route), "GET /v1/federation/routes/EVIL": `{"route":` + route + `}`,
 		"GET /v1/federation/peerings": page("peerings", peering), "GET /v1/federation/peerings/EVIL": `{"peering":` + peering + `}`,
+		"GET /v1/federation/peerings/EVIL/statements": `{"month":"EVIL","statements":[{"role":"EVIL","state":"EVIL","sha256":"EVIL","problems":["EVIL"],
+			"totals":{"EVIL":{"runs":1}},"statement":{"ledger":"EVIL","origin":{"organization":"EVIL"},"executor":{"organization":"EVIL"},
+			"rows":[{"state":"EVIL","month":"EVIL","origin_tenant":"EVIL","executor_tenant":"EVIL","agent_id":"EVIL"}]}}]}`,
 		"GET /v1/federation/offers": page("offers", offer),
 		"GET /readyz":               `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
 		"GET /v1/usage": `{"usage":{"rows":[{"group":{"window":"EVIL","model":"EVIL","agent":"EVIL","principal":"EVIL","organization":"EVIL","executor":"EVIL"},"requests":1},
@@ -75,7 +78,8 @@ func TestPages_HostileText(t *testing.T) {
 	part := regexp.MustCompile(`\{[a-z_]+\}`)
 	for _, pattern := range console.Addresses() {
 		switch pattern {
-		case "/{$}", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}", "/usage.csv": // they lead to others, or are no page
+		case "/{$}", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}", "/usage.csv",
+			"/peerings/{peering_id}/statements.csv": // they lead to others, or are no page
 			continue
 		}
 		address := part.ReplaceAllStringFunc(pattern, func(name string) string {

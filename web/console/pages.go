@@ -94,6 +94,8 @@ var pages = []page{
 	{pattern: "GET /peerings", serve: (*request).listPeerings},
 	{pattern: "GET /peerings/{peering_id}", serve: (*request).showPeering},
 	{pattern: "POST /peerings/{peering_id}", serve: (*request).changePeering},
+	{pattern: "GET /peerings/{peering_id}/statements", serve: (*request).showStatements},
+	{pattern: "GET /peerings/{peering_id}/statements.csv", serve: (*request).saveStatements},
 
 	{pattern: "GET /peers", serve: (*request).listPeers},
 	{pattern: "GET /peers/explain", serve: (*request).explainRoute},

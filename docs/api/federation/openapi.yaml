@@ -1966,14 +1966,117 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/peerings/{peering_id}/statements:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    get:
+      operationId: statementsList
+      summary: List a month's statements with a partner
+      description: >-
+        One for each ledger that has runs in the month. An organisation's name stands for all peerings with it, also for revoked ones.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: month
+          in: query
+          description: The current month when left out.
+          schema: {$ref: "#/components/schemas/StatementMonth"}
+        - name: format
+          in: query
+          description: "`csv` gives the rows alone, in the columns of FOCUS 1.2."
+          schema: {type: string, enum: [json, csv], default: json}
+        - name: manifest
+          in: query
+          description: Adds the manifest for an export.
+          schema: {type: boolean, default: false}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The statements, by ledger id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StatementsAnswer"}
+              examples:
+                one: {externalValue: examples/statements-list.response.json}
+            text/csv:
+              schema: {type: string}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peerings/{peering_id}/pages:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    get:
+      operationId: pagesList
+      summary: List the signed pages of a ledger
+      description: >-
+        A response has fewer pages than `limit` if they are large, and none after the last.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: ledger_id
+          in: query
+          required: true
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - name: after
+          in: query
+          description: The number of the page before the first that is wanted.
+          schema: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, default: 0}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: Consecutive pages, and the certificates of their signers.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PagesAnswer"}
+              examples:
+                one: {externalValue: examples/pages-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/federation/receipts:
     get:
       operationId: receiptsList
       summary: List the receipts of the tenant's forwarded runs
+      description: Those that it sent and those that it executed, also after the runs have been deleted. A page may be short although more follow.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
-      x-agentos-status: planned
       parameters:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
@@ -3514,8 +3617,8 @@ components:
     # Receipts.
     SignedReceipt:
       type: object
-      description: A receipt, and signatures over its RFC 8785 bytes.
-      required: [receipt, signatures]
+      description: A receipt. Its readable members and its signatures repeat what the proof proves.
+      required: [receipt, signatures, proof]
       properties:
         receipt:
           type: object
@@ -3549,7 +3652,9 @@ components:
             started_at: {$ref: "../common.yaml#/components/schemas/Time"}
             completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
             status: {type: string, enum: [completed, failed, canceled]}
-            prev: {type: string, description: The hash of the receipt before.}
+            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
+            dispute: {type: string, description: Why the origin disputes the line.}
+            prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
           type: array
           items:
@@ -3560,6 +3665,159 @@ components:
               kid: {type: string}
               alg: {type: string}
               sig: {type: string}
+        proof: {$ref: "#/components/schemas/ReceiptProof"}
+    ReceiptProof:
+      type: object
+      description: Leads from a line to the signatures of its page.
+      required: [line, position, path, head, signature, signers]
+      properties:
+        line: {type: string, description: The line's exact bytes.}
+        position: {type: integer, minimum: 0, maximum: 999}
+        path: {type: array, maxItems: 10, items: {$ref: "#/components/schemas/SHA256"}, description: The inclusion proof of RFC 6962.}
+        head: {type: string, description: The exact bytes of the page's head.}
+        signature: {$ref: "#/components/schemas/PageSignature"}
+        countersignature: {$ref: "#/components/schemas/PageCountersignature"}
+        signers: {type: array, items: {$ref: "#/components/schemas/PageSigner"}}
+        authorities:
+          type: array
+          description: Former CA certificates and their endorsements, in DER.
+          maxItems: 128
+          items: {type: string, format: byte}
+    SHA256: {type: string, pattern: "^[0-9a-f]{64}$"}
+    NanoDollars: {type: string, pattern: "^(0|[1-9][0-9]{0,18})$"}
+    PageSigner:
+      type: object
+      description: A node's certificate and that of its CA, in DER.
+      required: [certificate, ca]
+      properties:
+        certificate: {type: string, format: byte}
+        ca: {type: string, format: byte}
+    PageSignature:
+      type: object
+      required: [signer, value]
+      properties:
+        signer: {$ref: "#/components/schemas/SHA256"}
+        value: {type: string, format: byte}
+    PageCountersignature:
+      type: object
+      required: [signer, value]
+      properties:
+        disputes:
+          type: array
+          maxItems: 1000
+          items:
+            type: object
+            required: [position, reason]
+            properties:
+              position: {type: integer, minimum: 0, maximum: 999}
+              reason: {type: string, pattern: "^[a-z0-9_]{1,32}$"}
+        signer: {$ref: "#/components/schemas/SHA256"}
+        value: {type: string, format: byte}
+    SignedPage:
+      type: object
+      required: [head, lines, sums, signature]
+      properties:
+        head: {type: string}
+        lines: {type: array, minItems: 1, maxItems: 1000, items: {type: string}}
+        sums: {type: string}
+        signature: {$ref: "#/components/schemas/PageSignature"}
+        countersignature: {$ref: "#/components/schemas/PageCountersignature"}
+    PagesAnswer:
+      type: object
+      required: [pages, signers, tenant_id, correlation_id]
+      properties:
+        pages: {type: array, items: {$ref: "#/components/schemas/SignedPage"}}
+        signers: {type: array, items: {$ref: "#/components/schemas/PageSigner"}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    StatementMonth: {type: string, pattern: "^[0-9]{4}-(0[1-9]|1[0-2])$", description: A month in UTC.}
+    StatementParty:
+      type: object
+      required: [organization, trust_domain, cluster_id]
+      properties:
+        organization: {type: string}
+        trust_domain: {type: string}
+        cluster_id: {type: string}
+    StatementTotal:
+      type: object
+      required: [runs, input_tokens, output_tokens, amount]
+      properties:
+        runs: {type: integer, format: int64, minimum: 0}
+        input_tokens: {type: integer, format: int64, minimum: 0}
+        output_tokens: {type: integer, format: int64, minimum: 0}
+        amount: {$ref: "#/components/schemas/NanoDollars"}
+    StatementRow:
+      type: object
+      description: A row of an earlier month than the statement's is a correction.
+      required: [state, month, origin_tenant, executor_tenant, agent_id, runs, input_tokens, output_tokens, amount]
+      properties:
+        state: {type: string, enum: [agreed, disputed, missing, unsettled]}
+        month: {$ref: "#/components/schemas/StatementMonth"}
+        origin_tenant: {type: string}
+        executor_tenant: {type: string}
+        agent_id: {type: string, description: Empty in a row that adds up the groups beyond the first 1000.}
+        terms:
+          type: object
+          description: Absent for free runs.
+          required: [per_run, per_million_input, per_million_output, cap]
+          properties:
+            per_run: {$ref: "#/components/schemas/NanoDollars"}
+            per_million_input: {$ref: "#/components/schemas/NanoDollars"}
+            per_million_output: {$ref: "#/components/schemas/NanoDollars"}
+            cap: {$ref: "#/components/schemas/NanoDollars"}
+        runs: {type: integer, format: int64, minimum: 1}
+        input_tokens: {type: integer, format: int64, minimum: 0}
+        output_tokens: {type: integer, format: int64, minimum: 0}
+        amount: {$ref: "#/components/schemas/NanoDollars"}
+    Statement:
+      type: object
+      description: What both sides sign.
+      required: [ledger, origin, executor, month, first_page, last_page, previous_statement, countersigned, rows]
+      properties:
+        ledger: {type: string}
+        origin: {$ref: "#/components/schemas/StatementParty"}
+        executor: {$ref: "#/components/schemas/StatementParty"}
+        month: {$ref: "#/components/schemas/StatementMonth"}
+        first_page: {type: integer, format: int64, minimum: 1}
+        last_page: {type: integer, format: int64, minimum: 0}
+        previous_statement: {type: integer, format: int64, minimum: 0}
+        countersigned: {type: integer, format: int64, minimum: 0}
+        rows: {type: array, items: {$ref: "#/components/schemas/StatementRow"}}
+    StatementsAnswer:
+      type: object
+      required: [month, statements, tenant_id, correlation_id]
+      properties:
+        month: {$ref: "#/components/schemas/StatementMonth"}
+        statements:
+          type: array
+          items:
+            type: object
+            required: [peering_id, role, state, sha256, totals, problems, statement]
+            properties:
+              peering_id: {type: string}
+              role: {type: string, enum: [origin, executor], description: This cluster's side of the ledger.}
+              state: {type: string, enum: [provisional, unsettled, agreed, disputed]}
+              sha256: {$ref: "#/components/schemas/SHA256"}
+              totals:
+                type: object
+                required: [agreed, disputed, missing, unsettled]
+                properties:
+                  agreed: {$ref: "#/components/schemas/StatementTotal"}
+                  disputed: {$ref: "#/components/schemas/StatementTotal"}
+                  missing: {$ref: "#/components/schemas/StatementTotal"}
+                  unsettled: {$ref: "#/components/schemas/StatementTotal"}
+              problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
+              statement: {$ref: "#/components/schemas/Statement"}
+        manifest:
+          type: object
+          description: The file manifest.json of an export, signed by the node that responds.
+          required: [manifest, signature, signer]
+          properties:
+            manifest: {type: string}
+            signature: {$ref: "#/components/schemas/PageSignature"}
+            signer: {$ref: "#/components/schemas/PageSigner"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     ReceiptsAnswer:
       type: object
       required: [receipts, next_cursor, tenant_id, correlation_id]

@@ -462,13 +462,22 @@ paths:
       tags: [runs]
       summary: Give the signed receipt of a run that was forwarded
       description: >-
-        Receipts are not written yet, so every run is answered with 404. Later a run that ran in this organisation has none.
+        Only a run that another organisation sent or executed has one, a few seconds after its end. It stays after the run has been
+        deleted. A 404 says in `details.reason` why there is none.
       security:
         - bearer: []
         - apiKey: []
       x-agentos-scope: runs:read
       parameters:
         - $ref: "#/components/parameters/RunId"
+        - name: content
+          in: query
+          description: Adds the salt, input and output, while the run is kept.
+          schema: {type: boolean, default: false}
+        - name: role
+          in: query
+          description: Chooses the hop of a run that was received and sent on. Without it, the hop that this cluster is the origin of.
+          schema: {type: string, enum: [origin, executor]}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -5777,7 +5786,7 @@ components:
       example: "2026-11-25T08:00:00Z"
     ReceiptAnswer:
       type: object
-      required: [receipt, signatures, tenant_id, correlation_id]
+      required: [receipt, signatures, proof, tenant_id, correlation_id]
       properties:
         receipt:
           type: object
@@ -5811,10 +5820,12 @@ components:
             started_at: {$ref: "../common.yaml#/components/schemas/Time"}
             completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
             status: {type: string, enum: [completed, failed, canceled]}
-            prev: {type: string, description: The hash of the receipt before.}
+            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
+            dispute: {type: string, description: Why the origin disputes the line.}
+            prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
           type: array
-          description: Over the receipt's RFC 8785 bytes.
+          description: The executor's signature of the page, then the origin's. They repeat those of the proof.
           items:
             type: object
             required: [trust_domain, kid, alg, sig]
@@ -5823,6 +5834,15 @@ components:
               kid: {type: string}
               alg: {type: string}
               sig: {type: string}
+        proof: {$ref: "../federation/openapi.yaml#/components/schemas/ReceiptProof"}
+        content:
+          type: object
+          description: What the hashes of input and output are of.
+          required: [salt, output]
+          properties:
+            salt: {type: string, format: byte}
+            input: {type: string, description: Absent if earlier turns of its conversation have been deleted.}
+            output: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 

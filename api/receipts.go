@@ -1,0 +1,142 @@
+package api
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/ledger"
+	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// flag returns a query parameter that is true or false; it is false if missing.
+func (c *call) flag(name string) (bool, error) {
+	v := c.query.Get(name)
+	if c.query.Has(name) && v != "true" && v != "false" {
+		return false, fault.Invalid(name, "%s must be true or false.", name)
+	}
+	return v == "true", nil
+}
+
+// runReceipt responds with the receipt of a run, which outlasts the run.
+func (c *call) runReceipt() error {
+	runID, read, err := c.readOne("run_id")
+	if err != nil {
+		return err
+	}
+	withContent, err := c.flag("content")
+	if err != nil {
+		return err
+	}
+	role := run.Side(c.query.Get("role"))
+	if c.query.Has("role") && role != run.AsOrigin && role != run.AsExecutor {
+		return fault.Invalid("role", "role must be origin or executor.")
+	}
+	record, err := c.findReceipt(read, runID, role)
+	if err != nil {
+		return err
+	}
+	receipts, err := record.Page.Receipts(record.Certificates, record.Position)
+	if err == nil && withContent {
+		receipts[0].Content, err = c.receiptContent(read, runID, record.Ledger.Role)
+	}
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, member{"", receipts[0]})
+}
+
+// findReceipt returns the run's line on a page, or else an error that says why there is none. Without
+// a role, it is that of the hop on which this cluster is the origin, if there is one.
+func (c *call) findReceipt(read storage.Read, runID string, role run.Side) (*ledger.Record, error) {
+	var crossings []run.Crossing
+	var none error
+	err := c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) error {
+		if none = run.NoReceipt(s, c.auth.TenantID, runID); none == nil {
+			crossings, none = run.Crossings(s, c.auth.TenantID, runID)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	records, err := c.s.o.Ledger.Receipts(c.ctx(), read, c.auth.TenantID, runID)
+	if err != nil {
+		return nil, err
+	}
+	if role == "" && len(crossings) > 0 {
+		role = crossings[0].Side
+	}
+	i := slices.IndexFunc(records, func(r ledger.Record) bool { return role == "" || r.Ledger.Role == role })
+	absent := func(reason, message string, args ...any) (*ledger.Record, error) {
+		return nil, fault.New(fault.NotFound, message, args...).With("reason", reason)
+	}
+	switch {
+	case i >= 0 && records[i].Page != nil:
+		return &records[i], nil
+	case i >= 0 && records[i].State == receipt.Missing:
+		return absent("missing", "The run has no receipt: %s has not sent its line.", records[i].Ledger.Organization)
+	case i >= 0 && records[i].Ledger.State != ledger.Open:
+		return absent("unsettled", "The run has no receipt: the %s ended before its line was signed.", records[i].Ledger.Title())
+	case i < 0 && none != nil:
+		return nil, none
+	case i < 0 && !slices.ContainsFunc(crossings, func(x run.Crossing) bool { return x.Side == role }):
+		return absent("not_forwarded", "This cluster is not the %s of the run.", role)
+	}
+	return absent("pending", "The run has no receipt yet: its line is not on a signed page. That usually takes a few seconds.")
+}
+
+func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*receipt.Content, error) {
+	var content *run.Content
+	err := c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
+		content, err = run.ReadContent(s, c.auth.TenantID, runID, role)
+		return err
+	})
+	if fault.Is(err, fault.NotFound) {
+		return nil, fault.New(fault.NotFound, "The run and its content have been deleted; ask for the receipt without content.").
+			With("reason", "content_deleted")
+	}
+	if err != nil {
+		return nil, err
+	}
+	shown := &receipt.Content{Salt: content.Salt, Output: string(content.Output)}
+	if content.Input != nil {
+		shown.Input = new(string(content.Input))
+	}
+	return shown, nil
+}
+
+// listReceipts responds with the receipts of the tenant's runs. Lines that are on no page yet are left out.
+func (c *call) listReceipts() error {
+	read, cursor, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	after, err := tenancy.ParseCursor(cursor, c.auth.TenantID, "receipts", "")
+	if err != nil {
+		return err
+	}
+	records, next, err := c.s.o.Ledger.Lines(c.ctx(), read, c.auth.TenantID, after, limit)
+	if err != nil {
+		return err
+	}
+	records = slices.DeleteFunc(records, func(r ledger.Record) bool { return r.Page == nil })
+	positions := map[*receipt.Page][]int{}
+	for _, r := range records {
+		positions[r.Page] = append(positions[r.Page], r.Position)
+	}
+	receipts := make([]receipt.Receipt, len(records))
+	ofPage := map[*receipt.Page][]receipt.Receipt{} // so that each page's tree is built once
+	for i, r := range records {
+		if ofPage[r.Page] == nil {
+			if ofPage[r.Page], err = r.Page.Receipts(r.Certificates, positions[r.Page]...); err != nil {
+				return err
+			}
+		}
+		receipts[i], ofPage[r.Page] = ofPage[r.Page][0], ofPage[r.Page][1:]
+	}
+	return c.reply(http.StatusOK, listOf("receipts", receipts), cursorOf(tenancy.Cursor(c.auth.TenantID, "receipts", "", next)))
+}

@@ -1,0 +1,173 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/ledger"
+	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+)
+
+// statementView is a ledger's statement for a month, with what this side knows about it.
+type statementView struct {
+	PeeringID string                          `json:"peering_id"`
+	Role      ledger.Role                     `json:"role"`
+	State     receipt.State                   `json:"state"`
+	SHA256    receipt.Hash                    `json:"sha256"`
+	Totals    map[receipt.State]receipt.Total `json:"totals"`
+	Problems  []string                        `json:"problems"`
+	Statement json.RawMessage                 `json:"statement"`
+}
+
+// ledgers returns the ledgers of the peering that the path names. An organisation's name stands for
+// all peerings with it, because ledgers outlast their peering.
+func (c *call) ledgers() ([]ledger.Ledger, storage.Read, error) {
+	name, read, err := c.readOne("peering_id")
+	if err != nil {
+		return nil, read, err
+	}
+	var all []ledger.Ledger
+	if registry.IsPeeringID(name) {
+		all, err = c.s.o.Ledger.Ledgers(c.ctx(), read, name)
+	} else {
+		all, err = c.s.o.Ledger.Ledgers(c.ctx(), read, "")
+		all = slices.DeleteFunc(all, func(l ledger.Ledger) bool { return l.Organization != name })
+	}
+	if err == nil && len(all) == 0 {
+		_, _, err = c.s.o.Peerings.Get(c.ctx(), read, name)
+	}
+	// Both sides list them in the same order.
+	slices.SortFunc(all, func(a, b ledger.Ledger) int { return cmp.Compare(a.ID, b.ID) })
+	return all, read, err
+}
+
+// statementsOf returns the month's statements of the path's ledgers, except for those with nothing to say.
+func (c *call) statementsOf(month receipt.Month) (found []*ledger.Statement, err error) {
+	all, read, err := c.ledgers()
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range all {
+		s, err := c.s.o.Ledger.Statement(c.ctx(), read, l.PeeringID, l.ID, month)
+		if err != nil {
+			return nil, err
+		}
+		if s.Page != nil || len(s.Statement.Rows) > 0 || s.Ledger.State == ledger.Stopped {
+			found = append(found, s)
+		}
+	}
+	return found, nil
+}
+
+func standingOf(s *ledger.Statement) receipt.Standing {
+	standing := receipt.Standing{Statement: s.Statement, State: receipt.Provisional, Evidence: (*receipt.Evidence)(s.Evidence)}
+	if s.Page != nil {
+		standing.State, _ = s.Page.Countersignature.State(0)
+	}
+	return standing
+}
+
+func viewOfStatement(s *ledger.Statement, now time.Time) statementView {
+	v := statementView{
+		PeeringID: s.Ledger.PeeringID, Role: s.Ledger.Role, State: standingOf(s).State, SHA256: s.Statement.Hash(),
+		Totals: map[receipt.State]receipt.Total{}, Problems: []string{}, Statement: json.RawMessage(s.Statement.Encode()),
+	}
+	for _, state := range receipt.States() {
+		v.Totals[state] = s.Statement.Total(state)
+	}
+	for _, p := range s.Ledger.Problems(now) {
+		v.Problems = append(v.Problems, "The "+s.Ledger.Title()+" "+p.Text+".")
+	}
+	return v
+}
+
+// listStatements responds with a partner's statements for a month, one for each ledger.
+func (c *call) listStatements() error {
+	now := c.s.o.Ledger.Now()
+	month, format := receipt.MonthOf(now), c.query.Get("format")
+	if c.query.Has("month") {
+		month = receipt.Month(c.query.Get("month"))
+	}
+	withManifest, err := c.flag("manifest")
+	switch {
+	case err != nil:
+		return err
+	case !month.Valid():
+		return fault.Invalid("month", "month must be a year and a month, such as 2026-12.")
+	case format != "" && format != "json" && format != "csv":
+		return fault.Invalid("format", "format must be json or csv.")
+	}
+	found, err := c.statementsOf(month)
+	if err != nil {
+		return err
+	}
+	standings, views := make([]receipt.Standing, len(found)), make([]statementView, len(found))
+	for i, s := range found {
+		standings[i], views[i] = standingOf(s), viewOfStatement(s, now)
+	}
+	if format == "csv" {
+		c.w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="statement-%s.csv"`, month))
+		return c.replyRaw(http.StatusOK, "text/csv; charset=utf-8", receipt.CSV(standings))
+	}
+	members := []member{{"month", month}, {"statements", views}}
+	if withManifest && len(found) > 0 {
+		manifest, err := c.manifestOf(found, standings)
+		if err != nil {
+			return err
+		}
+		members = append(members, member{"manifest", manifest})
+	}
+	return c.reply(http.StatusOK, members...)
+}
+
+// manifestOf signs the manifest of an export.
+func (c *call) manifestOf(found []*ledger.Statement, standings []receipt.Standing) (*receipt.Manifest, error) {
+	var certs receipt.Certificates
+	for _, s := range found {
+		for _, der := range s.Certificates.Authorities {
+			certs.AddAuthority(der)
+		}
+	}
+	by := found[0].Statement.Executor
+	if found[0].Ledger.Role == ledger.Origin {
+		by = found[0].Statement.Origin
+	}
+	return receipt.NewManifest(c.s.o.Ledger.Key(), by, time.Now(), standings, certs.Authorities)
+}
+
+// listLedgerPages responds with some pages of a ledger, and the certificates of their signers.
+func (c *call) listLedgerPages() error {
+	read, _, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	after, err := strconv.ParseUint(cmp.Or(c.query.Get("after"), "0"), 10, 53)
+	if err != nil {
+		return fault.Invalid("after", "after must be the number of a page, or 0.")
+	}
+	ledgerID := c.query.Get("ledger_id")
+	if err := validID("ledger_id", ledgerID); err != nil {
+		return err
+	}
+	all, _, err := c.ledgers()
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(all, func(l ledger.Ledger) bool { return l.ID == ledgerID })
+	if i < 0 {
+		return fault.New(fault.NotFound, "The peering has no ledger %s.", ledgerID)
+	}
+	pages, certs, err := c.s.o.Ledger.Pages(c.ctx(), read, all[i].PeeringID, ledgerID, int64(after), limit)
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, listOf("pages", pages), listOf("signers", certs.Signers))
+}

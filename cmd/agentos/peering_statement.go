@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/peer/receipt"
+)
+
+func (a *app) peeringStatementCommand() *cobra.Command {
+	var month, csv, dir string
+	cmd := &cobra.Command{
+		Use: "statement PEERING", Short: "Show what a month's runs with a partner have cost, as both sides have signed it",
+		Long: `Show a month's sums by tenant, agent and terms, for each direction in which runs were sent. Only agreed runs are owed.
+The sums are provisional until both sides sign them, on the second day after the month in UTC. From then on both hold the
+same bytes. An organisation's name also covers earlier peerings with it.
+
+--export writes the statements with all their signed pages, which "agentos receipts verify DIR" checks without a node.`,
+		Example: "  agentos peering statement globex\n  agentos peering statement globex --month 2026-12 --csv globex.csv --export globex-2026-12",
+		Args:    exactly(1, "one organisation or peering id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("month") && !receipt.Month(month).Valid() {
+				return usage("--month is %q, and has to be a year and a month, such as 2026-12", month)
+			}
+			if _, err := os.Lstat(dir); dir != "" && err == nil {
+				return usage("%s exists already; choose a new directory", dir)
+			}
+			if info, err := os.Stat(csv); err == nil && info.IsDir() {
+				return usage("--csv names a file, and %s is a directory; add the name of the file", csv)
+			}
+			file, err := openOut(csv)
+			if err != nil {
+				return err
+			}
+			defer file.discard()
+			return a.with(rolePlatformAdmin, func(c *conn) error {
+				return a.statement(cmd.Context(), c, args[0], month, file, dir)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&month, "month", "", "the month in UTC, such as 2026-12; the current one when left out")
+	cmd.Flags().StringVar(&csv, "csv", "", "also write the rows to this file, in the columns of FOCUS 1.2")
+	cmd.Flags().StringVar(&dir, "export", "", "also write the statements and their pages into this new directory")
+	return cmd
+}
+
+func (a *app) statement(ctx context.Context, c *conn, peering, month string, csv *outFile, dir string) error {
+	found, err := c.GetStatements(ctx, peering, client.StatementQuery{Month: month, Manifest: dir != ""})
+	if err != nil {
+		return err
+	}
+	body := c.body()
+	standings := make([]receipt.Standing, len(found.Statements))
+	for i, s := range found.Statements {
+		text, _ := json.Marshal(s.Sums)
+		if standings[i].Statement, err = receipt.DecodeStatement(string(text)); err != nil {
+			return err
+		}
+		standings[i].State = receipt.State(s.State)
+		for _, problem := range s.Problems {
+			a.say("warning: %s", plain(problem))
+		}
+	}
+	if len(standings) == 0 {
+		nothing := fmt.Errorf("no runs with %s are recorded for %s", plain(peering), plain(found.Month))
+		if dir != "" {
+			return &codedError{code: exitNotFound, err: nothing, hint: "--month chooses another month"}
+		}
+		a.say("%v", nothing)
+	}
+	if dir != "" {
+		if err := exportStatements(ctx, c, filepath.Clean(dir), found, standings); err != nil {
+			return err
+		}
+	}
+	if csv != nil {
+		if _, err := csv.Write(receipt.CSV(standings)); err != nil {
+			return err
+		}
+		if err := csv.commit(); err != nil {
+			return err
+		}
+	}
+	if a.output == "json" {
+		return a.json(body)
+	}
+	return a.printStatements(standings)
+}
+
+func (a *app) printStatements(standings []receipt.Standing) error {
+	for i, s := range standings {
+		if i > 0 {
+			fmt.Fprintln(a.out)
+		}
+		t := newTable(a.out)
+		statementRows(t, s)
+		if err := t.flush(); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.out)
+		t = newTable(a.out, "state", "month", "tenant", "host tenant", "agent", "runs", "tokens", "amount", "terms")
+		t.narrow = narrow{leave: []string{"host tenant", "tokens"}, below: []string{"terms"}}
+		for _, r := range s.Rows {
+			month, price := string(r.Month), r.Terms.Price()
+			if r.Month < s.Month {
+				month += " (correction)"
+			}
+			if r.AgentID == "" {
+				price = "all further groups"
+			}
+			tokens := uint64(r.InputTokens) + uint64(r.OutputTokens)
+			t.row(r.State, month, r.OriginTenant, r.ExecutorTenant, r.AgentID, r.Runs, tokens, r.Amount, price)
+		}
+		if err := t.flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// statementRows says whose statement it is, how far it is signed, and its totals.
+func statementRows(t *table, s receipt.Standing) {
+	origin, executor := s.Origin.Organization, s.Executor.Organization
+	t.row("statement", fmt.Sprintf("%s, runs that %s sent to %s (%s)", s.Month, origin, executor, s.Ledger))
+	t.row("state", string(s.State)+": "+map[receipt.State]string{
+		receipt.Provisional: "the sums can still change, and are not signed by both",
+		receipt.Unsettled:   "only " + executor + " has signed the sums",
+		receipt.Agreed:      "both have signed the sums",
+		receipt.Disputed:    origin + " has signed that these are not its sums",
+	}[s.State])
+	t.row("sha256", s.Hash())
+	for _, state := range receipt.States() {
+		if total := s.Total(state); total.Runs > 0 || state == receipt.Agreed {
+			t.row(state, fmt.Sprintf("%v for %s", total.Amount, counted(int(total.Runs), "run")))
+		}
+	}
+}
+
+// exportStatements writes an export. The directory appears only when it is complete.
+func exportStatements(ctx context.Context, c *conn, dir string, found *client.Statements, standings []receipt.Standing) error {
+	part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
+	if at, ok := errors.AsType[*os.PathError](err); ok {
+		at.Path = dir
+	}
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(part)
+	x := exportWriter{c: c, dir: part, signers: []receipt.Signer{}, known: map[receipt.Hash]bool{}}
+	for i, s := range standings {
+		if err := x.ledger(ctx, found.Statements[i].PeeringID, s); err != nil {
+			return err
+		}
+	}
+	signers, _ := json.Marshal(x.signers)
+	err = errors.Join(
+		x.write(receipt.ManifestFile, found.Manifest), x.write(receipt.SignersFile, signers),
+		x.write(receipt.CSVFile, receipt.CSV(standings)),
+	)
+	if err != nil {
+		return err
+	}
+	return os.Rename(part, dir)
+}
+
+// exportWriter writes the files of an export, and collects the signers of its pages.
+type exportWriter struct {
+	c       *conn
+	dir     string
+	signers []receipt.Signer
+	known   map[receipt.Hash]bool
+}
+
+func (x *exportWriter) write(path string, data []byte) error {
+	return os.WriteFile(filepath.Join(x.dir, path), data, 0o600)
+}
+
+// ledger writes a statement and its pages. It holds one response at a time.
+func (x *exportWriter) ledger(ctx context.Context, peeringID string, s receipt.Standing) error {
+	if err := os.Mkdir(filepath.Join(x.dir, s.Ledger), 0o700); err != nil {
+		return err
+	}
+	for number := s.FirstPage; number <= s.End(); {
+		some, err := x.c.GetLedgerPages(ctx, peeringID, s.Ledger, number-1)
+		if err != nil {
+			return err
+		}
+		if len(some.Pages) == 0 {
+			return fmt.Errorf("the node doesn't have page %d of the ledger %s; try again", number, s.Ledger)
+		}
+		for _, raw := range some.Pages[:min(int64(len(some.Pages)), s.End()-number+1)] {
+			if err := errors.Join(x.addSigners(raw, some.Signers), x.write(receipt.PageFile(s.Ledger, number), raw)); err != nil {
+				return err
+			}
+			number++
+		}
+	}
+	return x.write(receipt.StatementFile(s.Ledger), []byte(s.Encode()))
+}
+
+// addSigners adds those of the candidates that have signed the page.
+func (x *exportWriter) addSigners(page json.RawMessage, candidates []json.RawMessage) error {
+	var p struct{ Signature, Countersignature receipt.Signature }
+	if err := json.Unmarshal(page, &p); err != nil {
+		return err
+	}
+	for _, raw := range candidates {
+		var s receipt.Signer
+		if err := json.Unmarshal(raw, &s); err != nil {
+			return err
+		}
+		if id := s.ID(); !x.known[id] && (id == p.Signature.Signer || id == p.Countersignature.Signer) {
+			x.signers, x.known[id] = append(x.signers, s), true
+		}
+	}
+	return nil
+}
