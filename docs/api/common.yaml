@@ -520,6 +520,52 @@ components:
         cache_write_tokens: {type: integer, format: int64, minimum: 0, description: "The part of the input that the backend wrote to its cache; absent if none."}
         reasoning_tokens: {type: integer, format: int64, minimum: 0, description: "The part of the output that the model thought; absent if none."}
         estimated: {type: boolean, description: "The backend did not count; these are estimates."}
+    ReceiptProof:
+      type: object
+      description: Leads from a line to the signatures of its page.
+      required: [line, position, path, head, signature, signers]
+      properties:
+        line: {type: string, description: The line's exact bytes.}
+        position: {type: integer, minimum: 0, maximum: 999}
+        path: {type: array, maxItems: 10, items: {$ref: "#/components/schemas/SHA256"}, description: The inclusion proof of RFC 6962.}
+        head: {type: string, description: The exact bytes of the page's head.}
+        signature: {$ref: "#/components/schemas/PageSignature"}
+        countersignature: {$ref: "#/components/schemas/PageCountersignature"}
+        signers: {type: array, items: {$ref: "#/components/schemas/PageSigner"}}
+        authorities:
+          type: array
+          description: Former CA certificates and their endorsements, in DER.
+          maxItems: 128
+          items: {type: string, format: byte}
+    SHA256: {type: string, pattern: "^[0-9a-f]{64}$"}
+    PageSigner:
+      type: object
+      description: A node's certificate and that of its CA, in DER.
+      required: [certificate, ca]
+      properties:
+        certificate: {type: string, format: byte}
+        ca: {type: string, format: byte}
+    PageSignature:
+      type: object
+      required: [signer, value]
+      properties:
+        signer: {$ref: "#/components/schemas/SHA256"}
+        value: {type: string, format: byte}
+    PageCountersignature:
+      type: object
+      required: [signer, value]
+      properties:
+        disputes:
+          type: array
+          maxItems: 1000
+          items:
+            type: object
+            required: [position, reason]
+            properties:
+              position: {type: integer, minimum: 0, maximum: 999}
+              reason: {type: string, pattern: "^[a-z0-9_]{1,32}$"}
+        signer: {$ref: "#/components/schemas/SHA256"}
+        value: {type: string, format: byte}
     PolicyOutcome:
       type: object
       required: [decision, reasons, redactions]

@@ -3665,54 +3665,8 @@ components:
               kid: {type: string}
               alg: {type: string}
               sig: {type: string}
-        proof: {$ref: "#/components/schemas/ReceiptProof"}
-    ReceiptProof:
-      type: object
-      description: Leads from a line to the signatures of its page.
-      required: [line, position, path, head, signature, signers]
-      properties:
-        line: {type: string, description: The line's exact bytes.}
-        position: {type: integer, minimum: 0, maximum: 999}
-        path: {type: array, maxItems: 10, items: {$ref: "#/components/schemas/SHA256"}, description: The inclusion proof of RFC 6962.}
-        head: {type: string, description: The exact bytes of the page's head.}
-        signature: {$ref: "#/components/schemas/PageSignature"}
-        countersignature: {$ref: "#/components/schemas/PageCountersignature"}
-        signers: {type: array, items: {$ref: "#/components/schemas/PageSigner"}}
-        authorities:
-          type: array
-          description: Former CA certificates and their endorsements, in DER.
-          maxItems: 128
-          items: {type: string, format: byte}
-    SHA256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        proof: {$ref: "../common.yaml#/components/schemas/ReceiptProof"}
     NanoDollars: {type: string, pattern: "^(0|[1-9][0-9]{0,18})$"}
-    PageSigner:
-      type: object
-      description: A node's certificate and that of its CA, in DER.
-      required: [certificate, ca]
-      properties:
-        certificate: {type: string, format: byte}
-        ca: {type: string, format: byte}
-    PageSignature:
-      type: object
-      required: [signer, value]
-      properties:
-        signer: {$ref: "#/components/schemas/SHA256"}
-        value: {type: string, format: byte}
-    PageCountersignature:
-      type: object
-      required: [signer, value]
-      properties:
-        disputes:
-          type: array
-          maxItems: 1000
-          items:
-            type: object
-            required: [position, reason]
-            properties:
-              position: {type: integer, minimum: 0, maximum: 999}
-              reason: {type: string, pattern: "^[a-z0-9_]{1,32}$"}
-        signer: {$ref: "#/components/schemas/SHA256"}
-        value: {type: string, format: byte}
     SignedPage:
       type: object
       required: [head, lines, sums, signature]
@@ -3720,14 +3674,14 @@ components:
         head: {type: string}
         lines: {type: array, minItems: 1, maxItems: 1000, items: {type: string}}
         sums: {type: string}
-        signature: {$ref: "#/components/schemas/PageSignature"}
-        countersignature: {$ref: "#/components/schemas/PageCountersignature"}
+        signature: {$ref: "../common.yaml#/components/schemas/PageSignature"}
+        countersignature: {$ref: "../common.yaml#/components/schemas/PageCountersignature"}
     PagesAnswer:
       type: object
       required: [pages, signers, tenant_id, correlation_id]
       properties:
         pages: {type: array, items: {$ref: "#/components/schemas/SignedPage"}}
-        signers: {type: array, items: {$ref: "#/components/schemas/PageSigner"}}
+        signers: {type: array, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     StatementMonth: {type: string, pattern: "^[0-9]{4}-(0[1-9]|1[0-2])$", description: A month in UTC.}
@@ -3797,7 +3751,7 @@ components:
               peering_id: {type: string}
               role: {type: string, enum: [origin, executor], description: This cluster's side of the ledger.}
               state: {type: string, enum: [provisional, unsettled, agreed, disputed]}
-              sha256: {$ref: "#/components/schemas/SHA256"}
+              sha256: {$ref: "../common.yaml#/components/schemas/SHA256"}
               totals:
                 type: object
                 required: [agreed, disputed, missing, unsettled]
@@ -3814,8 +3768,8 @@ components:
           required: [manifest, signature, signer]
           properties:
             manifest: {type: string}
-            signature: {$ref: "#/components/schemas/PageSignature"}
-            signer: {$ref: "#/components/schemas/PageSigner"}
+            signature: {$ref: "../common.yaml#/components/schemas/PageSignature"}
+            signer: {$ref: "../common.yaml#/components/schemas/PageSigner"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     ReceiptsAnswer:

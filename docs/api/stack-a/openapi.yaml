@@ -5834,7 +5834,7 @@ components:
               kid: {type: string}
               alg: {type: string}
               sig: {type: string}
-        proof: {$ref: "../federation/openapi.yaml#/components/schemas/ReceiptProof"}
+        proof: {$ref: "../common.yaml#/components/schemas/ReceiptProof"}
         content:
           type: object
           description: What the hashes of input and output are of.
