@@ -3,22 +3,43 @@ package harness
 import (
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 )
 
 const ledgerClockFile = "ledger-clock"
 
-// LedgerClockBinary builds a binary whose ledgers follow Node.ShiftLedgerClock. Linking takes some
-// seconds, so a test should call it once.
+// ledgerClockBuild is shared by the tests of a process, because linking takes some seconds. Its
+// directory is removed with the suite's.
+var ledgerClockBuild struct {
+	sync.Mutex
+	path string
+}
+
+// LedgerClockBinary returns a binary whose ledgers follow Node.ShiftLedgerClock.
 func LedgerClockBinary(tb testing.TB) string {
 	tb.Helper()
+	b := &ledgerClockBuild
+	b.Lock()
+	defer b.Unlock()
+	if b.path != "" {
+		return b.path
+	}
 	root, err := Root()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	flag := "-X github.com/nexixai/agentos/node.ledgerClockFile=" + ledgerClockFile
-	return Compile(tb, root, "./cmd/agentos", "agentos-ledger-clock", flag)
+	built := Compile(tb, root, "./cmd/agentos", "agentos", "-X github.com/nexixai/agentos/node.ledgerClockFile="+ledgerClockFile)
+	dir, err := os.MkdirTemp("", "agentos-ledger-clock-")
+	if err == nil {
+		err = os.Rename(built, filepath.Join(dir, "agentos"))
+	}
+	if err != nil {
+		tb.Fatal(err)
+	}
+	b.path = filepath.Join(dir, "agentos")
+	return b.path
 }
 
 // ShiftLedgerClock sets how far the clock of the node's ledgers is ahead, at once and across
