@@ -52,13 +52,16 @@ type comparison struct {
 }
 
 // acceptPage verifies, compares, countersigns and stores one page, and updates l.
-func (s *Service) acceptPage(ctx context.Context, l *Ledger, p *receipt.Page, certs *receipt.Certificates, acknowledged int64) error {
+func (s *Service) acceptPage(
+	ctx context.Context, l *Ledger, p *receipt.Page, certs *receipt.Certificates, acknowledged int64,
+) error {
 	contents, signer, err := s.verify(l, p, certs)
 	if err != nil {
 		return rejection{fmt.Errorf("page %d: %w", l.Head+1, err)}
 	}
 	c := comparison{acceptArgs: acceptArgs{target: s.target(l), Revision: l.Revision, Countersigned: acknowledged}}
-	if err := s.view(ctx, func(r storage.Snapshot) error { return c.compare(r, s.o.Commands.runs, l, p, contents) }); err != nil || c.known {
+	err = s.view(ctx, func(r storage.Snapshot) error { return c.compare(r, s.o.Commands.runs, l, p, contents) })
+	if err != nil || c.known {
 		return err
 	}
 	if c.stop != "" {

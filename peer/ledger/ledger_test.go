@@ -113,7 +113,8 @@ func TestDisputes(t *testing.T) {
 		}
 		p.seller.mark(run.AsExecutor, theirs[0])
 		p.end(p.facts(1))
-		if again, first := p.record(p.seller, ours[0]), p.record(p.buyer, ours[0]); again.Reason != "repeated" || first.State != receipt.Agreed {
+		if again, first := p.record(p.seller, ours[0]), p.record(p.buyer, ours[0]); again.Reason != "repeated" ||
+			first.State != receipt.Agreed {
 			t.Errorf("a line on a second page is %s, and the first %s", again.State, first.State)
 		}
 		for _, at := range []*org{p.buyer, p.seller} {
@@ -158,7 +159,8 @@ func TestMissingAndLateLines(t *testing.T) {
 		p.wantRows(p.buyer, january, "agreed 2000-01 1", "unsettled 2000-01 3")
 		pass(2 * time.Hour)
 		p.wantRows(p.buyer, january, "agreed 2000-01 1", "missing 2000-01 2")
-		if p.wantProblems(p.buyer, "missing"); p.record(p.buyer, runs[1]).State != receipt.Missing || p.buyer.audited("ledger.missing") != 1 {
+		if p.wantProblems(p.buyer, "missing"); p.record(p.buyer, runs[1]).State != receipt.Missing ||
+			p.buyer.audited("ledger.missing") != 1 {
 			t.Error("the line is not listed and audited as missing")
 		}
 		if calls, _ := p.traffic(); calls > 3000 {

@@ -75,7 +75,8 @@ func (s *Service) sortFacts(r storage.Reader, facts []run.Facts) map[Name]*batch
 		f := &facts[i]
 		line, err := lineOf(f)
 		if err != nil { // the marker must not keep its run and its tenant forever
-			s.log.Error("a run gets no receipt", zap.String("tenant_id", f.TenantID), zap.String("run_id", f.RunID), zap.Error(err))
+			s.log.Error("a run gets no receipt", zap.String("tenant_id", f.TenantID), zap.String("run_id", f.RunID),
+				zap.Error(err))
 			b := cmp.Or(batches[Name{}], &batch{})
 			batches[Name{}], b.held = b, append(b.held, ownLine{Marker: &f.Marker})
 			continue

@@ -50,7 +50,8 @@ func TestRejectedPages(t *testing.T) {
 			p := newPair(t)
 			p.use(onPages(func(a *ledger.SyncResponse, h receipt.Head) { change(p, a, h) }))
 			p.end(p.facts(2))
-			if l := p.ledger(p.buyer); !strings.Contains(l.Rejected, want) || l.Head != 0 || p.buyer.audited("ledger.rejected") != 1 {
+			if l := p.ledger(p.buyer); !strings.Contains(l.Rejected, want) || l.Head != 0 ||
+				p.buyer.audited("ledger.rejected") != 1 {
 				t.Errorf("%s: %+v", want, l)
 			}
 			p.wantProblems(p.buyer, "rejected")
@@ -128,7 +129,8 @@ func TestStops(t *testing.T) {
 			other.end(other.facts(1))
 			p.wantRows(p.buyer, january, "agreed 2000-01 1", "unsettled 2000-01 2")
 			other.wantRows(p.buyer, january, "agreed 2000-01 1")
-			if later, _ := p.traffic(); later != calls || !p.buyer.Stopped(p.id) || p.buyer.Stopped(other.id) || p.refusal() != "ledger_stopped" {
+			if later, _ := p.traffic(); later != calls || !p.buyer.Stopped(p.id) || p.buyer.Stopped(other.id) ||
+				p.refusal() != "ledger_stopped" {
 				t.Errorf("%s: not exactly this ledger and its priced runs have stopped", name)
 			}
 		})
@@ -220,12 +222,14 @@ func TestServe_refusals(t *testing.T) {
 		peering, l := p.seller.peering(p.id), p.ledger(p.buyer)
 		namesake := peering // claims the same cluster id
 		namesake.ID = "prg_other"
-		if _, err := p.seller.Serve(t.Context(), &namesake, &ledger.SyncRequest{Ledger: p.name()}); !fault.Is(err, fault.NotFound) {
+		_, err := p.seller.Serve(t.Context(), &namesake, &ledger.SyncRequest{Ledger: p.name()})
+		if !fault.Is(err, fault.NotFound) {
 			t.Errorf("another peering gets %v", err)
 		}
 		next := p.name()
 		next.Generation++
-		if _, err := p.seller.Serve(t.Context(), &peering, &ledger.SyncRequest{Ledger: next, Stopped: "gap"}); !fault.Is(err, fault.NotFound) {
+		_, err = p.seller.Serve(t.Context(), &peering, &ledger.SyncRequest{Ledger: next, Stopped: "gap"})
+		if !fault.Is(err, fault.NotFound) {
 			t.Errorf("a new generation gets %v", err)
 		}
 		ask := func(month receipt.Month) error {

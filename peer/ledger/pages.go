@@ -117,7 +117,9 @@ func loadPage(r storage.Reader, ledgerID string, number int64) (*receipt.Page, e
 
 // signedPage is loadPage, and adds the page's signers to certs. A page without a countersignature
 // is signed now, so its signature is always by a present certificate.
-func (s *Service) signedPage(r storage.Reader, ledgerID string, number int64, certs *receipt.Certificates) (*receipt.Page, error) {
+func (s *Service) signedPage(
+	r storage.Reader, ledgerID string, number int64, certs *receipt.Certificates,
+) (*receipt.Page, error) {
 	p, err := loadPage(r, ledgerID, number)
 	if err != nil {
 		return nil, err
@@ -131,7 +133,9 @@ func (s *Service) signedPage(r storage.Reader, ledgerID string, number int64, ce
 }
 
 // signedPages returns up to limit pages after a number, and fewer if they are large.
-func (s *Service) signedPages(r storage.Reader, l *Ledger, after int64, limit int, certs *receipt.Certificates) ([]*receipt.Page, error) {
+func (s *Service) signedPages(
+	r storage.Reader, l *Ledger, after int64, limit int, certs *receipt.Certificates,
+) ([]*receipt.Page, error) {
 	pages, size := []*receipt.Page{}, 0
 	for ; after < l.Head && len(pages) < limit && size < enoughBytes; after++ {
 		p, err := s.signedPage(r, l.ID, after+1, certs)

@@ -53,7 +53,9 @@ func (s *Service) Receipts(ctx context.Context, read storage.Read, tenantID, run
 
 // Lines returns up to limit of a tenant's lines after a cursor, the newest run first; fewer if they
 // are spread over many large pages. next is "" after the last.
-func (s *Service) Lines(ctx context.Context, read storage.Read, tenantID, cursor string, limit int) (records []Record, next string, err error) {
+func (s *Service) Lines(
+	ctx context.Context, read storage.Read, tenantID, cursor string, limit int,
+) (records []Record, next string, err error) {
 	prefix := entryKeys + tenantID + "/"
 	keys := storage.Prefix(prefix)
 	if keys.Reverse = true; cursor != "" {
@@ -64,7 +66,9 @@ func (s *Service) Lines(ctx context.Context, read storage.Read, tenantID, cursor
 }
 
 // records resolves up to limit entries. last is the key of the last one if others follow.
-func (s *Service) records(ctx context.Context, read storage.Read, keys storage.Range, limit int) (records []Record, last string, err error) {
+func (s *Service) records(
+	ctx context.Context, read storage.Read, keys storage.Range, limit int,
+) (records []Record, last string, err error) {
 	err = s.o.Store.View(ctx, read, func(r storage.Snapshot) error {
 		var found []string
 		err := r.Scan(keys, func(key string, _ []byte) bool {
@@ -157,7 +161,9 @@ type Statement struct {
 }
 
 // Statement returns the final statement of a valid month, or else its provisional sums.
-func (s *Service) Statement(ctx context.Context, read storage.Read, peeringID, ledgerID string, month receipt.Month) (*Statement, error) {
+func (s *Service) Statement(
+	ctx context.Context, read storage.Read, peeringID, ledgerID string, month receipt.Month,
+) (*Statement, error) {
 	st := &Statement{}
 	err := s.o.Store.View(ctx, read, func(r storage.Snapshot) (err error) {
 		if st.Ledger, st.Certificates, err = withAuthorities(r, peeringID, ledgerID); err != nil {
@@ -182,7 +188,9 @@ func (s *Service) Statement(ctx context.Context, read storage.Read, peeringID, l
 
 // Pages returns up to limit signed pages after a number, fewer if they are large, and the
 // certificates that verify them.
-func (s *Service) Pages(ctx context.Context, read storage.Read, peeringID, ledgerID string, after int64, limit int) (pages []*receipt.Page, certs *receipt.Certificates, err error) {
+func (s *Service) Pages(
+	ctx context.Context, read storage.Read, peeringID, ledgerID string, after int64, limit int,
+) (pages []*receipt.Page, certs *receipt.Certificates, err error) {
 	err = s.o.Store.View(ctx, read, func(r storage.Snapshot) (err error) {
 		var l *Ledger
 		if l, certs, err = withAuthorities(r, peeringID, ledgerID); err == nil {

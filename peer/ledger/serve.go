@@ -127,7 +127,9 @@ type confirmArgs struct {
 }
 
 // checkAnswer verifies a countersignature, and computes how it changes the sums.
-func (s *Service) checkAnswer(r storage.Reader, p *registry.Peering, ledgerID string, c Countersigned, certs *receipt.Certificates) (*confirmArgs, error) {
+func (s *Service) checkAnswer(
+	r storage.Reader, p *registry.Peering, ledgerID string, c Countersigned, certs *receipt.Certificates,
+) (*confirmArgs, error) {
 	l, err := Get(r, p.ID, ledgerID)
 	if err != nil {
 		return nil, err

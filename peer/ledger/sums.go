@@ -145,7 +145,8 @@ func (l *Ledger) statement(r storage.Reader, month receipt.Month, others []recei
 		return nil, err
 	}
 	st := &receipt.Statement{
-		Parties: l.Parties(), Month: month, FirstPage: l.Head + 1, LastPage: l.Head, Previous: l.StatedPage, Countersigned: l.Head,
+		Parties: l.Parties(), Month: month, FirstPage: l.Head + 1, LastPage: l.Head, Previous: l.StatedPage,
+		Countersigned: l.Head,
 	}
 	tally := receipt.Tally{}
 	for _, row := range others {

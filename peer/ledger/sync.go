@@ -83,7 +83,8 @@ func (s *Service) request(ctx context.Context, l *Ledger) (*SyncRequest, error) 
 			c := Countersigned{n, h.Signature, h.Countersignature}
 			if authorityOf(certs.Signer(c.Countersignature.Signer)) != s.o.Key.Authority() {
 				var signer receipt.Signer
-				if c.Countersignature, signer, err = receipt.Countersign(s.o.Key, h.Head, c.Countersignature.Disputes); err != nil {
+				c.Countersignature, signer, err = receipt.Countersign(s.o.Key, h.Head, c.Countersignature.Disputes)
+				if err != nil {
 					return err
 				}
 				renewed = append(renewed, resignArgs{s.target(l), c, signer})

@@ -332,7 +332,8 @@ func (p *pair) wantRows(at *org, month receipt.Month, want ...string) {
 func (p *pair) wantStatement(month receipt.Month, rows ...string) {
 	p.t.Helper()
 	bought, sold := p.statement(p.buyer, month).Page, p.statement(p.seller, month).Page
-	if state, _ := cmp.Or(sold, &receipt.Page{}).Countersignature.State(0); state != receipt.Agreed || !bytes.Equal(must(json.Marshal(bought)), must(json.Marshal(sold))) {
+	if state, _ := cmp.Or(sold, &receipt.Page{}).Countersignature.State(0); state != receipt.Agreed ||
+		!bytes.Equal(must(json.Marshal(bought)), must(json.Marshal(sold))) {
 		p.t.Fatalf("the statements of %s are not agreed and the same:\n%+v\n%+v", month, bought, sold)
 	}
 	p.wantRows(p.buyer, month, rows...)
