@@ -259,7 +259,7 @@ paths:
       operationId: peersList
       summary: List the nodes that are known
       description: >-
-        Members of this cluster, nodes of paired organisations, and what gossip tells; beside it who does not answer.
+        Members of this cluster, nodes of paired organisations, and then the organisations that partners introduce; beside it who does not answer.
       tags: [peers]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: peers:read
@@ -273,7 +273,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
         "200":
-          description: The peers, by stack id.
+          description: The nodes by stack id, then the cards by name.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -1418,6 +1418,250 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/peerings/{peering_id}:introduce:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    post:
+      operationId: peeringsIntroduce
+      summary: Give or withdraw the consent to introductions
+      description: >-
+        409 unless the peering is active or suspended, and 409 `unsupported_capability` below store version 9.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/IntroduceRequest"}
+            examples:
+              one: {externalValue: examples/peerings-introduce.request.json}
+      responses:
+        "200":
+          description: The peering.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/IntroduceAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-introduce.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peering-requests:
+    post:
+      operationId: peeringRequestsCreate
+      summary: Ask an introduced organisation for a peering
+      description: >-
+        The introducer delivers an invitation that only the card's owner can redeem. Repeating the call replaces the invitation. 404 if there is no
+        such card, 403 if it has another fingerprint than the expected one, 409 if cards conflict or the request is refused on its way.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeeringRequestCreate"}
+            examples:
+              one: {externalValue: examples/peering-requests-create.request.json}
+      responses:
+        "201":
+          description: The request is delivered; the peering is invited.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeeringAnswer"}
+              examples:
+                one: {externalValue: examples/peering-requests-create.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peering-requests/{organization}:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+    delete:
+      operationId: peeringRequestsDecline
+      summary: Decline an organisation's request for a peering
+      description: >-
+        Its sender isn't notified, and can't repeat the request until it has expired.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {name: via, in: query, description: Only the request that this introducer has delivered., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "204":
+          description: It is declined.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peering-requests/{organization}:accept:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+    post:
+      operationId: peeringRequestsAccept
+      summary: Accept an organisation's request for a peering
+      description: >-
+        If the sender can't be reached, it is invited in turn, through the introducer. 403 if no request has the fingerprint.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeeringRequestAccept"}
+            examples:
+              one: {externalValue: examples/peering-requests-accept.request.json}
+      responses:
+        "201":
+          description: The active peering.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeeringAnswer"}
+              examples:
+                one: {externalValue: examples/peering-requests-accept.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/peer/cards:
+    get:
+      operationId: peerCards
+      summary: Fetch the cards for the calling organisation
+      description: >-
+        The answer is empty without the consent of the operator.
+      tags: [peerings]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The signed cards.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CardsAnswer"}
+              examples:
+                one: {externalValue: examples/peer-cards.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/peer/introductions:
+    post:
+      operationId: peerIntroduce
+      summary: Deliver or relay a request for a peering, or its answer
+      description: >-
+        The body is a signed message of at most 16 KiB. One for another organisation is relayed if the caller is its author.
+      tags: [peerings]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SignedText"}
+            examples:
+              one: {externalValue: examples/peer-introductions.request.json}
+      responses:
+        "204":
+          description: The recipient has taken it.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/offers:
     post:
       operationId: offersAdd
@@ -2466,6 +2710,7 @@ components:
           description: "At the federation listener: the stack_ids of all of the cluster's nodes."
           items: {type: string}
         offers: {type: array, description: "At the federation listener: the offers to the calling organisation, without details.", items: {$ref: "#/components/schemas/OfferSummary"}}
+        cards: {$ref: "#/components/schemas/CardDigests"}
         cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string, description: "Of all the rest: the same digest, the same capabilities."}
     PeerCAs:
@@ -2505,6 +2750,7 @@ components:
         members: {type: array, items: {type: string}}
         nodes: {type: array, items: {type: string}}
         offers: {type: array, items: {$ref: "#/components/schemas/OfferSummary"}}
+        cards: {$ref: "#/components/schemas/CardDigests"}
         cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string}
     Agreement:
@@ -2571,6 +2817,7 @@ components:
         ready: {type: boolean, description: "It takes new runs, as far as it has said so lately."}
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
         reason: {type: string, description: Why it is not reachable or not usable.}
+        card: {$ref: "#/components/schemas/SeenCard"}
         namesakes: {type: array, items: {type: string}, description: "The other peers, as `ORG/NODE`, to which the requested name applies."}
     Unreachable:
       type: object
@@ -3151,9 +3398,139 @@ components:
         imports: {type: array, description: What this side may do there., items: {$ref: "#/components/schemas/Grant"}}
         budgets: {type: array, description: Only when one peering is read., items: {$ref: "#/components/schemas/GrantBudgetStatus"}}
         gossip: {type: boolean}
+        introduce:
+          type: object
+          description: This side's consent to introductions; absent if there is none.
+          required: [me, others]
+          properties:
+            me: {type: boolean}
+            others: {type: boolean}
+        introduction:
+          type: object
+          description: The organisation to which this side has bound its invitation.
+          required: [organization, fingerprint, via, verified]
+          properties:
+            organization: {type: string}
+            fingerprint: {type: string}
+            via: {type: string, description: The introducer.}
+            verified: {type: boolean, description: The operator has named the fingerprint.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
         invitation_expires_at: {type: string, format: date-time, pattern: "Z$", description: "Only while the invitation is open."}
+    IntroduceRequest:
+      type: object
+      description: What is left out stays.
+      properties:
+        me: {type: boolean, description: "The partner gets our card, and may pass it on."}
+        others: {type: boolean, description: The partner gets the cards of our other partners.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    IntroduceAnswer:
+      type: object
+      required: [peering, tenant_id, correlation_id]
+      properties:
+        peering: {$ref: "#/components/schemas/Peering"}
+        warnings: {type: array, items: {type: string}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    PeeringRequestCreate:
+      type: object
+      required: [organization, via]
+      properties:
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        via: {$ref: "../common.yaml#/components/schemas/Name"}
+        expect_fingerprint: {type: string, description: The fingerprint that the card must have.}
+        url: {type: string, description: "The URL of this cluster's ingress, as for an invitation."}
+        ttl_seconds: {type: integer, format: int64, minimum: 0, maximum: 604800, default: 604800, description: 0 is the default.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    PeeringRequestAccept:
+      type: object
+      required: [expect_fingerprint]
+      properties:
+        expect_fingerprint: {type: string, description: "The sender's fingerprint, as it has told it in another way; hex, with or without colons."}
+        url: {type: string, description: "The URL of the sender's ingress, which replaces what its invitation names."}
+        own_url: {type: string, description: "The URL of this cluster's ingress, for a sender that can't be reached."}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    OpenPeeringRequest:
+      type: object
+      required: [peering_id, organization, trust_domain, fingerprint, via, via_peering_id, issued_at, expires_at]
+      properties:
+        peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        trust_domain: {type: string}
+        fingerprint: {type: string, description: "As the request claims it; the introducer could have invented it."}
+        via: {$ref: "../common.yaml#/components/schemas/Name"}
+        via_peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        issued_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    Card:
+      type: object
+      description: The payload of a signed card.
+      required: [organization, trust_domain, cluster_id, fingerprint, addresses, offers, issued_at, expires_at]
+      properties:
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        trust_domain: {type: string}
+        cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        fingerprint: {type: string, description: SHA-256 of its CA certificate.}
+        addresses: {type: array, items: {type: string}}
+        offers: {type: array, items: {type: string}, description: "The titles of its listed offers; a stranger's text."}
+        issued_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    SeenCard:
+      type: object
+      description: The card of an organisation that is only introduced.
+      required: [organization, trust_domain, cluster_id, fingerprint, addresses, offers, issued_at, expires_at, introduced_by, conflict]
+      properties:
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        trust_domain: {type: string}
+        cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        fingerprint: {type: string, description: SHA-256 of its CA certificate.}
+        addresses: {type: array, items: {type: string}}
+        offers: {type: array, items: {type: string}, description: "The titles of its listed offers; a stranger's text."}
+        issued_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        introduced_by: {type: array, items: {type: string}}
+        conflict: {type: boolean, description: The same name is known with another fingerprint.}
+    CardDigests:
+      type: object
+      description: The cards that the calling organisation can fetch. A digest is absent if there are none.
+      properties:
+        own: {type: string}
+        others: {type: string}
+    NodeSignature:
+      type: object
+      required: [value, certificate, ca]
+      properties:
+        value: {type: string, format: byte, description: ECDSA in ASN.1.}
+        certificate: {type: string, format: byte, description: "The node's, DER."}
+        ca: {type: string, format: byte, description: "The certificate of its CA, DER."}
+    SignedText:
+      type: object
+      description: A card or a message.
+      required: [payload, signature]
+      properties:
+        payload: {type: string, format: byte, description: JSON.}
+        signature: {$ref: "#/components/schemas/NodeSignature"}
+    CardsAnswer:
+      type: object
+      required: [cards, correlation_id]
+      properties:
+        cards:
+          type: object
+          required: [others, digests]
+          properties:
+            card: {$ref: "#/components/schemas/SignedText"}
+            others: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/SignedText"}}
+            digests: {$ref: "#/components/schemas/CardDigests"}
+        correlation_id: {type: string}
     PeeringWish:
       type: object
       description: An invitation, when there is no token, or its acceptance.
@@ -3208,6 +3585,7 @@ components:
       required: [peerings, next_cursor, tenant_id, correlation_id]
       properties:
         peerings: {type: array, items: {$ref: "#/components/schemas/Peering"}}
+        requests: {type: array, description: "All open requests for a peering, on every page.", items: {$ref: "#/components/schemas/OpenPeeringRequest"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -3275,6 +3653,7 @@ components:
         addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress."}
         nonce: {type: string, minLength: 1, maxLength: 128}
         proof: {type: string, description: "HMAC-SHA-256 in hex, with the invitation's key, over all of the above."}
+        signature: {$ref: "#/components/schemas/NodeSignature"}
     PeeringJoinAnswer:
       type: object
       required: [peering, correlation_id]
@@ -3317,6 +3696,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         share_memory: {type: boolean}
         keep_grant: {type: boolean}
+        listed: {type: boolean, description: The agent's name is on this organisation's card.}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -3347,6 +3727,7 @@ components:
                 window: {type: string, enum: [minute, hour, day, month]}
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: Confirms that the partner's runs may use memory that other runs use.}
+            listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
             keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
