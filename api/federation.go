@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/check"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
@@ -65,6 +66,8 @@ var federationRoutes = []Route{
 	{Method: "POST", Template: check.WayBackPath, Node: true, serve: (*call).probeWayBack},
 	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: health("federation")},
 	{Method: "POST", Template: pairing.JoinPath, Open: true, MaxBody: pairing.MaxJoinBody, serve: (*call).joinPeering},
+	{Method: "POST", Template: introduction.MessagePath, Node: true, MaxBody: introduction.MaxMessage, serve: (*call).takeIntroduction},
+	peerNode(introduction.CardsPath, (*call).peerCards),
 	peerNode(offer.Path, (*call).publishedOffers),
 	peerNode("/v1/peer/info", (*call).peerInfo),
 	peerNode("/v1/federation/peer", (*call).peerInfo),

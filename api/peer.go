@@ -152,6 +152,10 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 	if err := c.reportOffers(read, offer); err != nil {
 		return err
 	}
+	var err error
+	if offer.Cards, err = c.s.o.Introductions.Digests(c.ctx(), &c.peer.peering); err != nil {
+		return err
+	}
 	whole := true
 	for i := range offer.Grants {
 		g := &offer.Grants[i]

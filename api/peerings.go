@@ -94,9 +94,16 @@ func (c *call) acceptPeering(in *peeringCreate) error {
 }
 
 func (c *call) listPeerings() error {
-	return listSome(c, "peerings", func(ctx context.Context, r storage.Read, _, cursor string, limit int) ([]registry.Peering, string, uint64, error) {
-		return c.s.o.Peerings.List(ctx, r, cursor, limit)
-	})
+	read, cursor, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	page, next, index, err := c.s.o.Peerings.List(c.ctx(), read, cursor, limit)
+	if err != nil {
+		return err
+	}
+	requests, err := c.s.o.Introductions.Requests(c.ctx(), read)
+	return c.result(index, err, http.StatusOK, listOf("peerings", page), cursorOf(next), listOf("requests", requests))
 }
 
 func (c *call) getPeering() error {

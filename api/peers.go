@@ -34,7 +34,7 @@ func (c *call) listPeers() error {
 		return err
 	}
 	all := c.s.o.Peers.ListAfter(after, limit+1) // one more than the page, which shows that there are others
-	page, next, err := pageOf(c, "peers", limit, all, func(p registry.Peer) string { return p.StackID + "/" + p.PeeringID })
+	page, next, err := pageOf(c, "peers", limit, append(all, c.s.o.Introductions.Seen()...), peerPosition)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (c *call) getPeer() error {
 	if err != nil {
 		return err
 	}
-	p, namesakes, err := c.s.o.Peers.Find(name)
+	p, namesakes, err := c.findPeer(name)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, er
 		return p, nil
 	}
 	caps := *p.Capabilities
-	caps.CAs, caps.RoutedAgents = nil, nil
+	caps.CAs, caps.RoutedAgents, caps.Cards = nil, nil, nil
 	caps.Grants = slices.DeleteFunc(slices.Clone(caps.Grants), func(g registry.Grant) bool { return g.TenantID != c.auth.TenantID })
 	caps.Offers = slices.DeleteFunc(slices.Clone(caps.Offers), func(o registry.OfferSummary) bool { return o.TenantID != c.auth.TenantID })
 	caps.ExhaustedBudgets = slices.DeleteFunc(slices.Clone(caps.ExhaustedBudgets), func(b registry.ExhaustedBudget) bool {

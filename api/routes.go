@@ -160,6 +160,10 @@ var apiRoutes = []Route{
 	at("GET", "/v1/federation/peerings/{peering_id}/statements", tenancy.PlatformAdmin, (*call).listStatements),
 	at("GET", "/v1/federation/peerings/{peering_id}/pages", tenancy.PlatformAdmin, (*call).listLedgerPages),
 	at("GET", "/v1/federation/receipts", tenancy.TenantsAdmin, (*call).listReceipts),
+	at("POST", "/v1/federation/peerings/{peering_id}:introduce", tenancy.PlatformAdmin, (*call).introduce),
+	at("POST", "/v1/federation/peering-requests", tenancy.PlatformAdmin, (*call).requestPeering),
+	at("POST", "/v1/federation/peering-requests/{organization}:accept", tenancy.PlatformAdmin, (*call).acceptRequest),
+	at("DELETE", "/v1/federation/peering-requests/{organization}", tenancy.PlatformAdmin, (*call).declineRequest),
 
 	at("POST", "/v1/federation/offers", tenancy.PlatformAdmin, (*call).addOffer),
 	at("GET", "/v1/federation/offers", tenancy.TenantsAdmin, (*call).listOffers),

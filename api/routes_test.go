@@ -209,6 +209,11 @@ var samples = map[string]sample{
 	"GET /v1/federation/peerings/{peering_id}/statements": {status: 200},
 	"GET /v1/federation/peerings/{peering_id}/pages":      {status: 400}, // without a ledger_id
 	"PUT /v1/federation/peerings/{peering_id}/ca":         {status: 409, body: `{"bundle":"-"}`},
+
+	"POST /v1/federation/peerings/{peering_id}:introduce":        {status: 409, body: `{"me":true}`},
+	"POST /v1/federation/peering-requests":                       {status: 409, body: `{"organization":"initech","via":"prg_a"}`},
+	"POST /v1/federation/peering-requests/{organization}:accept": {status: 404, body: `{"expect_fingerprint":"` + strings.Repeat("a", 64) + `"}`},
+	"DELETE /v1/federation/peering-requests/{organization}":      {status: 404},
 }
 
 const daily = `{"schedule":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}},"cron":"0 8 * * *"}}`

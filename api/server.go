@@ -27,6 +27,7 @@ import (
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
@@ -81,6 +82,8 @@ type Options struct {
 	Placement *placement.Placer
 	Peers     Peers
 	Checks    Checks
+	// Introductions lets organisations find each other through a common partner.
+	Introductions *introduction.Service
 	// Seller manages this cluster's offers, and Offered lists those of other organisations.
 	Seller  *offer.Seller
 	Offered *offer.Catalog

@@ -38,6 +38,7 @@ import (
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
@@ -185,6 +186,9 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Responses:  responses.Service{Store: responsestore.New(w.store, responsestore.Define(reg)), Policy: gateway},
 		Seller:     offer.NewSeller(w.store, offerCommands, w.catalog),
 		Offered:    offer.NewCatalog(offer.CatalogOptions{Store: w.store, Peerings: w.others, Routes: w.routes, Agents: w.catalog}),
+
+		Introductions: introduction.New(introduction.Options{Store: w.store, Commands: peeringCommands, Pairing: w.peerings}),
+
 		About: api.About{
 			Version: "1.0", StackID: "stk_a", Organization: "acme", MaxConcurrentRuns: 16,
 			Capabilities: func() map[string]bool { return map[string]bool{"events_stream": true} },

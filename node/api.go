@@ -23,6 +23,7 @@ import (
 func (n *Node) newAPI() (*api.Server, error) {
 	w := &n.w
 	large, medium := n.bodyMemory()
+	pairs, seller := n.pairing(), offer.NewSeller(w.store, w.commands.offers, w.catalog)
 	d, err := api.New(api.Options{
 		BodyMemory: large, MediumBodyMemory: medium,
 
@@ -44,9 +45,10 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Backends:       w.backends,
 		Backups:        w.backups,
 		Cluster:        n.cluster.membership,
-		Peerings:       n.pairing(),
+		Peerings:       pairs,
+		Introductions:  n.startIntroductions(pairs, seller),
 		Routes:         w.routes,
-		Seller:         offer.NewSeller(w.store, w.commands.offers, w.catalog),
+		Seller:         seller,
 		Offered:        n.newCatalog(),
 		Ledger:         w.ledger,
 		Placement:      w.placer,

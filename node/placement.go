@@ -13,6 +13,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"chat_input":     feature.AgentModels,
 		"check":          feature.PeerChecks,
 		"tunnel":         feature.Tunnels,
+		"introductions":  feature.Introductions,
 		"offers":         feature.Offers,
 		"input_files":    feature.RemoteFiles,
 		"output_schema":  feature.RemoteSchemas,

@@ -35,6 +35,8 @@ type Offer struct {
 	Terms           Terms           `json:"terms"`
 	Announced       *AnnouncedTerms `json:"announced,omitempty"`
 	Journal         string          `json:"journal"` // withheld or full
+	// Listed says that the agent's name is on this organisation's card.
+	Listed bool `json:"listed,omitempty"`
 	// Granted is false while the peering's grants don't let the partner run the agent.
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
@@ -65,6 +67,8 @@ type NewOffer struct {
 	ShareMemory bool `json:"share_memory,omitempty"`
 	// KeepGrant confirms that the partner keeps a grant for all agents of the tenant.
 	KeepGrant bool `json:"keep_grant,omitempty"`
+	// Listed puts the agent's name on this organisation's card; nil keeps what an existing offer says.
+	Listed *bool `json:"listed,omitempty"`
 }
 
 // AddOffer stores an offer, or changes the one for this agent and partner, and creates or extends

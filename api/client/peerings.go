@@ -26,6 +26,10 @@ type Peering struct {
 	UpdatedAt time.Time `json:"updated_at"`
 	// InvitationExpiresAt is nil once the invitation has been accepted or withdrawn.
 	InvitationExpiresAt *time.Time `json:"invitation_expires_at"`
+	// Introduce is this side's consent to introductions.
+	Introduce Consent `json:"introduce,omitzero"`
+	// Introduction is set if this side has made an invitation that is bound to one organisation.
+	Introduction *Introduction `json:"introduction,omitempty"`
 	// Budgets says how much of the exports' budgets is in use. Only GetPeering sets it.
 	Budgets []GrantBudgetStatus `json:"budgets,omitempty"`
 }

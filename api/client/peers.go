@@ -22,6 +22,8 @@ type KnownPeer struct {
 	PeeringID      string        `json:"peering_id"`
 	Address        string        `json:"address"` // HOST:PORT of its federation listener
 	Reason         string        `json:"reason"`  // why it isn't reachable or not usable
+	// Card is set for an organisation that is only introduced: its source is gossip, and its state seen.
+	Card *Card `json:"card,omitempty"`
 	// Namesakes are set by GetPeer if the name is that of a member of the cluster, and also applies to
 	// these peers (ORG/NODE).
 	Namesakes []string `json:"namesakes,omitempty"`

@@ -47,6 +47,8 @@ type listing[T any] struct {
 	hidden string
 	// beside receives the other members of the response by name; the values are pointers.
 	beside map[string]any
+	// optional is like beside, for members that earlier releases lack.
+	optional map[string]any
 	// end, if set, is called after the table.
 	end func()
 }
@@ -76,6 +78,7 @@ func (l listing[T]) show(ctx context.Context, a *app, p page) error {
 			body["next_cursor"] = next
 		}
 		maps.Copy(body, l.beside)
+		maps.Copy(body, l.optional)
 		return a.json(body)
 	}
 	if err := l.print(a, items); err != nil {
@@ -144,6 +147,9 @@ func (l listing[T]) request(ctx context.Context, a *app, p page) (items []item[T
 				if err := page.Beside(name, into); err != nil {
 					return err
 				}
+			}
+			for name, into := range l.optional {
+				_ = page.Beside(name, into)
 			}
 			if next = page.Next; !p.all && len(items) >= p.limit {
 				break

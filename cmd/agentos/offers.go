@@ -220,6 +220,9 @@ func offerRows(t *table, o *client.Offer) {
 	t.row("tenant", o.TenantID)
 	t.row("to", partner(o))
 	termsRows(t, o.Terms, o.Announced, o.Journal)
+	if o.Listed {
+		t.row("listed", "yes: its name is on your card")
+	}
 	if !o.Granted {
 		t.row("granted", "no: the partner has no grant for the agent; add the offer again to restore it")
 	}

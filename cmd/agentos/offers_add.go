@@ -24,6 +24,7 @@ type offerFlags struct {
 	to, from                     string
 	perRun, perIn, perOut, limit string
 	subcontracts                 bool
+	listed                       bool
 	budget                       budgetFlags
 }
 
@@ -76,6 +77,7 @@ you leave out stays.`,
 	flags.StringVar(&f.offer.Journal, "journal", "", "what the partner sees of your work: withheld (the default) or full")
 	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false, "confirm that the partner's runs may use memory that other runs use")
 	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
+	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
 	f.budget.add(flags)
 	return cmd
 }
@@ -91,6 +93,9 @@ func (f *offerFlags) complete(a *app, cmd *cobra.Command, args []string) error {
 		return usage("%s needs --to, the partner as ORGANISATION/TENANT", cmd.CommandPath())
 	case len(args) == 1:
 		o.AgentID = args[0]
+	}
+	if cmd.Flags().Changed("listed") {
+		o.Listed = &f.listed
 	}
 	var err error
 	if o.TenantID, err = a.offeringTenant(cmd.Context()); err != nil {

@@ -45,12 +45,15 @@ func (a *app) showPeering(ctx context.Context, c *conn, p *client.Peering) error
 }
 
 func (a *app) peeringCommand() *cobra.Command {
+	requests := []client.PeeringRequest{}
 	list := listing[client.Peering]{
+		optional: map[string]any{"requests": &requests}, end: func() { a.printRequests(requests) },
+
 		role: rolePlatformAdmin, plural: "peerings", from: (*client.Client).Peerings,
 		heads:  []string{"peering", "state", "organisation", "trust domain", "exports", "imports", "made", "invitation expires"},
 		narrow: narrow{leave: []string{"trust domain", "made", "invitation expires"}},
 		row: func(t *table, v client.Peering) {
-			t.row(v.ID, peeringState(&v), v.Organization, v.TrustDomain, len(v.Exports), len(v.Imports), v.CreatedAt, v.InvitationExpiresAt)
+			t.row(v.ID, peeringState(&v), peeringPartner(&v), v.TrustDomain, len(v.Exports), len(v.Imports), v.CreatedAt, v.InvitationExpiresAt)
 		},
 	}
 	return group(
@@ -64,7 +67,8 @@ PEERING is the other organisation's name, or the peering's id.`,
 		},
 		a.peeringInviteCommand(), a.peeringAcceptCommand(), a.peeringExportsCommand(), a.peeringAddressesCommand(), a.peeringTrustCommand(), a.peeringRevokeCommand(),
 		a.peeringStatementCommand(),
-		list.command(a, &cobra.Command{Use: "list", Short: "List peerings and open invitations", Example: "  agentos peering list"}),
+		a.peeringIntroduceCommand(), a.peeringRequestCommand(), a.peeringDeclineCommand(),
+		list.command(a, &cobra.Command{Use: "list", Short: "List peerings, open invitations and requests", Example: "  agentos peering list"}),
 		a.peeringCall(&cobra.Command{
 			Use: "show PEERING", Short: "Show one peering: fingerprints, and what each may do", Example: "  agentos peering show globex",
 		}, (*client.Client).GetPeering),
@@ -138,16 +142,28 @@ func without(raw json.RawMessage, member string) (json.RawMessage, error) {
 }
 
 func (a *app) peeringAcceptCommand() *cobra.Command {
-	var file, fingerprint, url string
+	var file, fingerprint, url, request, ownURL string
 	cmd := &cobra.Command{
 		Use:   "accept [INVITATION]",
-		Short: "Accept another organisation's invitation",
+		Short: "Accept another organisation's invitation or request",
 		Long: `Accept another organisation's invitation, given as an argument, by --token-file, or on standard input for "-". The
 called node connects to the inviter's federation listener and verifies the fingerprint in the invitation. Both
-fingerprints are shown: compare them with the other side over another channel, or let --expect-fingerprint do it first.`,
-		Example: "  agentos peering accept --token-file invitation\n  agentos peering accept - --expect-fingerprint 3f9a… < invitation",
-		Args:    atMost(1, "one invitation"),
+fingerprints are shown: compare them with the other side over another channel, or let --expect-fingerprint do it first.
+
+--request accepts a request that "peering list" shows, and needs --expect-fingerprint. If its sender can't be reached, this
+cluster invites it in turn, through the introducer.`,
+		Example: "  agentos peering accept --token-file invitation\n  agentos peering accept - --expect-fingerprint 3f9a… < invitation\n" +
+			"  agentos peering accept --request globex --expect-fingerprint 3f9a…",
+		Args: atMost(1, "one invitation"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case request != "" && (file != "" || len(args) > 0):
+				return usage("%s takes an invitation or --request, not both", cmd.CommandPath())
+			case request != "":
+				return a.acceptRequest(cmd, request, client.RequestAcceptance{ExpectFingerprint: fingerprint, URL: url, OwnURL: ownURL})
+			case ownURL != "":
+				return usage("--own-url goes with --request")
+			}
 			token, err := a.invitation(cmd, file, args)
 			if err != nil {
 				return err
@@ -178,6 +194,8 @@ fingerprints are shown: compare them with the other side over another channel, o
 			return a.showPeering(cmd.Context(), c, p)
 		},
 	}
+	cmd.Flags().StringVar(&request, "request", "", "accept the request of this organisation, instead of an invitation")
+	cmd.Flags().StringVar(&ownURL, "own-url", "", "with --request: URL of this cluster's ingress, for a sender that can't be reached")
 	cmd.Flags().StringVar(&file, "token-file", "", "file that holds the invitation; - for standard input")
 	cmd.Flags().StringVar(&url, "url", "", "URL of the inviter's ingress, to use instead of the addresses in the invitation")
 	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "accept only if this is the fingerprint of the inviter's CA; colons and case do not count")
@@ -215,13 +233,14 @@ func (a *app) invitation(cmd *cobra.Command, file string, args []string) (string
 func peeringRows(t *table, p *client.Peering, offers []client.Offer) {
 	t.row("peering", p.ID)
 	t.row("state", peeringState(p))
-	t.row("organisation", p.Organization)
+	t.row("organisation", peeringPartner(p))
 	t.row("trust domain", p.TrustDomain)
 	t.row("cluster", p.ClusterID)
 	t.row("their fingerprint", p.Fingerprints.Theirs)
 	t.row("our fingerprint", p.Fingerprints.Ours)
 	t.row("their listeners", p.Addresses)
 	t.row("made", p.CreatedAt)
+	introductionRows(t, p)
 	if p.InvitationExpiresAt != nil {
 		t.row("invitation expires", p.InvitationExpiresAt)
 	}

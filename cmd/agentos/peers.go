@@ -49,7 +49,8 @@ func (a *app) peersListCommand() *cobra.Command {
 	return list.command(a, &cobra.Command{
 		Use: "list", Short: "List known nodes, and addresses that don't respond",
 		Long: `List the known nodes: those of this cluster and of paired organisations, what state they are in, and what they are capable
-of. Runs can go to a node that is usable. Addresses that don't respond are named below.`,
+of. Runs can go to a node that is usable. Organisations that a partner introduces come last, in the state seen;
+"peering request" asks one of them for a peering. Addresses that don't respond are named below.`,
 		Example: "  agentos peers list\n  agentos peers list --output json",
 	})
 }

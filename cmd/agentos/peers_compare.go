@@ -41,6 +41,9 @@ func peerState(p *client.KnownPeer) string {
 
 // abilities sums up what a peer is capable of: the agents that it runs, the tiers of its models, and its tools.
 func abilities(p *client.KnownPeer) string {
+	if p.Card != nil {
+		return cardSummary(p.Card)
+	}
 	c := p.Capabilities
 	if c == nil {
 		return ""
@@ -77,6 +80,9 @@ type fact struct{ name, value string }
 
 // facts returns everything that is known about a peer, in the same order for all peers.
 func facts(p *client.KnownPeer) []fact {
+	if p.Card != nil {
+		return cardFacts(p)
+	}
 	list := []fact{
 		{"stack", p.StackID},
 		{"organisation", p.Organization},

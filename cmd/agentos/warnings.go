@@ -23,7 +23,7 @@ func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
 			return // nothing is known, so there is nothing to warn of
 		}
 		for _, p := range page.Items {
-			if p.State != "revoked" {
+			if p.State != "revoked" && p.State != "seen" {
 				add(p.Organization, p.StackID)
 			}
 		}

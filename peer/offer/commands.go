@@ -126,6 +126,9 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	o.Conditions, o.UpdatedAt = o.At(now), now
 	o.Journal = cmp.Or(r.Journal, o.Journal, registry.JournalWithheld)
 	o.ShareMemory, o.KeepGrant = o.ShareMemory || r.ShareMemory, o.KeepGrant || r.KeepGrant
+	if r.Listed != nil {
+		o.Listed = *r.Listed
+	}
 	switch {
 	case r.Terms == nil:
 	case r.From.IsZero():

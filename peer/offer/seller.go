@@ -38,6 +38,8 @@ type Request struct {
 	MaxRunCostUSD *float64 `json:"max_run_cost_usd"`
 	ShareMemory   bool     `json:"share_memory"`
 	KeepGrant     bool     `json:"keep_grant"`
+	// Listed is nil to keep the offer's.
+	Listed *bool `json:"listed,omitempty"`
 }
 
 // Budget is a quota.GrantBudget in a request, where a missing amount must not pass for zero.
@@ -151,6 +153,11 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 	}
 	if err := feature.Offers.Check(ctx, s.store, storage.Read{}); err != nil {
 		return nil, 0, err
+	}
+	if req.Listed != nil && *req.Listed { // an earlier leader would drop it
+		if err := feature.Introductions.Check(ctx, s.store, storage.Read{}); err != nil {
+			return nil, 0, err
+		}
 	}
 	args := addArgs{By: by.ForPlatform(), Request: req}
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {

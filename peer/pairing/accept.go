@@ -43,6 +43,10 @@ type AcceptRequest struct {
 	Fingerprint string
 	// URL, unless "", is that of the inviter's web listener, and replaces what the invitation names.
 	URL string
+	// Signer, unless nil, signs the request to the inviter, as a bound invitation demands.
+	Signer interface {
+		Sign(statement []byte) (trust.Signature, error)
+	}
 }
 
 // Accept accepts an invitation from another cluster. The inviter is asked first, and the peering is recorded here after it
@@ -96,7 +100,7 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 	if want := trust.PlainFingerprint(r.Fingerprint); want != "" && want != inv.CA {
 		return nil, false, 0, fault.New(fault.Forbidden, "The invitation is for a CA with the fingerprint %s, which is not the one that was expected (%.64s): ask the other organisation which is right.", inv.CA, want)
 	}
-	self, err := s.self()
+	self, err := s.Self()
 	if err != nil {
 		return nil, false, 0, err
 	}
@@ -112,7 +116,7 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 	case err == nil && !s.o.Now().Before(inv.ExpiresAt):
 		return nil, false, 0, fault.New(fault.Forbidden, "The invitation has expired at %s: ask %s for a new one.", inv.ExpiresAt.Format(time.RFC3339), inv.Organization)
 	case err == nil:
-		answer, err := s.request(ctx, inv, self, addresses)
+		answer, err := s.request(ctx, &r, inv, self, addresses)
 		if err != nil {
 			return nil, false, 0, err
 		}
@@ -129,13 +133,21 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 }
 
 // request sends the pairing request to the inviter, trying its listeners in order until one answers.
-func (s *Service) request(ctx context.Context, inv trust.Invitation, self trust.Party, addresses []string) (*JoinResponse, error) {
+func (s *Service) request(ctx context.Context, r *AcceptRequest, inv trust.Invitation, self trust.Party, addresses []string) (*JoinResponse, error) {
 	nonce := rand.Text()
 	terms := trust.Terms{PeeringID: inv.PeeringID, InviterCA: inv.CA, InviterCluster: inv.ClusterID, Accepter: self, Nonce: nonce}
-	body, err := json.Marshal(JoinRequest{
+	join := JoinRequest{
 		PeeringID: inv.PeeringID, Organization: self.Organization, TrustDomain: self.TrustDomain, ClusterID: self.ClusterID, Fingerprint: self.CA,
 		Bundle: string(s.o.Cluster().CA), Addresses: self.Addresses, Nonce: nonce, Proof: trust.Prove(inv.Key(), terms),
-	})
+	}
+	if r.Signer != nil {
+		signature, err := r.Signer.Sign(registry.JoinStatement(join.Proof))
+		if err != nil {
+			return nil, err
+		}
+		join.Signature = &signature
+	}
+	body, err := json.Marshal(join)
 	if err != nil {
 		return nil, fmt.Errorf("pairing: %w", err)
 	}

@@ -32,6 +32,8 @@ type JoinRequest struct {
 	Addresses    []string `json:"addresses"`
 	Nonce        string   `json:"nonce"`
 	Proof        string   `json:"proof"`
+	// Signature is that of registry.JoinStatement, which a bound invitation needs.
+	Signature *trust.Signature `json:"signature,omitempty"`
 }
 
 // JoinResponse describes the new peering from the inviter's point of view.
@@ -67,12 +69,12 @@ func (s *Service) Join(ctx context.Context, source, correlationID string, body [
 	if err := strictjson.Decode(body, &r); err != nil {
 		return nil, s.refuse(source, correlationID, &r, err)
 	}
-	self, err := s.self()
+	self, err := s.Self()
 	if err != nil {
 		return nil, err
 	}
 	j := registry.PeeringJoin{
-		PeeringID: r.PeeringID, Bundle: []byte(r.Bundle), Nonce: r.Nonce, Proof: r.Proof,
+		PeeringID: r.PeeringID, Bundle: []byte(r.Bundle), Nonce: r.Nonce, Proof: r.Proof, Signature: r.Signature,
 		Accepter: trust.Party{Organization: r.Organization, TrustDomain: r.TrustDomain, ClusterID: r.ClusterID, CA: r.Fingerprint, Addresses: r.Addresses},
 		By:       tenancy.By{Principal: "invitation/" + clip(r.PeeringID), CorrelationID: correlationID},
 	}

@@ -91,7 +91,7 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	if ttl < time.Second || ttl > maxTTL {
 		return nil, false, 0, fault.Invalid("ttl_seconds", "An invitation lives from a second to 30 days.")
 	}
-	self, err := s.self()
+	self, err := s.Self()
 	if err != nil {
 		return nil, false, 0, err
 	}
@@ -132,8 +132,8 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 
 func dialable(address string) bool { return address != trust.TunnelAddress }
 
-// self returns this cluster's details as sent to others.
-func (s *Service) self() (trust.Party, error) {
+// Self returns this cluster's details as sent to others.
+func (s *Service) Self() (trust.Party, error) {
 	c := s.o.Cluster()
 	if c.ID == "" {
 		return trust.Party{}, fault.New(fault.Unavailable, "This node does not hold the cluster's record yet; ask again in a moment.").With("service", "cluster").After(time.Second)

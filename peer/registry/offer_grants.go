@@ -75,6 +75,9 @@ func (o *Offer) audit(tx storage.Tx, by tenancy.By, action string) error {
 		"agent_id": o.AgentID, "organization": o.Organization, "partner_tenant_id": o.PartnerTenantID,
 		"price": o.Terms.Price(), "subcontracts": o.Terms.Subcontracts, "journal": o.Journal,
 	}
+	if o.Listed {
+		details["listed"] = true
+	}
 	if o.Announced != nil {
 		details["announced_price"] = o.Announced.Terms.Price()
 	}

@@ -29,6 +29,8 @@ type Offer struct {
 	Organization    string `json:"organization"`
 	PartnerTenantID string `json:"partner_tenant_id"`
 	Conditions
+	// Listed puts the agent's name on this organisation's card.
+	Listed bool `json:"listed,omitempty"`
 	// ShareMemory and KeepGrant record what the operator has confirmed.
 	ShareMemory bool      `json:"share_memory,omitempty"`
 	KeepGrant   bool      `json:"keep_grant,omitempty"`

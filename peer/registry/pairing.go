@@ -35,6 +35,8 @@ type NewInvitation struct {
 	ExpiresAt time.Time  `json:"expires_at"`
 	By        tenancy.By `json:"by"`
 	Request   Request    `json:"asked"`
+	// Introduction binds the invitation, which may then replace an open one for the same organisation.
+	Introduction *Introduction `json:"introduction,omitempty"`
 }
 
 func invite(tx storage.Tx, n NewInvitation) (done PeeringResult, err error) {
@@ -59,7 +61,10 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	if err != nil {
 		return err
 	}
-	switch _, err := GetPeering(tx, n.PeeringID); {
+	exports := []Grant{}
+	switch former, err := GetPeering(tx, n.PeeringID); {
+	case err == nil && n.Introduction != nil && former.Awaits(n.Introduction.Organization, n.Introduction.Fingerprint):
+		exports = former.Exports
 	case err == nil:
 		return fault.New(fault.Conflict, "There is a peering %s already.", n.PeeringID)
 	case !fault.Is(err, fault.NotFound):
@@ -76,10 +81,14 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	}
 	expires := n.ExpiresAt
 	p := Peering{
-		ID: n.PeeringID, State: PeeringInvited, Fingerprints: Fingerprints{Ours: ours}, Exports: []Grant{}, Imports: []Grant{}, Addresses: []string{},
-		CreatedAt: tx.Now(), InvitationExpiresAt: &expires,
+		ID: n.PeeringID, State: PeeringInvited, Fingerprints: Fingerprints{Ours: ours}, Exports: exports, Imports: []Grant{}, Addresses: []string{},
+		CreatedAt: tx.Now(), InvitationExpiresAt: &expires, Introduction: n.Introduction,
 	}
-	return putPeering(tx, &p, n.By, "peering.invite", map[string]any{"expires_at": expires.UTC().Format(time.RFC3339)})
+	details := map[string]any{"expires_at": expires.UTC().Format(time.RFC3339)}
+	if i := n.Introduction; i != nil {
+		details["organization"], details["fingerprint"], details["via"] = i.Organization, i.Fingerprint, i.Via
+	}
+	return putPeering(tx, &p, n.By, "peering.invite", details)
 }
 
 // PeeringJoin is another cluster's request to pair, authenticated by an invitation from this cluster.
@@ -90,6 +99,8 @@ type PeeringJoin struct {
 	Nonce     string      `json:"nonce"`
 	Proof     string      `json:"proof"`
 	By        tenancy.By  `json:"by"`
+	// Signature is that of JoinStatement, which a bound invitation needs.
+	Signature *trust.Signature `json:"signature,omitempty"`
 }
 
 // joinPeering admits another cluster that proves it has an invitation. The messages of its errors are for this side's log and
@@ -128,6 +139,9 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 	terms := trust.Terms{PeeringID: j.PeeringID, InviterCA: ours, InviterCluster: c.ID, Accepter: j.Accepter, Nonce: j.Nonce}
 	if !trust.Proven(kept.Key, terms, j.Proof) {
 		return refused("the proof is wrong, so the text was altered, or the caller doesn't hold it")
+	}
+	if i := p.Introduction; i != nil && !i.admits(&j, tx.Now()) {
+		return refused("it is bound to " + i.Organization + ", and no node of that organisation has signed the request")
 	}
 	if c.TrustedCA(ours) == nil {
 		return refused("it names a CA that this organisation has replaced since")
@@ -237,6 +251,10 @@ func (a *PeeringAccept) apply(tx storage.Tx) error {
 		return err
 	}
 	p := Peering{ID: a.PeeringID, Exports: []Grant{}, Imports: a.Imports, CreatedAt: tx.Now()}
+	if former, err := GetPeering(tx, p.ID); err == nil { // our own invitation, which the other side has answered with its own
+		p.Exports, p.Introduction = former.Exports, former.Introduction
+		tx.Delete(invitationKeys + p.ID)
+	}
 	if p.Imports == nil || validGrants("imports", p.Imports) != nil { // from a newer version; the inviter has already agreed
 		p.Imports = []Grant{}
 	}
@@ -257,7 +275,7 @@ func (a *PeeringAccept) apply(tx storage.Tx) error {
 func CanAccept(r storage.Reader, peeringID string, inviter trust.Party) error {
 	p, err := GetPeering(r, peeringID)
 	switch {
-	case fault.Is(err, fault.NotFound):
+	case fault.Is(err, fault.NotFound), p.Awaits(inviter.Organization, inviter.CA):
 		_, err = canPair(r, peeringID, &inviter)
 		return err
 	case err != nil:

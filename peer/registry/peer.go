@@ -59,6 +59,8 @@ type Capabilities struct {
 	// CAs are those of the node's organisation. They are sent to peers only, and nil while not all members of the cluster could follow a
 	// peer that replaces its own.
 	CAs *PeerCAs `json:"cas,omitempty"`
+	// Cards identify the cards that the caller's organisation can fetch. They are sent to peers only.
+	Cards *CardDigests `json:"cards,omitempty"`
 	// Digest covers all other fields: equal digests mean equal capabilities.
 	Digest string `json:"digest,omitempty"`
 }
@@ -129,6 +131,8 @@ type Peer struct {
 	FreeSlots int `json:"free_slots"`
 	// Reason explains in one sentence why the peer isn't reachable or usable; "" if there is nothing to explain.
 	Reason string `json:"reason,omitempty"`
+	// Card is set for an organisation that is only introduced.
+	Card *SeenCard `json:"card,omitempty"`
 	// Namesakes are the other peers (ORG/NODE) to which the name applies by which this one was requested.
 	Namesakes []string `json:"namesakes,omitempty"`
 }

@@ -45,6 +45,10 @@ type Peering struct {
 	UpdatedAt time.Time `json:"updated_at"`
 	// InvitationExpiresAt is when the invitation expires; nil once it has been accepted or withdrawn.
 	InvitationExpiresAt *time.Time `json:"invitation_expires_at,omitempty"`
+	// Introduce is the operator's consent to introductions.
+	Introduce Consent `json:"introduce,omitzero"`
+	// Introduction is set if this side has made an invitation that is bound to one organisation.
+	Introduction *Introduction `json:"introduction,omitempty"`
 	// Budgets has the state of the exports' budgets. It is not stored: see ReadBudgets.
 	Budgets []BudgetStatus `json:"budgets,omitempty"`
 	// Bundle is their CA in PEM: the certificates of one trust domain, never merged with those of another.

@@ -34,11 +34,17 @@ type PeeringCommands struct {
 	SetImports   storage.Call[PeeringChange, Peering]
 	SetAddresses storage.Call[PeeringChange, Peering]
 	SetCA        storage.Call[PeeringCA, Peering]
+
+	// These need feature.Introductions.
+	SetConsent      storage.Call[ConsentChange, Peering]
+	PutRequest      storage.Call[StoredRequest, struct{}]
+	DeclineRequests storage.Call[RequestDecline, struct{}]
 }
 
 // DefinePeerings adds the commands to reg.
 func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 	tenancy.Platform.Declare(reg, PeeringKeys+"{peering}", invitationKeys+"{peering}")
+	tenancy.Platform.Declare(reg, requestKeys+"{peering}/{organization}")
 	declareOffers(reg)
 	return &PeeringCommands{
 		Invite:       storage.Define(reg, "peering.invite", invite),
@@ -49,6 +55,10 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 		SetImports:   storage.Define(reg, "peering.imports", setImports),
 		SetAddresses: storage.Define(reg, "peering.addresses", setAddresses),
 		SetCA:        storage.Define(reg, "peering.ca", setPeeringCA),
+
+		SetConsent:      storage.Define(reg, "peering.introduce", setConsent),
+		PutRequest:      storage.Define(reg, "peering.request", putRequest),
+		DeclineRequests: storage.Define(reg, "peering.decline", declineRequests),
 	}
 }
 
@@ -143,6 +153,9 @@ func (c *PeeringStateChange) apply(tx storage.Tx) error {
 	if c.State == PeeringRevoked {
 		tx.Delete(invitationKeys + p.ID)
 		if err := deleteOldReports(tx); err != nil {
+			return err
+		}
+		if err := deleteRequests(tx, p.ID); err != nil {
 			return err
 		}
 		if err := deleteOffers(tx, c.By, p.ID); err != nil {

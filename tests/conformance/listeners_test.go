@@ -170,6 +170,8 @@ func TestAnswers_FederationListener(t *testing.T) {
 	at.want(t, 200, "GET /v1/peer/offers", request{query: "tenant_id=tnt_demo"}, "")
 	at.want(t, 400, "GET /v1/peer/offers", request{}, "")
 	stranger.want(t, 401, "GET /v1/peer/offers", request{}, "")
+	stranger.want(t, 401, "GET /v1/peer/cards", request{}, "")
+	w.delivers(t, at, stranger, from)
 
 	const forward = "POST /v1/federation/runs:forward"
 	id := fresh("run")

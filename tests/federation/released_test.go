@@ -21,6 +21,7 @@ func TestReleased(t *testing.T) {
 				t.Parallel()
 				c := pairOf(t, today, released, 1)
 				checksReleased(t, c)
+				introducesToReleased(t, c)
 				releasedExecutor(t, c)
 				filesStayHome(t, c, commit != harness.FirstRelease)
 				if commit != harness.FirstRelease { // which takes no messages

@@ -40,6 +40,9 @@ func (q *request) showPeer() error {
 	if err != nil {
 		return err
 	}
+	if introduced(*p) { // the list has all there is to show
+		return q.redirect(joinPath("peers") + "?organization=" + url.QueryEscape(p.Organization))
+	}
 	v := peerView{peerLine: lineOf(p)}
 	if p.PeeringID != "" && p.State == "suspended" {
 		v.Advice = "agentos peering resume " + shellQuote(p.PeeringID)

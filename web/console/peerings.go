@@ -12,6 +12,7 @@ import (
 // peeringsView is the view of peerings.html.
 type peeringsView struct {
 	Peerings []client.Peering
+	Requests []client.PeeringRequest
 	Pages    paging
 }
 
@@ -20,7 +21,9 @@ func (q *request) listPeerings() error {
 	if err != nil {
 		return err
 	}
-	return q.show("peerings.html", "Peerings", peeringsView{page.Items, q.paging("peerings", page.Next)})
+	v := peeringsView{Peerings: page.Items, Pages: q.paging("peerings", page.Next)}
+	_ = page.Beside("requests", &v.Requests) // the member is optional
+	return q.show("peerings.html", "Peerings", v)
 }
 
 // peeringView is the view of peering.html.

@@ -27,6 +27,8 @@ type peersView struct {
 	Chosen string
 	Peers  []peerLine
 	Away   []client.AwayPeer
+	// Seen are the organisations that partners introduce.
+	Seen []client.KnownPeer
 	// Runs is how many runs were looked at for what flows; MoreRuns and MorePeers mean that there are others.
 	Runs                int
 	MoreRuns, MorePeers bool
@@ -56,11 +58,15 @@ type organization struct {
 
 func (q *request) listPeers() error {
 	ctx := q.r.Context()
-	known, away, more, err := q.peers(ctx)
+	known, away, more, err := q.peersAndCards(ctx)
 	if err != nil {
 		return err
 	}
 	v := peersView{Chosen: q.query("organization"), MorePeers: more}
+	v.Seen = slices.DeleteFunc(slices.Clone(known), func(p client.KnownPeer) bool {
+		return !introduced(p) || v.Chosen != "" && p.Organization != v.Chosen
+	})
+	known = slices.DeleteFunc(known, introduced)
 	for _, a := range away {
 		if v.Chosen == "" || a.Organization == v.Chosen {
 			v.Away = append(v.Away, a)
@@ -83,6 +89,14 @@ func (q *request) listPeers() error {
 
 // peers returns the nodes that this node knows, and the addresses that don't respond.
 func (q *request) peers(ctx context.Context) (known []client.KnownPeer, away []client.AwayPeer, more bool, err error) {
+	known, away, more, err = q.peersAndCards(ctx)
+	return slices.DeleteFunc(known, introduced), away, more, err
+}
+
+func introduced(p client.KnownPeer) bool { return p.Card != nil }
+
+// peersAndCards is like peers, and includes the organisations that are only introduced.
+func (q *request) peersAndCards(ctx context.Context) (known []client.KnownPeer, away []client.AwayPeer, more bool, err error) {
 	for page, err := range q.api.Peers().Pages(ctx) {
 		if err != nil {
 			return nil, nil, false, err

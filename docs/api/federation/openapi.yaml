@@ -1643,11 +1643,12 @@ paths:
           application/json:
             schema: {$ref: "#/components/schemas/SignedText"}
             examples:
-              one: {externalValue: examples/peer-introductions.request.json}
+              one: {externalValue: examples/peer-introduce.request.json}
       responses:
         "204":
           description: The recipient has taken it.
           headers:
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
