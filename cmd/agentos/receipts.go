@@ -176,7 +176,8 @@ func (a *app) verifyReceipt(name string, expect receipt.Expect) error {
 	}
 	r, err := receipt.DecodeReceipt(raw)
 	if err != nil {
-		return notVerified(name, err)
+		hint := "give a file of 'agentos receipts get --out', or the whole directory of 'agentos peering statement --export'"
+		return &codedError{code: exitFailed, err: notVerified(name, err), hint: hint}
 	}
 	authorities, err := r.Verify(expect)
 	if err != nil {

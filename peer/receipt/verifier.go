@@ -3,6 +3,7 @@ package receipt
 import (
 	"bytes"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -144,7 +145,12 @@ func decodeFile(raw []byte, v any) error {
 	unknown, err := strictjson.Inspect(textfile.Decode(raw), v, func(_, _ []byte) {})
 	switch {
 	case err != nil:
-		return fmt.Errorf("it can't be read: %s", strings.TrimSuffix(fault.Of(err).Message, "."))
+		f := fault.Of(err) // its message is about the body of a request
+		why := strings.NewReplacer("The body", "the file", "; send a JSON object", "").Replace(strings.TrimSuffix(f.Message, "."))
+		if field, _ := f.Details["field"].(string); field != "" && field != "body" {
+			why = field + ": " + why
+		}
+		return errors.New(why)
 	case len(unknown) > 0:
 		return fmt.Errorf("it has the unknown member %q", unknown[0])
 	}

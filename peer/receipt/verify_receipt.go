@@ -74,8 +74,9 @@ func (r *Receipt) Verify(expect Expect) ([]Authority, error) {
 	return v.authorities, nil
 }
 
-// differingMember returns the name of a member in which two summaries differ, or "".
+// differingMember returns the name of a member in which b differs from the signed a, or "".
 func differingMember(a, b Summary) string {
+	b.StartedAt, b.CompletedAt = b.StartedAt.UTC(), b.CompletedAt.UTC() // some JSON tools rewrite times
 	var first, second map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(encode(a)), &first)
 	_ = json.Unmarshal([]byte(encode(b)), &second)

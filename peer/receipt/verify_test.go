@@ -89,6 +89,11 @@ func TestReceipt_Verify(t *testing.T) {
 			t.Errorf("want an error with %q, got %v", want, err)
 		}
 	}
+	local := clone(good)
+	local.Summary.StartedAt = local.Summary.StartedAt.In(time.FixedZone("", 19800))
+	if _, err := local.Verify(w.expect); err != nil {
+		t.Errorf("with the same time in another zone: %v", err)
+	}
 	alone := clone(good)
 	strip(alone)
 	if by, err := alone.Verify(nil); err != nil || len(by) != 1 || by[0].Expected || by[0].Fingerprint != w.expect["globex"][0] {
