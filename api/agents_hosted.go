@@ -67,15 +67,7 @@ func (c *call) getAgent() error {
 
 // elsewhere finds an agent hosted elsewhere that runs can be routed to; it returns nil if there is none.
 func (c *call) elsewhere(agentID string) (*placement.RemoteAgent, error) {
-	hosted, err := c.s.o.Placement.RemoteAgents(c.ctx(), c.auth)
-	if err != nil {
-		return nil, err
-	}
-	i, found := slices.BinarySearchFunc(hosted, agentID, func(h placement.RemoteAgent, id string) int { return strings.Compare(h.AgentID, id) })
-	if !found {
-		return nil, nil
-	}
-	return &hosted[i], nil
+	return c.s.o.Placement.RemoteAgent(c.ctx(), c.auth, agentID)
 }
 
 // hostedBy returns err, unless the agent is hosted elsewhere and appears in the tenant's lists: then the error says who hosts it.

@@ -41,6 +41,8 @@ type Federation struct {
 	// RecordContact is called with the peering of a node that has just requested this node's info, and with the federation addresses
 	// that it has named for its own cluster; it may be nil.
 	RecordContact func(peeringID string, addresses ...string)
+	// RecordActivity is called if that node has said that the peering isn't idle there; it may be nil.
+	RecordActivity func(peeringID string)
 }
 
 // peerNode returns a route for every admitted peer.

@@ -51,6 +51,9 @@ func (c *call) peerInfo() error {
 	if c.peer != nil && c.s.o.Federation.RecordContact != nil {
 		c.s.o.Federation.RecordContact(c.peer.peering.ID, commaList(c.r.Header.Values(directory.AddressesHeader))...)
 	}
+	if c.peer != nil && c.s.o.Federation.RecordActivity != nil && c.r.Header.Get(directory.IdleHeader) == "false" {
+		c.s.o.Federation.RecordActivity(c.peer.peering.ID)
+	}
 	info := c.s.o.About.Info()
 	tag, err := digest(info)
 	if err != nil {

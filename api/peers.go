@@ -90,10 +90,19 @@ func (c *call) pingPeer() error {
 
 // shownPeer returns a peer as the caller may see it: without its grants for other tenants and the agents that only those may run,
 // and without tools and backends unless a grant of its own shows the peer's work.
-// own returns this node's capabilities, which are also those of the other members of this cluster.
-func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, error)) (_ registry.Peer, err error) {
+// own returns this node's capabilities, whose models, agents and tools are also those of the other members.
+func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, error)) (registry.Peer, error) {
 	if p.Source == registry.FromMember {
-		p.Capabilities, err = own()
+		shared, err := own()
+		if err != nil {
+			return p, err
+		}
+		caps := *shared
+		if its := p.Capabilities; its != nil {
+			caps.Supports, caps.Limits, caps.Contract = its.Supports, its.Limits, its.Contract
+		}
+		p.Capabilities, caps.Digest = &caps, ""
+		caps.Digest, err = digest(caps)
 		return p, err
 	}
 	if p.Capabilities == nil || c.auth.Has(tenancy.PlatformAdmin) {

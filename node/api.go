@@ -73,6 +73,8 @@ func (n *Node) newAPI() (*api.Server, error) {
 			Load:          n.load,
 			Connected:     n.connected,
 			RecordContact: n.federation.peers.RecordCall,
+
+			RecordActivity: n.federation.peers.RecordActivity,
 		},
 		Recover:        n.recoverAdmin,
 		AdminApart:     n.o.Mode == Prod,

@@ -35,6 +35,8 @@ type clusterParts struct {
 	caughtUp    atomic.Bool
 	changed     chan struct{}  // capacity 1: this node's entry in the member list may have to change
 	serving     sync.WaitGroup // the goroutines that answer the cluster listener's callers; they end when it closes
+
+	capabilities memberCapabilities
 }
 
 // openTransport opens the cluster listener with the node's credentials. Most callers have to wait until openCluster.
@@ -111,6 +113,7 @@ func (n *Node) timing(fast, standard time.Duration) time.Duration {
 func (n *Node) openCluster(context.Context) error {
 	c, store, log := &n.cluster, n.w.replica, n.log.Named("members")
 	c.changed = make(chan struct{}, 1)
+	c.capabilities.wake = make(chan struct{}, 1)
 	members := registry.NewMemberCache(store, log)
 	c.members.Store(members)
 	n.down.close("member list", members.Close)
@@ -129,11 +132,12 @@ func (n *Node) openCluster(context.Context) error {
 	var err error
 	c.gossip, err = gossip.Join(gossip.Options{
 		Name: n.dir.id.StackID, Label: n.dir.id.ClusterID, Keys: c.credentials.gossip, Bind: n.o.GossipListen, Advertise: unlessChosen(n.o.GossipAdvertise),
-		Meta: n.gossipMeta(), Seeds: n.gossipSeeds, Expected: n.expected, Fast: n.o.Timing == "fast", Network: n.o.Network, Logger: n.log.Named("gossip"),
+		Meta: n.gossipMeta(""), Seeds: n.gossipSeeds, Expected: n.expected, Fast: n.o.Timing == "fast", Network: n.o.Network, Logger: n.log.Named("gossip"),
 		Changed: func(m gossip.Member) {
 			if m.Name == n.dir.id.StackID {
 				c.wakeMembership() // its gossip address may be another one
 			}
+			c.capabilities.changed()
 			if wakes.Allow() {
 				reconciler.Wake()
 			}
@@ -208,5 +212,6 @@ func (n *Node) status() cluster.Status {
 		CAFingerprint: n.cluster.credentials.tls.Authority(),
 		Clock:         time.Now().UTC(),
 		Warnings:      append(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings()...),
+		Offer:         n.cluster.capabilities.own.Load(),
 	}
 }

@@ -113,10 +113,6 @@ func (n *Node) offer() negotiation.Offer {
 func (n *Node) ownNodes() []registry.Peer {
 	answers := n.heard()
 	about, offer := n.about(), n.offer()
-	agreed := negotiation.Negotiate(offer, offer, negotiation.Need{})
-	caps := registry.Capabilities{
-		Supports: offer.Supports, Limits: offer.Limits, Contract: offer.Contract, Models: registry.ModelsOffered{Tiers: about.Tiers, Backends: about.Backends},
-	}
 	free := n.freeSlots()
 	var list []registry.Peer
 	for _, m := range n.cluster.members.Load().Members() {
@@ -124,6 +120,15 @@ func (n *Node) ownNodes() []registry.Peer {
 			continue
 		}
 		self := m.StackID == n.dir.id.StackID
+		theirs := offer // a member of an earlier release doesn't say
+		if known, ok := n.cluster.capabilities.of(m.StackID); ok {
+			theirs = known.offer
+		}
+		agreed := negotiation.Negotiate(offer, theirs, negotiation.Need{})
+		caps := registry.Capabilities{
+			Supports: theirs.Supports, Limits: theirs.Limits, Contract: theirs.Contract,
+			Models: registry.ModelsOffered{Tiers: about.Tiers, Backends: about.Backends},
+		}
 		p := registry.Peer{Info: about.Info(), Source: registry.FromMember, State: registry.PeerAdmitted, Capabilities: &caps, Agreement: &agreed}
 		p.StackID, p.Region, p.Build = m.StackID, m.Region, registry.BuildInfo{Version: m.Version, GitSHA: m.GitSHA, Timestamp: m.BuiltAt}
 		p.Endpoints = registry.Endpoints{StackA: m.APIURL, StackB: m.APIURL + api.StackBPrefix, Federation: m.FederationURL}

@@ -31,13 +31,26 @@ func (n *Node) expected(stackID string) bool {
 	return ok && m.State != registry.Removed || len(members.Members()) == 0
 }
 
-// gossipMeta returns what this node publishes about itself in gossip. It proves nothing: the cluster listener does.
-func (n *Node) gossipMeta() []byte {
-	raw, err := json.Marshal(map[string]string{
-		"org": n.o.Organization, "region": n.o.Region, "cluster": n.cluster.transport.Addr(), "api": n.o.APIAdvertise, "contract": "v1", "version": n.o.Build.Version,
+// gossipMeta is what a node publishes about itself in gossip. It proves nothing: the cluster listener does.
+type gossipMeta struct {
+	Organization string `json:"org"`
+	Region       string `json:"region"`
+	Cluster      string `json:"cluster"`
+	API          string `json:"api"`
+	Contract     string `json:"contract"`
+	Version      string `json:"version"`
+	// Capabilities is their digest. It is "" while the node starts, and in earlier releases.
+	Capabilities string `json:"capabilities,omitempty"`
+}
+
+// gossipMeta returns this node's metadata, or only the digest if its names are too long.
+func (n *Node) gossipMeta(digest string) []byte {
+	raw, err := json.Marshal(gossipMeta{
+		Organization: n.o.Organization, Region: n.o.Region, Cluster: n.cluster.transport.Addr(),
+		API: n.o.APIAdvertise, Contract: "v1", Version: n.o.Build.Version, Capabilities: digest,
 	})
 	if err != nil || len(raw) > gossip.MaxMeta {
-		return nil
+		raw, _ = json.Marshal(gossipMeta{Capabilities: digest})
 	}
 	return raw
 }

@@ -53,6 +53,7 @@ func (n *Node) newPlacer() *placement.Placer {
 	return placement.New(placement.Options{
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
 		Unmet:   n.federation.peers.Unmet,
+		Confirm: n.federation.peers.Confirm,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
 		LedgerStopped: n.w.ledger.Stopped,
 	})

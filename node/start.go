@@ -329,7 +329,7 @@ func (n *Node) openAgents(context.Context) error {
 	})
 	w.forwarder = forward.New(forward.Options{
 		Runs: w.runs, Leases: w.sessions, Peers: n.federation.peers, Peerings: n.cluster.peerings, Wire: wire{n.federation.links},
-		Files: w.runs, CheckOutput: w.runs.CheckOutput,
+		Files: w.runs, CheckOutput: w.runs.CheckOutput, Confirm: n.federation.peers.Confirm,
 		ClusterID: n.dir.id.ClusterID, StackID: who.StackID, Deltas: w.hub.Delta, Now: w.running.Now, Observer: w.metrics, Logger: n.log.Named("forward"),
 	})
 	notifier := forward.NewNotifier(forward.NotifierOptions{
@@ -354,6 +354,7 @@ func (n *Node) serve(ctx context.Context) error {
 		return err
 	}
 	n.down.background("leadership", n.watchLeader)
+	n.down.background("capabilities", n.exchangeCapabilities)
 	n.down.background("audit of secrets", n.auditSecrets)
 	if err := n.serveFederation(ctx, s.FederationHandler()); err != nil {
 		return err

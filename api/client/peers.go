@@ -24,6 +24,8 @@ type KnownPeer struct {
 	Reason         string        `json:"reason"`  // why it isn't reachable or not usable
 	// Card is set for an organisation that is only introduced: its source is gossip, and its state seen.
 	Card *Card `json:"card,omitempty"`
+	// Idle says that the peering is idle: the peer was last asked up to a minute ago.
+	Idle bool `json:"idle,omitempty"`
 	// Namesakes are set by GetPeer if the name is that of a member of the cluster, and also applies to
 	// these peers (ORG/NODE).
 	Namesakes []string `json:"namesakes,omitempty"`

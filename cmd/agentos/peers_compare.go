@@ -35,6 +35,8 @@ func peerState(p *client.KnownPeer) string {
 		return "unknown"
 	case !p.Agreement.Usable:
 		return "not usable"
+	case p.Idle:
+		return "usable " + age(p)
 	}
 	return "usable"
 }

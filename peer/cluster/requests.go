@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -97,6 +98,8 @@ type Status struct {
 	CAFingerprint string `json:"ca_fingerprint,omitempty"`
 	// Clock is the member's time when it answered.
 	Clock time.Time `json:"clock,omitzero"`
+	// Offer is what the member supports; nil while it starts, and in earlier releases.
+	Offer *negotiation.Offer `json:"offer,omitempty"`
 	// Warnings concern the whole cluster, but only this member knows of them: the leader's stalled tasks.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -166,6 +166,9 @@ func (d *Directory) update() {
 			latest = reports[all[i].ID]
 		}
 		if r.peering == nil || !same(r.peering, &all[i]) || !identical(r.reports, latest) {
+			if r.peering == nil || !same(r.peering, &all[i]) {
+				r.activate()
+			}
 			peering := all[i] // a copy, so that one relation doesn't keep the whole list in memory
 			r.peering, r.reports, d.index = &peering, latest, nil
 			d.poll(r)
@@ -190,7 +193,8 @@ func (d *Directory) takeChange() []func() {
 
 // same reports whether two versions of a peering are the same as far as the directory is concerned.
 func same(a, b *registry.Peering) bool {
-	return a.State == b.State && a.Organization == b.Organization && a.TrustDomain == b.TrustDomain && a.ClusterID == b.ClusterID && slices.Equal(a.Addresses, b.Addresses)
+	return a.UpdatedAt.Equal(b.UpdatedAt) &&
+		a.State == b.State && a.Organization == b.Organization && a.TrustDomain == b.TrustDomain && a.ClusterID == b.ClusterID && slices.Equal(a.Addresses, b.Addresses)
 }
 
 // identical reports whether two lists of reports are the same one; the cache replaces the list of a peering when a report changes.

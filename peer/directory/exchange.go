@@ -63,6 +63,9 @@ func (p *poller) identify(ctx context.Context) (*answer, error) {
 		Peer registry.Info `json:"peer"`
 	}
 	head := http.Header{}
+	p.d.mu.Lock()
+	head.Set(IdleHeader, strconv.FormatBool(p.r.idleHere()))
+	p.d.mu.Unlock()
 	if ours := slices.Sorted(slices.Values(p.d.o.Addresses())); len(ours) > 0 { // every node names the same ones
 		head.Set(AddressesHeader, strings.Join(ours[:min(len(ours), maxNamed)], ", "))
 	}
@@ -160,6 +163,10 @@ func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 		}
 		return fmt.Errorf("directory: store the report of %s: %w", h.StackID, err)
 	}
+	p.awaitReport(ctx, func() bool {
+		kept, _ := p.d.report(p.r, h.StackID)
+		return kept.Same(&h)
+	})
 	return nil
 }
 

@@ -155,6 +155,7 @@ func (d *Directory) ByPeering(peeringID string) []registry.Peer {
 		return nil
 	}
 	used := d.used(r)
+	r.activate()
 	if r.usedAt = time.Now(); !used {
 		r.hurry()
 	}

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync/atomic"
@@ -26,6 +27,7 @@ const (
 	// atOnce is how many of the listeners that become known at the same time, as when the node starts, are polled at once.
 	atOnce = 10
 	// usedFor is how long a peering counts as used after somebody looked for a node to send a run to.
+	// It is also the time after which a peering is idle.
 	usedFor = 10 * time.Minute
 )
 
@@ -57,6 +59,10 @@ type result struct {
 	free                  int
 	reason                string
 	lastExchange, nextTry *time.Time
+
+	at       time.Time     // when the attempt ended
+	idle     bool          // the next attempt comes late, because the peering is idle
+	replaced chan struct{} // closed when there is a newer result, or will be none
 }
 
 // run polls the listener, for the first time after first.
@@ -72,6 +78,11 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 		}
 	}
 	defer polled()
+	defer func() {
+		if p.last != nil {
+			close(p.last.replaced)
+		}
+	}()
 	for {
 		select {
 		case <-ctx.Done():
@@ -107,10 +118,8 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 			p.failures++
 			p.infoTag, p.capsTag = "", "" // a different node may answer next time
 		}
-		wait := p.pause()
-		next = time.Now().Add(wait)
-		p.publish(a, err, next)
-		timer.Reset(wait)
+		next = p.publish(a, err)
+		timer.Reset(time.Until(next))
 	}
 }
 
@@ -121,26 +130,26 @@ func (p *poller) hurry() {
 
 // pause returns the time until the next attempt: the normal interval or, after failures, an exponentially growing time up to
 // longestWait. The listeners of peerings that nobody uses share a fixed number of polls, however many they are; only when one stops
-// answering, it is polled again soon, because most failures pass at once.
-func (p *poller) pause() time.Duration {
+// answering, it is polled again soon, because most failures pass at once. The caller must hold Directory.mu.
+func (p *poller) pause(idle bool) time.Duration {
 	wait := p.d.o.Every
+	if idle {
+		wait = idleEvery - rand.N(idleEvery/10)
+	}
 	if p.failures > 0 {
 		wait = min(wait<<min(p.failures-1, 10), longestWait)
 		wait = wait*3/4 + rand.N(wait/4+1)
 	}
-	p.d.mu.Lock()
 	used := p.d.used(p.r)
-	p.d.mu.Unlock()
 	if slow := time.Duration(p.d.polled.Load()) * share; slow > wait && !(p.answered && p.failures == 1) && !used {
-		wait = slow*3/4 + rand.N(slow/2)
+		wait = max(slow*3/4+rand.N(slow/2), wait)
 	}
 	return wait
 }
 
-// publish publishes the result of the last attempt.
-func (p *poller) publish(a *answer, err error, next time.Time) {
-	next = next.UTC()
-	l := &result{stackID: p.stackID, nextTry: &next}
+// publish publishes the result of the last attempt, and returns the time of the next one.
+func (p *poller) publish(a *answer, err error) (next time.Time) {
+	l := &result{stackID: p.stackID, at: time.Now(), replaced: make(chan struct{})}
 	if a != nil {
 		now := time.Now().UTC()
 		l.lastExchange, l.reachable = &now, true
@@ -153,18 +162,23 @@ func (p *poller) publish(a *answer, err error, next time.Time) {
 		}
 	}
 	p.d.mu.Lock()
-	if l.lastExchange == nil && p.last != nil {
-		l.lastExchange = p.last.lastExchange
+	l.idle = l.ready && l.free > 0 && p.r.idle() // old bad news would turn runs away
+	next = l.at.Add(p.pause(l.idle))
+	l.nextTry = new(next.UTC())
+	if p.last != nil {
+		l.lastExchange = cmp.Or(l.lastExchange, p.last.lastExchange)
+		close(p.last.replaced)
 	}
 	p.last = l
 	p.d.refresh(p.r)
 	missed := !l.reachable && !p.r.spare(p)
 	p.d.mu.Unlock()
 	if !missed {
-		return
+		return next
 	}
 	peeringID := p.peering.Load().ID
 	if omitted, log := p.d.warnings.Allow(peeringID + " " + p.address); log {
 		p.d.log.Warn("a peer's federation listener can't be used at the moment", zap.String("peering_id", peeringID), zap.String("address", carrier.Describe(p.address)), zap.Int("left_out", omitted), zap.String("reason", l.reason))
 	}
+	return next
 }

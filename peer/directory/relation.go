@@ -25,6 +25,9 @@ type relation struct {
 	usedAt  time.Time          // when somebody last looked for a node to send a run to
 	routed  bool               // whether the peering was used when the routes changed last
 	reached map[string]string  // the addresses at which this node reaches its nodes, by stack id
+	// activeAt is when this node last used the peering or saw it change, and wantedAt when a node of
+	// the peer last said that it isn't idle there.
+	activeAt, wantedAt time.Time
 	// peers and unreachable are published: they are replaced, but never modified.
 	peers       []registry.Peer
 	unreachable []Unreachable
@@ -127,7 +130,7 @@ func answering(nodes []registry.Peer) (count int) {
 func timeless(list []registry.Peer) []registry.Peer {
 	out := slices.Clone(list)
 	for i := range out {
-		out[i].LastExchangeAt, out[i].NextTryAt, out[i].FreeSlots = nil, nil, 0
+		out[i].LastExchangeAt, out[i].NextTryAt, out[i].FreeSlots, out[i].Idle = nil, nil, 0, false
 	}
 	return out
 }
@@ -195,7 +198,7 @@ func (r *relation) peer(stored *registry.Report) registry.Peer {
 		q.LastExchangeAt = last.lastExchange
 	}
 	if last.reachable {
-		q.Reachable, q.Ready, q.FreeSlots = true, last.ready, last.free
+		q.Reachable, q.Ready, q.FreeSlots, q.Idle = true, last.ready, last.free, last.idle
 		if r.reached == nil {
 			r.reached = make(map[string]string)
 		}
@@ -254,6 +257,7 @@ func (d *Directory) RoutesChanged() {
 	for _, r := range d.relations {
 		used := d.used(r)
 		if used && !r.routed {
+			r.activate()
 			r.hurry()
 		}
 		r.routed = used

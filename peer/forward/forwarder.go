@@ -59,6 +59,9 @@ type Options struct {
 	Runs   Runs
 	Leases Leases
 	Peers  Peers
+	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
+	// It may be nil.
+	Confirm func(ctx context.Context, peeringIDs ...string) bool
 	// Peerings may be nil; then no peering is treated as revoked.
 	Peerings Peerings
 	Wire     Wire

@@ -93,6 +93,7 @@ func (r *relay) advance() error {
 		r.outstanding = max(r.outstanding, 1) // another node may have sent it, and crashed before recording more
 	}
 	for err == nil && !r.it.Ended {
+		r.confirm()
 		switch r.it.Phase {
 		case run.Held:
 			err = r.offer()

@@ -219,6 +219,7 @@ type pair struct {
 	peers        *peers
 	there        *places // globex's
 	now          func() time.Time
+	confirm      func(context.Context, ...string) bool
 }
 
 func newPair(t *testing.T, a toGlobex) *pair {
@@ -244,7 +245,7 @@ func (p *pair) node(t *testing.T, name string) (stop func()) {
 	})
 	f := forward.New(forward.Options{
 		Runs: p.runs, Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: p.wire, ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
-		CheckOutput: p.acme.runs.CheckOutput, Files: p.files,
+		CheckOutput: p.acme.runs.CheckOutput, Files: p.files, Confirm: p.confirm,
 	})
 	p.acme.asked.at.Store(sessions)
 	sessions.Start()

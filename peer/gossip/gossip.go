@@ -227,6 +227,8 @@ func (p *Pool) SetMeta(meta []byte) error {
 	if len(meta) > MaxMeta {
 		return fault.Invalid("gossip", "A member says at most %d bytes of itself, not %d.", MaxMeta, len(meta))
 	}
+	p.addressMu.Lock() // a list that is just being opened has read the old metadata
+	defer p.addressMu.Unlock()
 	return p.publish(staying, meta, time.Second)
 }
 

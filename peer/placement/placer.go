@@ -41,7 +41,7 @@ type Agents interface {
 
 var _ Agents = (*agent.Catalog)(nil)
 
-// Options configure a Placer. All fields but Unmet and LedgerStopped are required.
+// Options configure a Placer. All fields but Unmet, LedgerStopped and Confirm are required.
 type Options struct {
 	Routes   *Routes
 	Agents   Agents
@@ -52,6 +52,8 @@ type Options struct {
 	Unmet func(organization string) (registry.Peer, bool)
 	// LedgerStopped reports, from memory, whether the ledger of the runs sent by a peering has stopped.
 	LedgerStopped func(peeringID string) bool
+	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
+	Confirm func(ctx context.Context, peeringIDs ...string) bool
 	// StackID is this node's id, Organization its organisation's name, and Supports its features.
 	StackID, Organization string
 	Supports              func() map[string]bool
@@ -153,6 +155,10 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		return nil, err
 	}
 	made := Decide(in)
+	if (a.Explain || !made.found()) && p.confirm(ctx, a, routes) {
+		in.Peers, complete = p.peers(a, routes)
+		made = Decide(in)
+	}
 	if a.Explain || !made.found() {
 		if in.Unmet = p.unmet(a, routes); !complete {
 			in.Peers = p.withOthers(in.Peers, maxCandidates) // the refusal names them too

@@ -129,6 +129,8 @@ type Peer struct {
 	Ready bool `json:"ready"`
 	// FreeSlots is how many runs the peer reported it could begin immediately.
 	FreeSlots int `json:"free_slots"`
+	// Idle says that the peer is polled only once a minute, so the fields above are that old.
+	Idle bool `json:"idle,omitempty"`
 	// Reason explains in one sentence why the peer isn't reachable or usable; "" if there is nothing to explain.
 	Reason string `json:"reason,omitempty"`
 	// Card is set for an organisation that is only introduced.

@@ -188,6 +188,9 @@ func lineOf(p *client.KnownPeer) peerLine {
 	default:
 		l.Status = "usable"
 		l.Gist = cmp.Or(l.Gist, abilities(p.Capabilities))
+		if p.Idle {
+			l.Gist = "Idle: asked once a minute. " + l.Gist
+		}
 	}
 	return l
 }

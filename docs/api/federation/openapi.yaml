@@ -52,6 +52,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - {$ref: "#/components/parameters/FederationAddresses"}
+        - {$ref: "#/components/parameters/Idle"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
@@ -2569,6 +2570,13 @@ components:
         At the federation listener: HOST:PORT of the federation listeners of the caller's own cluster, separated by commas, at most 16. The
         node then tries them, so that a cluster that has moved is found again.
       schema: {type: string}
+    Idle:
+      name: X-AgentOS-Idle
+      in: header
+      description: >-
+        At the federation listener: `true` if the peering is idle at the caller, which asks to be polled once a minute; `false` asks for
+        the normal interval. Other values are ignored.
+      schema: {type: string}
     AfterSequence:
       name: after_sequence
       in: query
@@ -2817,6 +2825,7 @@ components:
         address: {type: string, description: "HOST:PORT of its federation listener, or the URL of its ingress; `tunnel.invalid:1` if it only dials out."}
         ready: {type: boolean, description: "It takes new runs, as far as it has said so lately."}
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
+        idle: {type: boolean, description: "Present if the peering is idle: the peer is polled only once a minute."}
         reason: {type: string, description: Why it is not reachable or not usable.}
         card: {$ref: "#/components/schemas/SeenCard"}
         namesakes: {type: array, items: {type: string}, description: "The other peers, as `ORG/NODE`, to which the requested name applies."}
