@@ -9,6 +9,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // maxEmbedded limits how much of a value's text is embedded, in bytes.
@@ -23,7 +24,7 @@ func leaves(value []byte, visit func(text []byte) bool) {
 		case token.Name, token.Kind != '"' && token.Kind != '0':
 			continue
 		case bytes.IndexByte(text, '\\') >= 0:
-			text = []byte(rawjson.Unquote(text))
+			text = []byte(strictjson.Unquote(text))
 		case token.Kind == '"':
 			text = text[1 : len(text)-1]
 		}

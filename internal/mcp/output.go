@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // maxFailure limits the text of a failure that a tool reports, in bytes.
@@ -171,7 +172,7 @@ func withoutBinary(raw json.RawMessage, binary map[string]int) json.RawMessage {
 		if token.Kind != '"' {
 			continue
 		}
-		if size, ok := binary[rawjson.Unquote(raw[token.From:token.To])]; ok {
+		if size, ok := binary[strictjson.Unquote(raw[token.From:token.To])]; ok {
 			out, copied = fmt.Appendf(append(out, raw[copied:token.From]...), `"(%d bytes)"`, size), token.To
 		}
 	}

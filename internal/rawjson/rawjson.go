@@ -2,12 +2,14 @@
 // the order of an object's members, and doesn't escape HTML characters. Its tokens are for code
 // that reads or edits JSON in place.
 //
-// It imports no other package of this module.
+// It imports internal/strictjson.
 package rawjson
 
 import (
 	"bytes"
 	"encoding/json"
+
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // Marshal is json.Marshal without the escapes for HTML, which would also alter a json.RawMessage.
@@ -36,7 +38,7 @@ type Member struct {
 // Members returns the members of a JSON object in their order.
 func Members(raw []byte) (members []Member, err error) {
 	err = EachMember(raw, func(name, value []byte) error {
-		members = append(members, Member{Name: Unquote(name), Value: bytes.Clone(value)})
+		members = append(members, Member{Name: strictjson.Unquote(name), Value: bytes.Clone(value)})
 		return nil
 	})
 	if err != nil {

@@ -83,15 +83,6 @@ func Tokens(raw []byte) iter.Seq[Token] {
 	}
 }
 
-// Unquote returns the value of a valid JSON string. Invalid UTF-8 may be replaced by U+FFFD.
-func Unquote(quoted []byte) string {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return string(quoted[1 : len(quoted)-1])
-	}
-	text, _ := jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted) // half a surrogate pair is replaced
-	return string(text)
-}
-
 // Deeper reports whether the objects and arrays in raw are nested more than limit levels deep.
 func Deeper(raw []byte, limit int) bool {
 	if bytes.Count(raw, []byte("{"))+bytes.Count(raw, []byte("[")) <= limit {

@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// Unquote returns the value of a valid JSON string.
+// Unquote returns the value of a valid JSON string. Half a surrogate pair becomes U+FFFD; invalid
+// UTF-8, which only lenient readers let through, is kept.
 func Unquote(quoted []byte) string {
 	text, _ := unquote(quoted)
 	return text

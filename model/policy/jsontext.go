@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // maxDepth is the nesting depth up to which JSON is parsed; a value below it is treated as one text.
@@ -100,7 +101,7 @@ func (w *jsonWalk) token(t rawjson.Token) {
 	case t.Depth > maxDepth+1:
 		return
 	case t.Name:
-		name := rawjson.Unquote(literal)
+		name := strictjson.Unquote(literal)
 		w.check(name, t.From, t.To, w.at.up)
 		w.at.name = name
 		return
@@ -118,7 +119,7 @@ func (w *jsonWalk) token(t rawjson.Token) {
 	case closes:
 		w.at = w.at.up
 	case t.Kind == '"':
-		w.check(rawjson.Unquote(literal), t.From, t.To, w.at)
+		w.check(strictjson.Unquote(literal), t.From, t.To, w.at)
 	case t.Kind == '0':
 		w.check(string(literal), t.From, t.To, w.at)
 	}

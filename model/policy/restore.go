@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -106,7 +107,7 @@ func (r *restorer) arguments(raw, schema json.RawMessage) json.RawMessage {
 		if token.Kind != '"' {
 			continue
 		}
-		text := rawjson.Unquote(raw[token.From:token.To])
+		text := strictjson.Unquote(raw[token.From:token.To])
 		if token.Name {
 			member = text
 		}
