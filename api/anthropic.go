@@ -42,13 +42,8 @@ func (c *call) countTokens() error {
 	if err != nil {
 		return err
 	}
-	c.ignored = x.Ignored()
-	caller, err := c.caller()
+	caller, req, err := c.openExchange(x)
 	if err != nil {
-		return err
-	}
-	req := x.Request()
-	if err := c.checkFileScope(req); err != nil {
 		return err
 	}
 	if agentID, ok := c.agentNamed(caller.Tenant, req.ModelRef); ok && c.auth.Has(tenancy.RunsCreate) {

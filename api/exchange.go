@@ -68,16 +68,22 @@ func (c *call) answerInfo(prefix string) AnswerInfo {
 // saveResult stores a result before the client gets its last bytes. An error fails the response.
 type saveResult func(*model.ChatResult) error
 
-// serveExchange answers x, whole or as a stream. All chat routes in a client's wire format end
-// here. save may be nil; it is never called concurrently with a method of x.
-func (c *call) serveExchange(x Exchange, info AnswerInfo, save saveResult) (err error) {
+// openExchange returns the caller and the request of x, unless the caller may not use its files.
+func (c *call) openExchange(x Exchange) (model.Caller, *model.ChatRequest, error) {
 	c.ignored = x.Ignored()
 	caller, err := c.caller()
 	if err != nil {
-		return err
+		return caller, nil, err
 	}
 	req := x.Request()
-	if err := c.checkFileScope(req); err != nil {
+	return caller, req, c.checkFileScope(req)
+}
+
+// serveExchange answers x, whole or as a stream. All chat routes in a client's wire format end
+// here. save may be nil; it is never called concurrently with a method of x.
+func (c *call) serveExchange(x Exchange, info AnswerInfo, save saveResult) (err error) {
+	caller, req, err := c.openExchange(x)
+	if err != nil {
 		return err
 	}
 	c.billOnce(&req.RequestID)

@@ -140,9 +140,15 @@ func (t *tools) Cancel(ctx context.Context, callID string) {
 	}
 }
 
-// runArguments are the arguments of waitTool and cancelTool.
-type runArguments struct {
-	RunID string `json:"run_id"`
+// watchNamed returns a watch of the run that a call of waitTool or cancelTool names.
+func (t *tools) watchNamed(ctx context.Context, call *server.Call) (*watch, error) {
+	var args struct {
+		RunID string `json:"run_id"`
+	}
+	if err := decodeArguments(call.Arguments, &args); err != nil {
+		return nil, err
+	}
+	return t.watchOf(ctx, call, args.RunID)
 }
 
 // watchOf returns a watch of the tenant's run with this id.
@@ -164,11 +170,7 @@ func (t *tools) watchOf(ctx context.Context, call *server.Call, runID string) (*
 }
 
 func (t *tools) waitForRun(ctx context.Context, call *server.Call) (*server.Result, error) {
-	var args runArguments
-	if err := decodeArguments(call.Arguments, &args); err != nil {
-		return nil, err
-	}
-	w, err := t.watchOf(ctx, call, args.RunID)
+	w, err := t.watchNamed(ctx, call)
 	if err != nil {
 		return nil, err
 	}
@@ -176,11 +178,7 @@ func (t *tools) waitForRun(ctx context.Context, call *server.Call) (*server.Resu
 }
 
 func (t *tools) cancelRun(ctx context.Context, call *server.Call) (*server.Result, error) {
-	var args runArguments
-	if err := decodeArguments(call.Arguments, &args); err != nil {
-		return nil, err
-	}
-	w, err := t.watchOf(ctx, call, args.RunID)
+	w, err := t.watchNamed(ctx, call)
 	if err != nil {
 		return nil, err
 	}
