@@ -12,6 +12,7 @@ import (
 )
 
 // more are the variables that the environment file may contain in addition to the settings of nodes.
+// The last two have no effect; files of earlier releases may set them.
 var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", "AGENTOS_CA_FILE", "AGENTOS_SMTP_ADDRESS", "AGENTOS_ALERT_RECEIVER"}
 
 // readEnvFile reads the environment file, if there is one. It rejects unknown variables that begin with AGENTOS_, because they
@@ -62,11 +63,6 @@ func writeEnvFile(name string) error {
 		}
 		fmt.Fprintf(&b, "# %s=%s\n", node.EnvName(s.Name), fleet.Default(s))
 	}
-	b.WriteString(`
-# Mail for alerts and the receiver of test alerts; read by alerting, which comes later.
-# AGENTOS_SMTP_ADDRESS=
-# AGENTOS_ALERT_RECEIVER=
-`)
 	_, err = f.WriteString(b.String())
 	return errors.Join(err, f.Close())
 }
