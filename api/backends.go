@@ -169,7 +169,8 @@ func (c *call) putTier() error {
 	}
 	var body struct {
 		Tier *struct {
-			Models []string `json:"models"`
+			Models []string      `json:"models"`
+			Canary *model.Canary `json:"canary"`
 		} `json:"tier"`
 	}
 	if err := c.body(&body); err != nil {
@@ -178,14 +179,14 @@ func (c *call) putTier() error {
 	if body.Tier == nil || body.Tier.Models == nil {
 		return fault.Invalid("tier.models", "The body is {\"tier\": {\"models\": […]}}.")
 	}
-	if c.index, err = c.s.o.Backends.SetTier(c.ctx(), c.actor(), name, body.Tier.Models); err != nil {
+	if c.index, err = c.s.o.Backends.SetTier(c.ctx(), c.actor(), name, body.Tier.Models, body.Tier.Canary); err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, member{"tier", backend.Tier{Tier: name, Set: true, Models: body.Tier.Models}})
+	return c.reply(http.StatusOK, member{"tier", backend.Tier{Tier: name, Set: true, Models: body.Tier.Models, Canary: body.Tier.Canary}})
 }
 
 func (c *call) deleteTier() error {
 	return c.deleteOne("tier", func(ctx context.Context, by tenancy.Actor, tier string) (uint64, error) {
-		return c.s.o.Backends.SetTier(ctx, by, tier, nil)
+		return c.s.o.Backends.SetTier(ctx, by, tier, nil, nil)
 	})
 }

@@ -51,6 +51,7 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 			break
 		}
 	}
+	c.g.passed(c.caller, result.PolicyOutcome)
 	result.LatencyMS = c.g.now().Sub(began).Milliseconds()
 	return result, explainEnd(ctx, callCtx, err)
 }

@@ -7,6 +7,8 @@ type Connected struct {
 	// Tiers lists the models that serve a tier ("backend/model"), in the order in which they are tried, as far as the operator has
 	// decided it.
 	Tiers map[string][]string
+	// Canaries are those of the tiers that have one.
+	Canaries map[string]*Canary
 }
 
 // ConnectedBackend is a connected backend.

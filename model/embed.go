@@ -33,6 +33,7 @@ func (g *Gateway) Embed(ctx context.Context, caller Caller, asked *EmbedRequest)
 	}
 	result, err := g.embed(ctx, caller, &c.req, c.decision.Candidates, c.reserve.ID)
 	result.PolicyOutcome = c.outcome
+	g.passed(caller, c.outcome)
 	if !free {
 		g.settle(ctx, caller, billedOnce(billing, err), c.reserve, result.Settlement)
 	}

@@ -107,6 +107,9 @@ type Options struct {
 	Timeout time.Duration
 	// CatalogTTL is how long a backend's list of models is cached; 0 means one minute.
 	CatalogTTL time.Duration
+	// Passed is called once for each call that policy has not blocked, with the outcome for its input
+	// and answer. It must return quickly, and may be nil.
+	Passed func(caller Caller, policyID string, outcome PolicyOutcome)
 	// Observer collects metrics. It may be nil.
 	Observer Observer
 	Logger   *zap.Logger
@@ -182,6 +185,13 @@ func (g *Gateway) Chat(ctx context.Context, caller Caller, req *ChatRequest, sin
 		g.settle(ctx, caller, billedOnce(billing, err), c.reservation, result.Settlement)
 	}
 	return result, err
+}
+
+// passed reports the outcome of policy for a call that has ended.
+func (g *Gateway) passed(caller Caller, outcome PolicyOutcome) {
+	if g.o.Passed != nil && outcome.Decision != Blocked {
+		g.o.Passed(caller, caller.policyID(), outcome)
+	}
 }
 
 // reserveDirect makes the reservation for a direct call. If the caller leaves before the response, whatever may have been

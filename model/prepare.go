@@ -77,7 +77,11 @@ func (c *chatCall) route(explain bool) (err error) {
 
 func (g *Gateway) query(caller Caller, op, ref string) RouteQuery {
 	l := g.catalog.listFor(ref)
-	return RouteQuery{ModelRef: ref, Operation: op, Tenant: caller.Tenant, Backends: l.backends, Tiers: l.tiers}
+	q := RouteQuery{ModelRef: ref, Operation: op, Tenant: caller.Tenant, Backends: l.backends, Tiers: l.tiers}
+	if canary := l.canary(ref); canary != nil && op == OpChat {
+		q.Canary, q.CanaryBucket = canary, canary.bucket(caller)
+	}
+	return q
 }
 
 func (g *Gateway) decide(q RouteQuery, bound func(Info) (Usage, error)) (Decision, error) {

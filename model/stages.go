@@ -81,6 +81,10 @@ type RouteQuery struct {
 	Backends []Backend
 	// Tiers lists the models of the tiers for which an operator has decided, in order. Any other is served by the models that declare it.
 	Tiers map[string][]string
+	// Canary is that of the tier, or nil. The call is in its share if CanaryBucket, 1 to 100, is at
+	// most its Percent.
+	Canary       *Canary
+	CanaryBucket int
 	// Explain also requests the reasons for checks that passed, not only for those that failed.
 	Explain bool
 	// Cost returns the maximum cost of the call at a model, in nano-dollars. It may be nil.

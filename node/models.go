@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
@@ -16,7 +18,9 @@ import (
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/audit"
 )
 
 // gate returns a function that fails while this node's copy of the store lacks the feature.
@@ -72,6 +76,7 @@ func (n *Node) openModels(context.Context) error {
 		Routes:    w.router,
 		Meter:     tariff,
 		Observer:  w.metrics,
+		Passed:    n.auditPasses(),
 		Budget:    model.NewLedger(w.store, w.commands.model),
 		Files:     w.files,
 		NodeID:    n.dir.id.StackID,
@@ -82,6 +87,25 @@ func (n *Node) openModels(context.Context) error {
 	}
 	n.down.close("models", w.gateway.Close)
 	return nil
+}
+
+// auditPasses returns the function that records the policy decisions that let a call pass.
+func (n *Node) auditPasses() func(model.Caller, string, model.PolicyOutcome) {
+	passes := audit.NewPasses(audit.Options{Store: n.w.store, Commands: n.w.commands.audit, Logger: n.log.Named("audit")})
+	n.down.close("policy decisions", passes.Close)
+	return func(c model.Caller, policyID string, o model.PolicyOutcome) {
+		passes.Count(audit.Pass{
+			TenantID: c.Tenant.ID, PrincipalID: c.Auth.Principal.ID, AgentID: c.AgentID,
+			PolicyID: cmp.Or(policyID, policy.DefaultID), Decision: o.Decision, Reasons: strings.Join(o.Reasons, ","),
+		})
+	}
+}
+
+// auditKeyRead records that this node has read a new key from a backend's key file.
+func (n *Node) auditKeyRead(name, path string) {
+	n.secrets.add(registry.AuditedAction{
+		Action: "secret.read", Resource: "backend/" + name, Details: map[string]any{"source": path},
+	})
 }
 
 func (n *Node) hasBuiltin() bool {
@@ -107,7 +131,7 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		return nil, err
 	}
 	o := backend.Options{
-		KeyCommands: commands, RootCAs: n.w.outbound.RootCAs,
+		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
 		Wrap: n.w.metrics.count, Known: known.Info, Logger: n.log.Named("model"),
 	}

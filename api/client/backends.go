@@ -72,6 +72,14 @@ type Tier struct {
 	Tier   string   `json:"tier"`
 	Set    bool     `json:"set"`
 	Models []string `json:"models"`
+	Canary *Canary  `json:"canary,omitempty"`
+}
+
+// Canary is a model that is tried first for a share of a tier's chat calls.
+type Canary struct {
+	Model   string `json:"model"`
+	Percent int    `json:"percent"`
+	By      string `json:"by,omitempty"` // tenant (the default) or agent
 }
 
 const (
@@ -114,12 +122,19 @@ func (c *Client) Tiers() *List[Tier] {
 	return &List[Tier]{c: c, path: "/v1/admin/tiers", plural: "tiers"}
 }
 
-// PutTier decides which models serve a tier, in the order in which they are tried.
+// PutTier decides which models serve a tier, in the order in which they are tried. It removes a canary.
 func (c *Client) PutTier(ctx context.Context, tier string, models []string) (*Tier, error) {
-	if models == nil {
-		models = []string{}
+	return c.PutTierWithCanary(ctx, tier, models, nil)
+}
+
+// PutTierWithCanary is like PutTier, with a canary unless that is nil.
+func (c *Client) PutTierWithCanary(ctx context.Context, tier string, models []string, canary *Canary) (*Tier, error) {
+	type put struct {
+		Models []string `json:"models"`
+		Canary *Canary  `json:"canary,omitempty"`
 	}
-	return change[Tier](ctx, c, http.MethodPut, "tier", tierPath, map[string]any{"tier": map[string]any{"models": models}}, tier)
+	body := map[string]put{"tier": {append([]string{}, models...), canary}}
+	return change[Tier](ctx, c, http.MethodPut, "tier", tierPath, body, tier)
 }
 
 // DeleteTier leaves the choice of a tier's models to the node again.

@@ -1,6 +1,10 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,17 +14,25 @@ import (
 
 func (a *app) modelsTierCommand() *cobra.Command {
 	var automatic bool
+	var canary client.Canary
 	cmd := &cobra.Command{
 		Use:   "tier [TIER [MODEL,...]]",
 		Short: "Show or set which models serve the tiers",
 		Long: `Show or set which models serve the tiers. The models are tried in the given order: the next one answers when one
-fails. Until they are set, each connected backend serves every tier with one model.`,
+fails. Until they are set, each connected backend serves every tier with one model.
+
+A canary is tried first for the chat calls of a percentage of the tenants or agents. Setting the
+tier without it removes it.`,
 		Example: `  agentos models tier
   agentos models tier fast local/qwen3,openai/gpt-4o-mini
+  agentos models tier fast local/qwen3 --canary openai/gpt-4o-mini --percent 10
   agentos models tier fast --automatic`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 2 || len(args) == 0 && automatic || len(args) == 2 && automatic {
 				return usage("%s takes a tier, and its models with commas between them or --automatic", cmd.CommandPath())
+			}
+			if canary != (client.Canary{}) && (len(args) != 2 || canary.Model == "" || !cmd.Flags().Changed("percent")) {
+				return usage("a canary needs a tier, its models, --canary and --percent")
 			}
 			return nil
 		},
@@ -32,12 +44,7 @@ fails. Until they are set, each connected backend serves every tier with one mod
 				}
 				return a.done("automatic", args[0])
 			case len(args) == 2:
-				t, err := c.PutTier(cmd.Context(), args[0], strings.Split(strings.ReplaceAll(args[1], " ", ""), ","))
-				if err != nil {
-					return err
-				}
-				a.warnOfTier(cmd.Context(), c, t)
-				return a.print(c, func(table *table) { table.row(t.Tier, t.Models) })
+				return a.setTier(cmd.Context(), c, args[0], args[1], canary)
 			}
 			all, err := c.Tiers().Page(cmd.Context(), "", 0)
 			if err != nil {
@@ -47,7 +54,7 @@ fails. Until they are set, each connected backend serves every tier with one mod
 				table.narrow = narrow{leave: []string{"chosen by"}, below: []string{"models"}}
 				for _, t := range all.Items {
 					if len(args) == 0 || args[0] == t.Tier {
-						models := strings.Join(t.Models, ", ")
+						models := strings.Join(t.Models, ", ") + describeCanary(t.Canary)
 						if models == "" && table.screen > 0 { // an empty column would be left out
 							models = "none is connected"
 						}
@@ -58,7 +65,36 @@ fails. Until they are set, each connected backend serves every tier with one mod
 		}),
 	}
 	cmd.Flags().BoolVar(&automatic, "automatic", false, "let the node choose again")
+	cmd.Flags().StringVar(&canary.Model, "canary", "", "model to try first for a share of the chat calls")
+	cmd.Flags().IntVar(&canary.Percent, "percent", 0, "the canary's share, 1 to 100")
+	cmd.Flags().StringVar(&canary.By, "by", "", "what the share is of: tenant (the default) or agent")
 	return cmd
+}
+
+func (a *app) setTier(ctx context.Context, c *conn, tier, models string, canary client.Canary) error {
+	var with *client.Canary
+	if canary.Model != "" {
+		with = &canary
+	}
+	t, err := c.PutTierWithCanary(ctx, tier, strings.Split(strings.ReplaceAll(models, " ", ""), ","), with)
+	if err != nil {
+		return err
+	}
+	all := client.Tier{Models: t.Models}
+	if t.Canary != nil {
+		all.Models = append(slices.Clip(t.Models), t.Canary.Model)
+	} else if with != nil {
+		return errors.New("the tier was set without its canary: the node is of a release that has none")
+	}
+	a.warnOfTier(ctx, c, &all)
+	return a.print(c, func(table *table) { table.row(t.Tier, strings.Join(t.Models, ",")+describeCanary(t.Canary)) })
+}
+
+func describeCanary(c *client.Canary) string {
+	if c == nil {
+		return ""
+	}
+	return fmt.Sprintf("; canary %s for %d%% by %s", c.Model, c.Percent, c.By)
 }
 
 func chooser(t client.Tier) string {

@@ -256,7 +256,7 @@ func TestConnect_Unusable(t *testing.T) {
 	if _, err := n.connect("local", backend.Request{URL: server.URL}); !fault.Is(err, fault.UnsupportedCapability) || len(server.Calls()) > 0 {
 		t.Errorf("%v after %d calls", err, len(server.Calls()))
 	}
-	if _, err := n.SetTier(t.Context(), n.by, "fast", []string{"builtin/echo-1"}); !fault.Is(err, fault.UnsupportedCapability) {
+	if _, err := n.SetTier(t.Context(), n.by, "fast", []string{"builtin/echo-1"}, nil); !fault.Is(err, fault.UnsupportedCapability) {
 		t.Error(err)
 	}
 }
@@ -335,17 +335,17 @@ func TestSetTier(t *testing.T) {
 	_, err := n.connect("local", backend.Request{URL: server.URL})
 	n.must(err)
 	models := []string{"local/" + server.Model, "builtin/echo-1"}
-	_, err = n.SetTier(t.Context(), n.by, "fast", models)
+	_, err = n.SetTier(t.Context(), n.by, "fast", models, nil)
 	n.must(err)
 	if got := n.Connected().Tiers; !slices.Equal(got["fast"], models) || len(got) != 1 {
 		t.Errorf("%v", got)
 	}
-	_, err = n.SetTier(t.Context(), n.by, "premium", models[:1])
+	_, err = n.SetTier(t.Context(), n.by, "premium", models[:1], nil)
 	n.must(err)
 	if _, err := n.Disconnect(t.Context(), n.by, "local"); !fault.Is(err, fault.Conflict) || fault.Of(err).Details["tier"] != "premium" {
 		t.Errorf("a tier was left without a model: %v", err)
 	}
-	_, err = n.SetTier(t.Context(), n.by, "premium", nil)
+	_, err = n.SetTier(t.Context(), n.by, "premium", nil, nil)
 	n.must(err)
 	all, _, err := n.Tiers(t.Context(), storage.Read{})
 	if err != nil || len(all) != 3 || !all[0].Set || all[1].Set {
@@ -358,11 +358,11 @@ func TestSetTier(t *testing.T) {
 		"an unknown tier": {"huge", models}, "a model without its backend": {"fast", []string{"echo-1"}}, "a model twice": {"fast", []string{"local/a", "local/a"}},
 		"a backend that isn't there": {"fast", []string{"far/a"}},
 	} {
-		if _, err := n.SetTier(t.Context(), n.by, c.tier, c.models); !fault.Is(err, fault.InvalidRequest) {
+		if _, err := n.SetTier(t.Context(), n.by, c.tier, c.models, nil); !fault.Is(err, fault.InvalidRequest) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	_, err = n.SetTier(t.Context(), n.by, "fast", nil)
+	_, err = n.SetTier(t.Context(), n.by, "fast", nil, nil)
 	n.must(err)
 	if got := n.Connected().Tiers; len(got) != 0 {
 		t.Errorf("%v", got)

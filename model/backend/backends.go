@@ -39,6 +39,9 @@ type Options struct {
 	Keys map[string]transport.Key
 	// KeyCommands are the commands that backends may name as the source of their key.
 	KeyCommands map[string]KeyCommand
+	// KeyRead is called when a backend's key file is first read, and whenever it has another key. It
+	// must return quickly, and may be nil.
+	KeyRead func(backend, path string)
 	// RootCAs are the authorities that are trusted for all backends; nil means those of the system.
 	RootCAs *x509.CertPool
 	// Own are the backends from this node's settings. They win over connected ones of the same name.
@@ -140,13 +143,15 @@ func (b *Backends) use(stored cache.Records) {
 			delete(b.open, name)
 		}
 	}
-	next := &model.Connected{Tiers: make(map[string][]string)}
+	next := &model.Connected{Tiers: make(map[string][]string), Canaries: make(map[string]*model.Canary)}
 	for key, raw := range stored {
 		if tier, ok := strings.CutPrefix(key, tierKeys); ok {
 			models := []string{}
 			if json.Unmarshal(raw, &models) == nil {
 				next.Tiers[tier] = models
 			}
+		} else if tier, ok := strings.CutPrefix(key, canaryKeys); ok {
+			next.Canaries[tier] = decodeCanary(raw)
 		} else if name, ok := strings.CutPrefix(key, backendKeys); ok && b.open[name] == nil {
 			b.openStored(name, raw)
 		}

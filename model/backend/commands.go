@@ -21,6 +21,7 @@ const (
 	keys        = "model/connected/"
 	backendKeys = keys + "backends/"
 	tierKeys    = keys + "tiers/"
+	canaryKeys  = keys + "canaries/"
 )
 
 // maxBackends limits the number of connected backends, and maxTier that of models in a tier.
@@ -47,7 +48,7 @@ func Define(reg *storage.Registry) *Commands {
 	c.put = storage.Define(reg, "backend.put", c.evalPut)
 	c.remove = storage.Define(reg, "backend.remove", c.evalRemove)
 	c.setTier = storage.Define(reg, "backend.tier", func(tx storage.Tx, a tierArgs) (struct{}, error) { return struct{}{}, a.run(tx) })
-	tenancy.Platform.Declare(reg, backendKeys+"{name}", tierKeys+"{tier}")
+	tenancy.Platform.Declare(reg, backendKeys+"{name}", tierKeys+"{tier}", canaryKeys+"{tier}")
 	return c
 }
 
@@ -132,9 +133,10 @@ func notConnected(name string) error {
 
 // tierArgs sets the models of a tier; a nil list leaves it to the node again.
 type tierArgs struct {
-	By     tenancy.By `json:"by"`
-	Tier   string     `json:"tier"`
-	Models []string   `json:"models"`
+	By     tenancy.By    `json:"by"`
+	Tier   string        `json:"tier"`
+	Models []string      `json:"models"`
+	Canary *model.Canary `json:"canary,omitempty"`
 }
 
 func (a tierArgs) run(tx storage.Tx) error {
@@ -146,7 +148,19 @@ func (a tierArgs) run(tx storage.Tx) error {
 	} else if err := jsonkv.Set(tx, tierKeys+a.Tier, a.Models); err != nil {
 		return err
 	}
-	return a.By.Audit(tx, "tier.put", "tier/"+a.Tier, map[string]any{"models": a.Models})
+	details := map[string]any{"models": a.Models}
+	if c := a.Canary; c == nil {
+		tx.Delete(canaryKeys + a.Tier)
+	} else {
+		if err := feature.ModelCanaries.Require(tx); err != nil {
+			return err
+		}
+		if err := jsonkv.Set(tx, canaryKeys+a.Tier, c); err != nil {
+			return err
+		}
+		details["canary"], details["canary_percent"], details["canary_by"] = c.Model, c.Percent, c.By
+	}
+	return a.By.Audit(tx, "tier.put", "tier/"+a.Tier, details)
 }
 
 // ValidTier checks a tier and the models that are to serve it.

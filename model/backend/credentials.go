@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -41,10 +42,32 @@ func (b *Backends) key(r *Record) (transport.Key, error) {
 	case r.KeyCommand != "":
 		return b.commandKey(r)
 	case r.Key == nil:
-		return transport.KeyFile(r.KeyFile), nil
+		return b.fileKey(r), nil
 	}
 	plain, err := b.unseal(sealed(r.Name), r.Key)
 	return transport.FixedKey(string(plain)), err
+}
+
+// fileKey returns the key in a backend's key file, and reports each new one to Options.KeyRead. A
+// server that refuses the key makes the node read the same one for every call, which isn't reported.
+func (b *Backends) fileKey(r *Record) transport.Key {
+	read := transport.KeyFile(r.KeyFile)
+	if r.KeyFile == "" || b.o.KeyRead == nil {
+		return read
+	}
+	name, path := r.Name, r.KeyFile
+	var mu sync.Mutex
+	var last string
+	return func(ctx context.Context, refused *transport.RefusedKey) (string, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		key, err := read(ctx, refused)
+		if err == nil && key != last {
+			last = key
+			b.o.KeyRead(name, path)
+		}
+		return key, err
+	}
 }
 
 func (r *Record) hasKey() bool { return r.Key != nil || r.KeyFile != "" || r.KeyCommand != "" }

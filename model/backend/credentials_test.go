@@ -213,7 +213,7 @@ func TestConnect_KeyCommand(t *testing.T) {
 	second := newNode(t, func(o *backend.Options) {
 		o.Store, o.KeyCommands = n.store, map[string]backend.KeyCommand{"token": {Command: "echo k", URLs: []string{other.url}}}
 	})
-	_, err = second.SetTier(t.Context(), n.by, "fast", nil) // waits for its copy
+	_, err = second.SetTier(t.Context(), n.by, "fast", nil, nil) // waits for its copy
 	n.must(err)
 	before = f.requests.Load()
 	if err := second.asks("b", f.Model); fault.Of(err).Details["reason"] != "key" || f.requests.Load() != before {

@@ -111,8 +111,9 @@ func (b *Backends) Disconnect(ctx context.Context, actor tenancy.Actor, name str
 type Tier struct {
 	Tier string `json:"tier"`
 	// Set means that an operator has decided on the models. Otherwise each connected backend serves the tier by its first model.
-	Set    bool     `json:"set"`
-	Models []string `json:"models"`
+	Set    bool          `json:"set"`
+	Models []string      `json:"models"`
+	Canary *model.Canary `json:"canary,omitempty"`
 }
 
 // Tiers returns all tiers. Models is nil where nothing is set.
@@ -121,8 +122,12 @@ func (b *Backends) Tiers(ctx context.Context, read storage.Read) (all []Tier, in
 		index = s.Index()
 		set, err := tiers(s)
 		for _, name := range model.Tiers() {
+			canary, err := s.Get(canaryKeys + name)
+			if err != nil {
+				return err
+			}
 			models, ok := set[name]
-			all = append(all, Tier{Tier: name, Set: ok, Models: models})
+			all = append(all, Tier{Tier: name, Set: ok, Models: models, Canary: decodeCanary(canary)})
 		}
 		return err
 	})
@@ -130,7 +135,8 @@ func (b *Backends) Tiers(ctx context.Context, read storage.Read) (all []Tier, in
 }
 
 // SetTier decides which models serve a tier, in the order in which they are tried. Nil models leave that to the node.
-func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string, models []string) (uint64, error) {
+// canary may be nil; its default is filled in.
+func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string, models []string, canary *model.Canary) (uint64, error) {
 	if err := ValidTier(tier, models); err != nil {
 		return 0, err
 	}
@@ -139,11 +145,18 @@ func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string
 			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "The backend of %.128q isn't connected.", m)
 		}
 	}
-	err := feature.ConnectedBackends.Check(ctx, b.o.Store, storage.Read{})
-	if err != nil {
+	needs := feature.ConnectedBackends
+	if canary != nil {
+		if err := b.checkCanary(canary, models); err != nil {
+			return 0, err
+		}
+		needs = feature.ModelCanaries
+	}
+	if err := needs.Check(ctx, b.o.Store, storage.Read{}); err != nil {
 		return 0, err
 	}
-	_, index, err := b.o.Commands.setTier.Do(ctx, b.o.Store, id.New(id.Command), tierArgs{By: actor.ForTenant(), Tier: tier, Models: slices.Clone(models)})
+	args := tierArgs{By: actor.ForTenant(), Tier: tier, Models: slices.Clone(models), Canary: canary}
+	_, index, err := b.o.Commands.setTier.Do(ctx, b.o.Store, id.New(id.Command), args)
 	if err == nil {
 		b.reach(ctx, index)
 	}

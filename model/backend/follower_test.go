@@ -55,12 +55,12 @@ func TestConnect_AtFollower(t *testing.T) {
 	_, err := n.connect("local", backend.Request{URL: server.URL})
 	n.must(err)
 	n.must(n.asks("local", server.Model))
-	_, err = n.SetTier(t.Context(), n.by, "fast", []string{"local/" + server.Model})
+	_, err = n.SetTier(t.Context(), n.by, "fast", []string{"local/" + server.Model}, nil)
 	n.must(err)
 	if got := n.Connected().Tiers["fast"]; len(got) != 1 {
 		t.Errorf("the tier has %v", got)
 	}
-	_, err = n.SetTier(t.Context(), n.by, "fast", nil)
+	_, err = n.SetTier(t.Context(), n.by, "fast", nil, nil)
 	n.must(err)
 	_, err = n.Disconnect(t.Context(), n.by, "local")
 	n.must(err)

@@ -55,7 +55,7 @@ const TierPrefix = "tier:"
 // Decide implements model.Router.
 func (r *Router) Decide(q model.RouteQuery) (model.Decision, error) {
 	d := model.Decision{ModelRef: q.ModelRef, Considered: []model.Considered{}}
-	named := r.named(q)
+	named, canaryID := r.withCanary(q, r.named(q))
 	if len(named) == 0 {
 		return d, notFound(q.ModelRef)
 	}
@@ -67,6 +67,7 @@ func (r *Router) Decide(q model.RouteQuery) (model.Decision, error) {
 		case !check(&c, r.entitlement(q, m)):
 			// Models that a tenant may not use don't exist for it, not even in an explanation.
 			continue
+		case m.ID == canaryID && !check(&c, canaryReason(q)):
 		case !check(&c, capability(q.Operation, m)):
 			unfit = append(unfit, q.Operation)
 		case !check(&c, r.requirements(q, m)...):
@@ -209,15 +210,7 @@ func (r *Router) ofTier(tier string, q model.RouteQuery) []model.Info {
 		configured, ok = q.Tiers[tier]
 	}
 	if ok {
-		for _, id := range configured {
-			backend, name, _ := strings.Cut(id, "/")
-			for _, b := range q.Backends {
-				if b.Name == backend {
-					list = append(list, r.at(b, name)...)
-				}
-			}
-		}
-		return list
+		return r.ofIDs(configured, q)
 	}
 	for _, b := range q.Backends {
 		for _, m := range b.Models {
@@ -228,6 +221,19 @@ func (r *Router) ofTier(tier string, q model.RouteQuery) []model.Info {
 		}
 	}
 	return r.withoutPlaceholders(q, list)
+}
+
+// ofIDs returns those of the models ("backend/model") that exist.
+func (r *Router) ofIDs(ids []string, q model.RouteQuery) (list []model.Info) {
+	for _, id := range ids {
+		backend, name, _ := strings.Cut(id, "/")
+		for _, b := range q.Backends {
+			if b.Name == backend {
+				list = append(list, r.at(b, name)...)
+			}
+		}
+	}
+	return list
 }
 
 // withoutPlaceholders returns the real models of list, unless the tenant can use none of them for the operation. A placeholder would

@@ -1,8 +1,8 @@
 // Package audit records who did what, in append-only, hash-chained lists: one per tenant, and one for the platform.
 //
 // A command that changes something appends its record in its own transaction, so the chain is complete. Refusals change
-// nothing, and are written in groups through Denials. List and Verify read the chain. Verify needs no store and also
-// works on a file.
+// nothing, and are written in groups through Denials, and policy decisions through Passes. List and Verify read the
+// chain. Verify needs no store and also works on a file.
 //
 // It imports tenancy, storage and internal/….
 package audit

@@ -88,7 +88,7 @@ func with(m map[string]any, key string, value any) map[string]any {
 	return m
 }
 
-// Options configures Denials. Store and Commands are required.
+// Options configures Denials and Passes. Store and Commands are required.
 type Options struct {
 	Store    storage.Store
 	Commands *Commands
@@ -100,17 +100,14 @@ type Options struct {
 // record with a count, so that a flood of requests can flood neither the audit log nor this node's memory. Denials is safe for
 // concurrent use.
 type Denials struct {
-	store storage.Store
-	cmds  *Commands
-	log   *zap.Logger
+	writer
+	log *zap.Logger
 
 	mu     sync.Mutex
 	kinds  map[kind]*pending
 	order  []kind        // keys of kinds, in order of arrival
 	first  chan struct{} // capacity 1: signals that refusals are pending
 	closed bool
-
-	groups []group // not yet confirmed by the store; used by flush only
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -125,6 +122,20 @@ type pending struct {
 	records []Record // the first ones
 	more    Record   // represents all that came after them
 	count   int      // how many more represents
+}
+
+// writer appends records in batches. It must be used by one goroutine at a time.
+type writer struct {
+	store  storage.Store
+	cmds   *Commands
+	groups []group // not yet confirmed by the store
+}
+
+// add queues records for send.
+func (w *writer) add(records []Record) {
+	for part := range slices.Chunk(records, maxGroup) {
+		w.groups = append(w.groups, newGroup(part))
+	}
 }
 
 // group is the batch of one command. It keeps its id, so that a retry doesn't write it twice.
@@ -142,7 +153,7 @@ func New(o Options) *Denials {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Denials{
-		store: o.Store, cmds: o.Commands, log: o.Logger, kinds: make(map[kind]*pending),
+		writer: writer{store: o.Store, cmds: o.Commands}, log: o.Logger, kinds: make(map[kind]*pending),
 		first: make(chan struct{}, 1), ctx: ctx, cancel: cancel, done: make(chan struct{}),
 	}
 	go d.run()
@@ -262,18 +273,18 @@ func (d *Denials) flush(ctx context.Context) error {
 	return d.send(ctx)
 }
 
-func (d *Denials) send(ctx context.Context) error {
-	for len(d.groups) > 0 {
-		g := d.groups[0]
-		_, _, err := d.cmds.refused.Do(ctx, d.store, g.id, refusals{Records: g.records})
+func (w *writer) send(ctx context.Context) error {
+	for len(w.groups) > 0 {
+		g := w.groups[0]
+		_, _, err := w.cmds.refused.Do(ctx, w.store, g.id, refusals{Records: g.records})
 		if half := len(g.records) / 2; half > 0 && fault.Is(err, fault.PayloadTooLarge) {
-			d.groups = slices.Replace(d.groups, 0, 1, newGroup(g.records[:half]), newGroup(g.records[half:]))
+			w.groups = slices.Replace(w.groups, 0, 1, newGroup(g.records[:half]), newGroup(g.records[half:]))
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		d.groups = d.groups[1:]
+		w.groups = w.groups[1:]
 	}
 	return nil
 }
@@ -293,9 +304,7 @@ func (d *Denials) cut() {
 			all = append(all, p.more)
 		}
 	}
-	for part := range slices.Chunk(all, maxGroup) {
-		d.groups = append(d.groups, newGroup(part))
-	}
+	d.add(all)
 }
 
 // Close accepts no more refusals and writes the pending ones, which takes a few seconds at most.

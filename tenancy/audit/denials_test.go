@@ -22,6 +22,7 @@ import (
 // world is a store with two tenants and Denials on it.
 type world struct {
 	store   *slow
+	cmds    *audit.Commands
 	denials *audit.Denials
 }
 
@@ -49,7 +50,7 @@ func newWorld(t *testing.T) *world {
 	t.Helper()
 	reg := storage.NewRegistry()
 	tenants, cmds := tenancy.Define(reg), audit.Define(reg)
-	o := &world{store: &slow{Store: mem.New(mem.Options{Registry: reg})}}
+	o := &world{cmds: cmds, store: &slow{Store: mem.New(mem.Options{Registry: reg})}}
 	dir := tenancy.New(tenancy.Options{Store: o.store, Commands: tenants})
 	for _, id := range []string{"tnt_a", "tnt_b"} {
 		_, _, err := dir.EnsureTenant(t.Context(), tenancy.TenantCreate{ID: id})

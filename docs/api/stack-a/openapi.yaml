@@ -7920,6 +7920,15 @@ components:
         tier: {type: string}
         set: {type: boolean, description: "An operator has decided on the models. Otherwise each connected backend serves the tier by one model."}
         models: {type: array, items: {type: string}, description: "With their backends, in the order in which they are tried."}
+        canary: {$ref: "#/components/schemas/Canary"}
+    Canary:
+      type: object
+      description: A model that is tried first for a share of the tier's chat calls.
+      required: [model, percent]
+      properties:
+        model: {type: string, description: With its backend.}
+        percent: {type: integer, minimum: 1, maximum: 100}
+        by: {type: string, enum: [tenant, agent], default: tenant, description: "What the share is of. With `agent`, a call outside a run counts by its principal."}
     IssuerRule:
       type: object
       description: What tokens with certain claims may do.
@@ -8104,6 +8113,7 @@ components:
           required: [models]
           properties:
             models: {type: array, items: {type: string}, description: "As in `openai/gpt-4o`, in the order in which they are tried. An empty list lets nobody use the tier."}
+            canary: {$ref: "#/components/schemas/Canary"}
     TierAnswer:
       type: object
       required: [tier, tenant_id, correlation_id]
