@@ -35,6 +35,8 @@ type Federation struct {
 	CAs func() *registry.PeerCAs
 	// Load reports whether this node takes new runs, and how many it could start immediately.
 	Load func() (ready bool, freeSlots int)
+	// RecordMismatch is called for a node that is refused because of the cluster ids in its call; it may be nil.
+	RecordMismatch func(peeringID string, v registry.PeerView, addresses []string)
 	// Connected returns an error if this node has had no contact with its cluster for so long that what it knows about peerings and
 	// tenants may be outdated. If Connected is nil, the node always counts as in contact.
 	Connected func() error
@@ -113,6 +115,9 @@ func (c *call) admitPeer() error {
 		return err
 	}
 	c.peer = p
+	if err := c.checkClusters(&p.peering); err != nil {
+		return err
+	}
 	if c.route == nil {
 		return nil
 	}
@@ -147,6 +152,9 @@ func (c *call) actForTenant(p *peer) error {
 	}
 	if slices.Contains(p.claims.Via(), own) {
 		return fault.New(fault.LoopDetected, "The request has come through this cluster before.")
+	}
+	if via := p.claims.Via(); via[len(via)-1] != p.peering.ClusterID {
+		return fault.New(fault.Forbidden, "The peering is with another cluster.").With("reason", registry.OtherCluster)
 	}
 	if want := c.r.Header.Values("X-Tenant-Id"); len(want) > 1 || len(want) == 1 && want[0] != p.claims.TenantID {
 		return fault.New(fault.Forbidden, "X-Tenant-Id names another tenant than the token's; leave it out.").With("field", "X-Tenant-Id")
@@ -234,7 +242,7 @@ func (c *call) again() (func(context.Context) error, error) {
 			if now.peering, err = s.o.Federation.Active(ctx, now.id.TrustDomain); err != nil {
 				return err
 			}
-			if now.peering.ID != opened.peering.ID {
+			if now.peering.ID != opened.peering.ID || now.peering.ClusterID != opened.peering.ClusterID {
 				return errRevoked
 			}
 			rights, err := s.authOf(ctx, &now, scope)

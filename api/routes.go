@@ -153,6 +153,7 @@ var apiRoutes = []Route{
 	at("DELETE", "/v1/federation/peerings/{peering_id}", tenancy.PlatformAdmin, setPeering(registry.PeeringRevoked)),
 	at("POST", "/v1/federation/peerings/{peering_id}:suspend", tenancy.PlatformAdmin, setPeering(registry.PeeringSuspended)),
 	at("POST", "/v1/federation/peerings/{peering_id}:resume", tenancy.PlatformAdmin, setPeering(registry.PeeringActive)),
+	at("POST", "/v1/federation/peerings/{peering_id}:reattach", tenancy.PlatformAdmin, (*call).reattachPeering),
 	at("POST", "/v1/federation/peerings/{peering_id}:check", tenancy.PlatformAdmin, (*call).checkPeering),
 	at("PUT", "/v1/federation/peerings/{peering_id}/exports", tenancy.PlatformAdmin, (*call).putExports),
 	at("PUT", "/v1/federation/peerings/{peering_id}/addresses", tenancy.PlatformAdmin, (*call).putAddresses),

@@ -214,6 +214,7 @@ var samples = map[string]sample{
 	"POST /v1/federation/peering-requests":                       {status: 409, body: `{"organization":"initech","via":"prg_a"}`},
 	"POST /v1/federation/peering-requests/{organization}:accept": {status: 404, body: `{"expect_fingerprint":"` + strings.Repeat("a", 64) + `"}`},
 	"DELETE /v1/federation/peering-requests/{organization}":      {status: 404},
+	"POST /v1/federation/peerings/{peering_id}:reattach":         {status: 409, body: `{"cluster_id":"clu_b"}`},
 }
 
 const daily = `{"schedule":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}},"cron":"0 8 * * *"}}`

@@ -66,12 +66,15 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Peers:          n.federation.peers,
 		Checks:         n.newChecker(),
 		Federation: &api.Federation{
-			Active:        n.activePeering,
-			Members:       n.federationAddresses,
-			Nodes:         n.nodeNames,
-			CAs:           n.peerCAs,
-			Load:          n.load,
-			Connected:     n.connected,
+			Active:    n.activePeering,
+			Members:   n.federationAddresses,
+			Nodes:     n.nodeNames,
+			CAs:       n.peerCAs,
+			Load:      n.load,
+			Connected: n.connected,
+
+			RecordMismatch: n.federation.peers.RecordMismatch,
+
 			RecordContact: n.federation.peers.RecordCall,
 
 			RecordActivity: n.federation.peers.RecordActivity,

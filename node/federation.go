@@ -97,6 +97,8 @@ func (n *Node) openPeers(context.Context) error {
 	f.peers = directory.New(directory.Options{
 		Store: n.w.store, Commands: n.w.commands.reports, Peerings: n.cluster.peerings, Links: f.links, Offer: n.offer, Members: n.ownNodes,
 		Addresses: n.federationAddresses, Routed: w.routes.HasTarget, Resumed: w.running.Resumed, FollowsCAs: n.followsCAs, Logger: n.log.Named("peers"),
+		Self:       registry.Info{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID},
+		RestoredAt: func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
 	})
 	n.down.close("peers", f.peers.Close)
 	w.routes.Subscribe(f.peers.RoutesChanged)
@@ -228,6 +230,7 @@ func (n *Node) pairing() *pairing.Service {
 	return pairing.New(pairing.Options{
 		Store: n.w.store, Commands: n.w.commands.peerings, Cluster: func() registry.Cluster { return n.cluster.members.Load().Cluster() },
 		Addresses: n.federationAddresses, Denials: n.w.denials, Carrier: n.federation.carrier, Logger: n.log.Named("pairing"),
+		Detachment: n.federation.peers.Detachment,
 	})
 }
 

@@ -72,6 +72,9 @@ func (n *Node) startMembership(ctx context.Context) error {
 	n.down.background("search for members", func(ctx context.Context) { c.membership.Find(ctx, n.o.Join) })
 	first, cancel := context.WithTimeout(ctx, n.timing(3*time.Second, 5*time.Second))
 	defer cancel()
+	if n.restorePending() { // it is the only member, and must not work on the backup's runs before renewed
+		first = ctx
+	}
 	err := n.w.replica.Ready(first)
 	if wrong := n.checkVersion(ctx); wrong != nil { // it may have been raised while this node was down
 		return wrong

@@ -21,7 +21,8 @@ func (n *Node) newChecker() *check.Checker {
 	checker := check.New(check.Options{
 		Self: about.Info(), Links: n.federation.links, Members: checkedMembers{n}, Peering: n.latestPeering,
 		Nodes: n.federation.peers.ByPeering, Routes: n.w.routes.All, Offer: n.offer, LacksTenant: n.lacksTenant,
-		Ledgers: n.w.ledger,
+		Ledgers:    n.w.ledger,
+		Detachment: n.federation.peers.Detachment,
 	})
 	n.federation.checker.Store(checker)
 	return checker

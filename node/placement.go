@@ -14,6 +14,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"check":          feature.PeerChecks,
 		"tunnel":         feature.Tunnels,
 		"introductions":  feature.Introductions,
+		"reattach":       feature.Reattachment,
 		"offers":         feature.Offers,
 		"input_files":    feature.RemoteFiles,
 		"output_schema":  feature.RemoteSchemas,

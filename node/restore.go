@@ -56,6 +56,11 @@ func (n *Node) renewed(ctx context.Context) error {
 	if again > 0 {
 		n.log.Info("tenants of the backup were deleted after it was made, and are deleted again", zap.Int("tenants", again))
 	}
+	if r.Why == "restore" {
+		if err := n.w.runs.EndRestored(ctx); err != nil {
+			return err
+		}
+	}
 	if r.JoinSecret != nil {
 		if _, _, err := n.w.commands.members.PutSecret.Do(ctx, n.w.store, "", registry.NewSecret{JoinSecret: *r.JoinSecret}); err != nil {
 			return fmt.Errorf("join secret: %w", err)
@@ -63,6 +68,12 @@ func (n *Node) renewed(ctx context.Context) error {
 	}
 	n.log.Info("the cluster was recreated with this node as its only member", zap.String("why", r.Why), zap.String("cluster_id", r.ClusterID), zap.String("store_epoch", r.StoreEpoch))
 	return os.Remove(n.dir.trust(renewalName))
+}
+
+// restorePending reports whether the node starts for the first time after a restore.
+func (n *Node) restorePending() bool {
+	var r renewal
+	return n.dir.readTrust(renewalName, &r) == nil && r.Why == "restore"
 }
 
 // plan saves a renewal for the next start.
@@ -105,63 +116,109 @@ var ErrBackup = replica.ErrBackup
 // cluster's seal key. The directory becomes a node's only when it is complete: an error leaves nothing behind, and what a
 // crash leaves can't be started and is replaced by the next attempt.
 func Restore(o Options, backup io.Reader) (clusterID string, index uint64, err error) {
+	r, err := RestoreCluster(o, backup)
+	if err != nil {
+		return "", 0, err
+	}
+	return r.ClusterID, r.Index, nil
+}
+
+// Restored describes a restored cluster.
+type Restored struct {
+	Organization  string `json:"organization"`
+	ClusterID     string `json:"cluster_id"`
+	CAFingerprint string `json:"ca_fingerprint"`
+	Index         uint64 `json:"index"`
+	// Reattach lists the paired organisations that have to confirm the new cluster, and PairAgain those
+	// whose release couldn't when the backup was made.
+	Reattach  []string `json:"reattach,omitempty"`
+	PairAgain []string `json:"pair_again,omitempty"`
+}
+
+// listPartners fills in the organisations with which the backup has a peering.
+func (r *Restored) listPartners(s storage.Reader) error {
+	peerings, err := registry.ListPeerings(s)
+	for i := 0; i < len(peerings) && err == nil; i++ {
+		p := &peerings[i]
+		if !p.Live() {
+			continue
+		}
+		var can bool
+		if can, err = registry.ReattachableAt(s, p.ID); can {
+			r.Reattach = append(r.Reattach, p.Organization)
+		} else {
+			r.PairAgain = append(r.PairAgain, p.Organization)
+		}
+	}
+	return err
+}
+
+// RestoreCluster is like Restore, and also returns what the cluster's partners have to be told.
+func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
 	o.Init = true
 	n, err := idle(o)
 	if err != nil {
-		return "", 0, err
+		return nil, err
 	}
 	seal, err := n.restoringKey()
 	if err != nil {
-		return "", 0, err
+		return nil, err
 	}
 	note, backup, err := readNote(backup, seal)
 	if err != nil {
-		return "", 0, err
+		return nil, err
 	}
 	if note != nil && note.Production {
 		n.o.Mode = Prod
 	}
 	s, err := stage(n.o)
 	if err != nil {
-		return "", 0, err
+		return nil, err
 	}
 	n.dir = s.dataDir
-	if index, err = n.restore(seal, backup); err == nil {
+	r := &Restored{ClusterID: n.dir.id.ClusterID}
+	if err = n.restore(seal, backup, r); err == nil {
 		err = s.finish()
 	}
 	if err = errors.Join(err, s.close(err != nil)); err != nil {
-		return "", 0, err
+		return nil, err
 	}
-	return n.dir.id.ClusterID, index, nil
+	return r, nil
 }
 
-// restore creates everything that the node needs in its directory.
-func (n *Node) restore(seal *trust.SealKey, backup io.Reader) (index uint64, err error) {
+// restore creates everything that the node needs in its directory, and describes the result in r.
+func (n *Node) restore(seal *trust.SealKey, backup io.Reader, r *Restored) (err error) {
 	ro := replica.Options{Dir: n.dir.store(), ServerID: n.dir.id.ServerID, ClusterID: n.dir.id.ClusterID, Registry: define().registry}
-	if index, err = replica.Restore(ro, backup); err != nil {
-		return 0, err
+	if r.Index, err = replica.Restore(ro, backup); err != nil {
+		return err
 	}
 	var record registry.Cluster
 	err = peek(ro, func(s storage.Snapshot) error {
 		if err := readable(s, n.dir.id.StackID, n.o.StoreVersion); err != nil {
 			return err
 		}
-		record, err = registry.GetCluster(s)
-		return err
+		if record, err = registry.GetCluster(s); err != nil {
+			return err
+		}
+		if r.CAFingerprint, err = trust.BundleFingerprint(record.CA); err != nil {
+			return err
+		}
+		r.Organization = record.Organization
+		return r.listPartners(s)
 	})
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if err := n.reissueCredentials(record, seal); err != nil {
-		return 0, err
+		return err
 	}
 	n.dir.id.Stored, n.dir.id.Seeded, n.dir.id.Production = true, true, n.o.Mode == Prod
 	n.dir.id.Organization, n.dir.id.TrustDomain = record.Organization, record.TrustDomain
 	secret, err := n.sealedJoinSecret(seal)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return index, n.dir.plan(renewal{ClusterID: n.dir.id.ClusterID, StoreEpoch: n.dir.id.StoreEpoch, Why: "restore", Deletions: n.o.Deletions, JoinSecret: secret})
+	return n.dir.plan(renewal{ClusterID: n.dir.id.ClusterID, StoreEpoch: n.dir.id.StoreEpoch, Why: "restore", Deletions: n.o.Deletions, JoinSecret: secret})
 }
 
 // peek reads from a store without starting it.

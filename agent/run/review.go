@@ -77,11 +77,13 @@ func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (
 	args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event)}
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
 		if st, err = readState(r, k); err == nil && s.peerings != nil {
-			sent, err = s.inspect(r, st, &args)
+			if args.Restored, err = s.findRestoration(r, st); err == nil {
+				sent, err = s.inspect(r, st, &args)
+			}
 		}
 		return err
 	})
-	if again = args.Revoked; err == nil && !again && sent != nil {
+	if again = args.Revoked || args.Restored != nil; err == nil && !again && sent != nil {
 		by := &sent.Auth
 		creator := fmt.Sprintln(by.TenantID, by.HomeTenantID, by.Principal.ID, by.Scopes, by.Login, sent.startedRemotely)
 		if sent.Origin != "" { // a grant's rights also depend on the agent and the class
@@ -97,7 +99,7 @@ func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (
 		}
 		again = lost[creator]
 	}
-	if err == nil && (st.unscheduled() || args.Limit != nil || again && st.phase() != active) {
+	if err == nil && (st.unscheduled() || args.Limit != nil || args.Restored != nil || again && st.phase() != active) {
 		_, _, err = s.commands.review.Do(ctx, s.store, "", args)
 	}
 	if unreadable(err) {
@@ -146,6 +148,8 @@ type reviewArgs struct {
 	RunID    string `json:"run_id"`
 	EventID  string `json:"event_id"`
 	Revoked  bool   `json:"revoked"` // its peering
+	// Restored is set if a restore has broken its link to another organisation.
+	Restored *restoration `json:"restored,omitempty"`
 	// Limit is that of its grant, if a leader of an earlier release has left another one stored.
 	Limit *int64 `json:"limit,omitempty"`
 }
@@ -162,6 +166,8 @@ func evalReview(tx storage.Tx, a reviewArgs) (none struct{}, err error) {
 		}
 		switch {
 		case st.Status.Final():
+		case a.Restored != nil && st.Remote != 0:
+			return st.endRestored(tx, a.EventID, a.Restored)
 		case st.unscheduled():
 			checkSoon(tx, st.keys)
 		case st.Remote.out():

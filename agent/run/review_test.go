@@ -30,6 +30,8 @@ func (*limitedPeerings) Disclosure(storage.Reader, *run.Origin, string) (run.Dis
 
 func (*limitedPeerings) Revoked(storage.Reader, string) (bool, error) { return false, nil }
 
+func (*limitedPeerings) Replaced(storage.Reader, string, string) (bool, error) { return false, nil }
+
 func (p *limitedPeerings) Limit(storage.Reader, *run.Origin, string) (int64, error) {
 	return p.limit.Load(), nil
 }

@@ -28,6 +28,8 @@ type Peerings interface {
 	Disclosure(r storage.Reader, from *Origin, tenantID string) (Disclosure, error)
 	// Revoked reports whether a peering has ended for good.
 	Revoked(r storage.Reader, peeringID string) (bool, error)
+	// Replaced reports whether a peering has been reattached to another cluster than this one.
+	Replaced(r storage.Reader, peeringID, clusterID string) (bool, error)
 	// Renew returns auth with the rights that the grant still gives a run of agentID, or
 	// fault.Forbidden. It leaves auth unchanged while there is no grant, which Limit covers.
 	Renew(r storage.Reader, from *Origin, agentID string, auth tenancy.Auth) (tenancy.Auth, error)

@@ -30,6 +30,10 @@ type Peering struct {
 	Introduce Consent `json:"introduce,omitzero"`
 	// Introduction is set if this side has made an invitation that is bound to one organisation.
 	Introduction *Introduction `json:"introduction,omitempty"`
+	// FormerClusterIDs are their clusters that ReattachPeering has replaced, the latest first.
+	FormerClusterIDs []string `json:"former_cluster_ids,omitempty"`
+	// Detached says why the two sides don't accept each other's cluster, and what to do; "" if they do.
+	Detached string `json:"detached,omitempty"`
 	// Budgets says how much of the exports' budgets is in use. Only GetPeering sets it.
 	Budgets []GrantBudgetStatus `json:"budgets,omitempty"`
 }

@@ -38,6 +38,9 @@ func (a *app) here(text string) string {
 		if before := parts[i-1]; before != "" && !strings.ContainsAny(before[len(before)-1:], " '(") {
 			continue // a part of another word
 		}
+		if atPeer.MatchString(parts[i-1]) {
+			continue
+		}
 		command := a.commandIn(parts[i])
 		if command == "" || command == "admin recover" || strings.HasPrefix(command, "contexts") ||
 			strings.HasPrefix(parts[i][len(command):], " --help") {
@@ -59,6 +62,9 @@ func (a *app) here(text string) string {
 
 // ids matches the identifiers that follow a command, and names that stand for some.
 var ids = regexp.MustCompile(`^( [a-z]+_\w+| [A-Z_]+\b)+`)
+
+// atPeer matches the text before a command that another organisation has to run.
+var atPeer = regexp.MustCompile(`, at \S+: $`)
 
 // wholeDeployment lists the commands that act on all organisations of a deployment.
 var wholeDeployment = []string{"up", "status", "validate", "logs", "redeploy", "restart", "down", "nuke"}

@@ -71,7 +71,8 @@ func (a *app) restoreCommand() *cobra.Command {
 		Long: `Create the first node of a new cluster from a backup, in an empty data directory: with the organisation, the CA, the
 tenants, keys, agents and runs of the old one, under a new cluster id and store epoch, by which peers see that history was
 rewound. Then start it with "agentos node run", and let further nodes join, by the join secret in its settings or those of the
-backup. The old cluster must not run any more.
+backup. The old cluster must not run any more. Paired organisations refuse the new cluster until they confirm it; the
+command prints what to send them.
 
 The directory only becomes a node's once the restore is complete. A refused restore leaves nothing behind; what an
 interrupted one leaves can't be started, and the next attempt starts from the beginning.
@@ -98,16 +99,19 @@ backups lies the list of them. For other backups, name it with --deletions.`,
 			if deletions == "" && len(b.DeletedElsewhere) > 0 {
 				a.say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", fault.Enumerate(b.DeletedElsewhere))
 			}
-			clusterID, index, err := node.Restore(config.Options, b)
+			restored, err := node.RestoreCluster(config.Options, b)
 			if err != nil {
 				return badBackup("restore", err, b.Name)
 			}
 			if a.output == "json" {
-				return a.json(map[string]any{"cluster_id": clusterID, "index": index, "data_dir": config.Options.DataDir})
+				return a.json(struct {
+					*node.Restored
+					DataDir string `json:"data_dir"`
+				}{restored, config.Options.DataDir})
 			}
 			t := newTable(a.out)
-			t.row("cluster", clusterID)
-			t.row("index", index)
+			t.row("cluster", restored.ClusterID)
+			t.row("index", restored.Index)
 			if gone := config.Options.Deletions; len(gone) > 0 {
 				ids := make([]string, len(gone))
 				for i := range gone {
@@ -115,6 +119,7 @@ backups lies the list of them. For other backups, name it with --deletions.`,
 				}
 				t.row("stay deleted", fault.Enumerate(ids))
 			}
+			partnerRows(t, restored)
 			t.row("next", startCommand(cmd.Flags(), config.Options.DataDir))
 			return t.flush()
 		},

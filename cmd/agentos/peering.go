@@ -46,14 +46,24 @@ func (a *app) showPeering(ctx context.Context, c *conn, p *client.Peering) error
 
 func (a *app) peeringCommand() *cobra.Command {
 	requests := []client.PeeringRequest{}
+	var detached []client.Peering
 	list := listing[client.Peering]{
-		optional: map[string]any{"requests": &requests}, end: func() { a.printRequests(requests) },
+		optional: map[string]any{"requests": &requests},
 
 		role: rolePlatformAdmin, plural: "peerings", from: (*client.Client).Peerings,
 		heads:  []string{"peering", "state", "organisation", "trust domain", "exports", "imports", "made", "invitation expires"},
 		narrow: narrow{leave: []string{"trust domain", "made", "invitation expires"}},
 		row: func(t *table, v client.Peering) {
 			t.row(v.ID, peeringState(&v), peeringPartner(&v), v.TrustDomain, len(v.Exports), len(v.Imports), v.CreatedAt, v.InvitationExpiresAt)
+			if v.Detached != "" {
+				detached = append(detached, v)
+			}
+		},
+		end: func() {
+			a.printRequests(requests)
+			for i := range detached {
+				a.say("%s: %s", plain(detached[i].Organization), plain(detached[i].Detached))
+			}
 		},
 	}
 	return group(
@@ -69,6 +79,7 @@ PEERING is the other organisation's name, or the peering's id.`,
 		a.peeringStatementCommand(),
 		a.peeringIntroduceCommand(), a.peeringRequestCommand(), a.peeringDeclineCommand(),
 		list.command(a, &cobra.Command{Use: "list", Short: "List peerings, open invitations and requests", Example: "  agentos peering list"}),
+		a.peeringReattachCommand(),
 		a.peeringCall(&cobra.Command{
 			Use: "show PEERING", Short: "Show one peering: fingerprints, and what each may do", Example: "  agentos peering show globex",
 		}, (*client.Client).GetPeering),
@@ -236,6 +247,9 @@ func peeringRows(t *table, p *client.Peering, offers []client.Offer) {
 	t.row("organisation", peeringPartner(p))
 	t.row("trust domain", p.TrustDomain)
 	t.row("cluster", p.ClusterID)
+	if p.Detached != "" {
+		t.row("problem", p.Detached)
+	}
 	t.row("their fingerprint", p.Fingerprints.Theirs)
 	t.row("our fingerprint", p.Fingerprints.Ours)
 	t.row("their listeners", p.Addresses)
@@ -256,10 +270,14 @@ func peeringRows(t *table, p *client.Peering, offers []client.Offer) {
 	grantRows(t, "we may", "our %[2]s acts as their %[1]s: ", p.Imports, importExposure)
 }
 
-// peeringState returns the state of a peering, or "expired" if its invitation can't be accepted any more.
+// peeringState returns the state of a peering: "expired" if its invitation can't be accepted any more, and
+// "detached" if the two sides don't accept each other's cluster.
 func peeringState(p *client.Peering) string {
 	if p.State == "invited" && p.InvitationExpiresAt != nil && time.Now().After(*p.InvitationExpiresAt) {
 		return "expired"
+	}
+	if p.Detached != "" {
+		return "detached"
 	}
 	return p.State
 }

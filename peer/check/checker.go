@@ -63,6 +63,8 @@ type Options struct {
 	Offer func() negotiation.Offer
 	// Ledgers may be nil for a cluster without any.
 	Ledgers Ledgers
+	// Detachment says what this node has seen of a restore of either side; it may be nil.
+	Detachment func(peeringID string) registry.Detachment
 }
 
 // Checker checks peerings, and takes part in the checks of peers. It is safe for concurrent use.
@@ -139,12 +141,18 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 	result.add(pathGroup, path...)
 	reached := slices.IndexFunc(path, func(s Step) bool { return s.Member == k.o.Self.StackID && s.reached() })
 	if reached < 0 {
+		result.add(pathGroup, k.detachment(path)...)
 		skipRest(k.o.Self.StackID + " has no path to " + k.peering.Organization)
 		return
 	}
 	k.target = link.Target{PeeringID: k.peering.ID, Address: path[reached].Address}
 	if err := k.describe(ctx); err != nil {
 		skipRest("its capabilities are unknown", failed(versionStep, k.askPeer(), "%s", carrier.Reason(err)))
+		return
+	}
+	if detached := k.detachment(path); detached != nil && !k.caps.Supports[registry.ReattachFeature] {
+		result.add(pathGroup, detached...) // such a peer answers any cluster, and refuses only its runs
+		skipRest("the peering is detached")
 		return
 	}
 	var wayBack []Step
@@ -212,6 +220,7 @@ type refusal struct {
 	Details struct {
 		Reason string `json:"reason"`
 		Limit  any    `json:"limit"` // a name, or the figure of a budget
+		registry.PeerView
 	} `json:"details"`
 }
 

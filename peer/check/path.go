@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -143,13 +144,13 @@ func (k *check) probe(ctx context.Context, to link.Target) (steps []Step) {
 	sent := time.Now()
 	header, err := k.call(ctx, to, link.Request{Method: http.MethodGet, Path: "/v1/peer/info"}, &body)
 	received := time.Now()
-	switch {
+	switch no, refused := errors.AsType[*refusal](err); {
+	case refused && no.Details.Reason == registry.OtherCluster:
+		return append(steps, k.otherCluster(no.Details.PeerView))
 	case err != nil:
 		return append(steps, failed(clusterStep, k.askPeer(), "%s", carrier.Reason(err)))
 	case body.Peer.ClusterID != k.peering.ClusterID:
-		remedy := k.addressCommand() + "; if it was restored from a backup, both sides revoke the peering and pair again"
-		return append(steps, failed(clusterStep, remedy,
-			"the cluster %.64q answers there, not %s", body.Peer.ClusterID, k.peering.ClusterID))
+		return append(steps, k.otherCluster(registry.PeerView{ClusterID: body.Peer.ClusterID}))
 	}
 	cluster := passed(clusterStep, "%.128s of %s answers", body.Peer.StackID, k.peering.ClusterID)
 	cluster.TookMS = milliseconds(received.Sub(sent))
@@ -164,9 +165,11 @@ func (k *check) addressCommand() string {
 func (k *check) pathRemedy(s carrier.Step) string {
 	switch {
 	case s.Remedy == carrier.RefusedRemedy:
-		return k.atPeer("agentos peering resume %s; if it is revoked there, pair again", k.o.Self.Organization)
+		return k.atPeer("agentos peering resume %s; if it is revoked there, pair again; "+
+			"if this cluster was restored with an earlier CA: agentos peering trust %[1]s --ca FILE", k.o.Self.Organization)
 	case s.Remedy == carrier.OtherCARemedy:
-		return fmt.Sprintf("%s; if %s has a new CA: agentos peering trust %[2]s --ca FILE", k.addressCommand(), k.peering.Organization)
+		return fmt.Sprintf("%s; if %s has a new CA, or was restored with an earlier one: agentos peering trust %[2]s --ca FILE",
+			k.addressCommand(), k.peering.Organization)
 	case s.Remedy == carrier.TerminatedRemedy:
 		return k.atPeer("pass TCP through to the federation listeners; or start the nodes with --federation-web-listen behind the ingress, "+
 			"and then here: agentos peering addresses %s URL", k.peering.Organization)

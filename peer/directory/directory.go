@@ -54,6 +54,10 @@ type Options struct {
 	Routed func(organization, stackID string) bool
 	// FollowsCAs reports whether this cluster adopts the CAs that peers announce; nil means that it does.
 	FollowsCAs func() bool
+	// Self has this cluster's organisation and id, and RestoredAt returns when it was restored, if it
+	// was. Both are optional, and serve to explain a detachment.
+	Self       registry.Info
+	RestoredAt func() time.Time
 	// Every is how often a listener that answers is polled; 0 means DefaultEvery.
 	Every time.Duration
 	// Resumed returns when this process went on after its last pause (package running).
@@ -160,6 +164,9 @@ func (d *Directory) update() {
 		if r == nil {
 			r = &relation{id: all[i].ID, pollers: make(map[string]*poller)}
 			d.relations[all[i].ID] = r
+		}
+		if r.peering != nil && r.peering.ClusterID != all[i].ClusterID {
+			d.reattach(r, all[i].ClusterID)
 		}
 		latest := r.reports
 		if complete {

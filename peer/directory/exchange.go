@@ -50,7 +50,7 @@ func (p *poller) exchange(ctx context.Context) (*answer, error) {
 		}
 		switch {
 		case !errors.Is(err, link.ErrOtherNode):
-			return a, err
+			return a, p.diagnose(err)
 		case tries == exchangeTries:
 			return nil, fault.New(fault.Unavailable, "A node at %s says that it is %.64q, and its certificate doesn't.", carrier.Describe(p.address), p.stackID).Because(err)
 		}
@@ -76,7 +76,8 @@ func (p *poller) identify(ctx context.Context) (*answer, error) {
 	peering := p.peering.Load()
 	switch i := &who.Peer; {
 	case i.TrustDomain != peering.TrustDomain || i.ClusterID != peering.ClusterID || i.Organization != peering.Organization:
-		return nil, fault.New(fault.Unavailable, "At %s answers a node of the cluster %.64q of %.64q, not of %s of %s.", carrier.Describe(p.address), i.ClusterID, i.Organization, peering.ClusterID, peering.Organization)
+		return nil, fault.New(fault.Unavailable, "At %s answers a node of the cluster %.64q of %.64q, not of %s of %s.", carrier.Describe(p.address), i.ClusterID, i.Organization, peering.ClusterID, peering.Organization).
+			Because(otherCluster{registry.PeerView{ClusterID: i.ClusterID}})
 	case !id.Valid(i.StackID):
 		return nil, fault.New(fault.Unavailable, "At %s answers a node of %s without a proper name.", carrier.Describe(p.address), peering.Organization)
 	}
@@ -225,8 +226,16 @@ func refusal(address, path string, status int, body []byte) error {
 		Error struct {
 			Code    string `json:"code"`
 			Message string `json:"message"`
+			Details struct {
+				Reason string `json:"reason"`
+				registry.PeerView
+			} `json:"details"`
 		} `json:"error"`
 	}
 	_ = strictjson.Decode(body, &said)
-	return fault.New(fault.Unavailable, "The listener at %s answers %d to GET %s: %.64s %.200s", carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
+	err := fault.New(fault.Unavailable, "The listener at %s answers %d to GET %s: %.64s %.200s", carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
+	if details := &said.Error.Details; details.Reason == registry.OtherCluster {
+		return err.Because(otherCluster{details.PeerView})
+	}
+	return err
 }

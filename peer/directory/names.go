@@ -114,5 +114,6 @@ func (d *Directory) Unmet(organization string) (registry.Peer, bool) {
 			break
 		}
 	}
+	p.Reason = cmp.Or(r.detached().String(), p.Reason)
 	return p, true
 }

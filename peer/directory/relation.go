@@ -28,6 +28,9 @@ type relation struct {
 	// activeAt is when this node last used the peering or saw it change, and wantedAt when a node of
 	// the peer last said that it isn't idle there.
 	activeAt, wantedAt time.Time
+	// detachment and candidate are what has been seen of a restore of either side.
+	detachment detachment
+	candidate  candidate
 	// peers and unreachable are published: they are replaced, but never modified.
 	peers       []registry.Peer
 	unreachable []Unreachable
@@ -99,6 +102,7 @@ func (d *Directory) poll(r *relation) {
 // refresh publishes the current state of a peering. The caller must hold d.mu.
 func (d *Directory) refresh(r *relation) {
 	peers, unreachable := r.view()
+	r.explain(peers, unreachable)
 	if !reflect.DeepEqual(timeless(r.peers), timeless(peers)) {
 		d.changed = true
 		retry.Signal(d.wake)

@@ -184,6 +184,9 @@ func (f *Forwarder) claims(it *run.Forward) trust.ForwardClaims {
 // node returns a reachable node of the target's cluster. It prefers the node that the target names if that accepts runs, then
 // others that do. After failed attempts, it goes through the nodes in turn.
 func (f *Forwarder) node(t *run.Target, tries int) (registry.Peer, bool) {
+	if f.replaced(t) {
+		return registry.Peer{}, false
+	}
 	var fit, busy []registry.Peer
 	for _, p := range f.o.Peers.ByPeering(t.PeeringID) {
 		switch {
@@ -200,4 +203,10 @@ func (f *Forwarder) node(t *run.Target, tries int) (registry.Peer, bool) {
 		return registry.Peer{}, false
 	}
 	return fit[tries%len(fit)], true
+}
+
+// replaced reports whether the target's cluster has been restored. The leader's review ends the
+// runs that it has.
+func (f *Forwarder) replaced(t *run.Target) bool {
+	return f.o.Peerings != nil && f.o.Peerings.Replaced(t.PeeringID, t.ClusterID)
 }

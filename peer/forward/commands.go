@@ -115,6 +115,9 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 	if err != nil {
 		return run.InboundResult{}, err
 	}
+	if p.Replaced(in.Origin.ClusterID) {
+		return run.InboundResult{}, fault.New(fault.Unauthorized, "The peering is with another cluster.")
+	}
 	grant, ok := p.Export(in.Origin.TenantID)
 	if ok && grant.LocalTenantID != in.Create.TenantID {
 		ok = false

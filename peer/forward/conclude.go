@@ -33,7 +33,7 @@ func (r *relay) conclude() error {
 		if err := r.valid(); err != nil {
 			return err
 		}
-		if r.revoked() {
+		if r.revoked() || r.f.replaced(target) {
 			break // nobody there can be told
 		}
 		if peer, ok := r.f.node(target, tries); ok {

@@ -49,6 +49,15 @@ func (Grants) Revoked(r storage.Reader, peeringID string) (bool, error) {
 	return p.State == registry.PeeringRevoked, err
 }
 
+// Replaced implements run.Peerings.
+func (Grants) Replaced(r storage.Reader, peeringID, clusterID string) (bool, error) {
+	p, err := registry.GetPeering(r, peeringID)
+	if fault.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return p.Replaced(clusterID), err
+}
+
 // Renew implements run.Peerings.
 func (Grants) Renew(r storage.Reader, from *run.Origin, agentID string, auth tenancy.Auth) (tenancy.Auth, error) {
 	p, err := registry.GetPeering(r, from.PeeringID)

@@ -128,6 +128,8 @@ type Peers interface {
 type Peerings interface {
 	// Revoked reports whether a peering was revoked. If so, nothing can be sent to that peer any more.
 	Revoked(peeringID string) bool
+	// Replaced reports whether a peering has been reattached to another cluster than this one.
+	Replaced(peeringID, clusterID string) bool
 }
 
 var _ Peerings = (*registry.PeeringCache)(nil)

@@ -33,6 +33,8 @@ type peers struct {
 
 func (p *peers) Revoked(string) bool { return p.over.Load() }
 
+func (*peers) Replaced(string, string) bool { return false }
+
 func (p *peers) ByPeering(string) []registry.Peer {
 	p.mu.Lock()
 	defer p.mu.Unlock()

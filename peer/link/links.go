@@ -47,7 +47,7 @@ type Request struct {
 	Body []byte
 	// For says on whose behalf the call is made: Subject, TenantID (the peer's), CallerTenantID, Scopes, PolicyContext, Actors and Hops. The link
 	// sets the other fields, including ID if it is "". If For is nil, the call is made for this node itself, which needs no
-	// token.
+	// token. A call with an Audience is sent to that cluster only.
 	For *trust.ForwardClaims
 	// Close closes the connection after the answer, so that the next call opens another one.
 	Close bool

@@ -189,6 +189,8 @@ func (p *pool) request(ctx context.Context, r *Request) (*http.Request, error) {
 		return nil, fmt.Errorf("link: %w", err)
 	}
 	maps.Copy(req.Header, r.Header)
+	req.Header.Set(registry.FromClusterHeader, p.o.ClusterID)
+	req.Header.Set(registry.ToClusterHeader, p.peering.ClusterID)
 	req.Close = r.Close
 	req.Header.Del("Idempotency-Key")
 	req.Header.Del("X-Idempotency-Key")
@@ -213,6 +215,9 @@ const reuseMargin = 15 * time.Second
 // token returns a signed token for the call. A call that changes nothing may reuse an earlier one.
 func (p *pool) token(r *Request) (string, error) {
 	claims := *r.For
+	if claims.Audience != "" && claims.Audience != p.peering.ClusterID {
+		return "", fault.New(fault.Unavailable, "The cluster %s of %s has been replaced.", claims.Audience, p.peering.Organization)
+	}
 	claims.Audience = p.peering.ClusterID
 	now := time.Now()
 	reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && claims.ID == ""

@@ -38,6 +38,8 @@ type Options struct {
 	Denials interface{ Refused(audit.Record) }
 	// Carrier opens the connection to an inviter's listener; nil dials directly.
 	Carrier *carrier.Dialer
+	// Detachment says why the two sides of a peering don't accept each other's cluster; it may be nil.
+	Detachment func(peeringID string) registry.Detachment
 	// Now is the clock; nil means time.Now.
 	Now    func() time.Time
 	Logger *zap.Logger
@@ -158,7 +160,7 @@ func (s *Service) Get(ctx context.Context, r storage.Read, name string) (p *regi
 		if err == nil {
 			err = one.ReadBudgets(snap, time.Now())
 		}
-		p, index = withoutBundle(one), snap.Index()
+		p, index = s.described(one), snap.Index()
 		return err
 	})
 	return p, index, err
@@ -176,7 +178,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, cursor string, limit
 		return err
 	})
 	for i := range page {
-		page[i] = *withoutBundle(page[i])
+		page[i] = *s.described(page[i])
 	}
 	return page, tenancy.Cursor("", "peerings", "", next), index, err
 }

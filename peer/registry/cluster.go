@@ -18,6 +18,8 @@ type Cluster struct {
 	// StoreEpoch changes when a cluster is restored from a backup, so that others can see that its history was rewound.
 	StoreEpoch string    `json:"store_epoch"`
 	CreatedAt  time.Time `json:"created_at"`
+	// RestoredAt is when the cluster got its present id by a restore, if it did.
+	RestoredAt time.Time `json:"restored_at,omitzero"`
 	// CA is the certificate in PEM of the organisation's CA, which signs the nodes' certificates. CAKey is its private key, encrypted with the sealing key, which is kept
 	// outside the store.
 	CA    []byte `json:"ca"`
@@ -92,6 +94,9 @@ func resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 	self.State, self.JoinedAt, self.UpdatedAt, self.UpgradedAt = Active, tx.Now(), tx.Now(), tx.Now()
 	if err := jsonkv.Set(tx, memberKeys+self.StackID, self); err != nil {
 		return Cluster{}, err
+	}
+	if c.ID != r.ClusterID {
+		c.RestoredAt = tx.Now()
 	}
 	c.ID, c.StoreEpoch = r.ClusterID, r.StoreEpoch
 	return c, putAudited(tx, clusterKey, c, r.By, "cluster."+r.Why, "cluster/"+c.ID, map[string]any{"store_epoch": c.StoreEpoch, "stack_id": self.StackID})

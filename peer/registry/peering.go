@@ -49,6 +49,10 @@ type Peering struct {
 	Introduce Consent `json:"introduce,omitzero"`
 	// Introduction is set if this side has made an invitation that is bound to one organisation.
 	Introduction *Introduction `json:"introduction,omitempty"`
+	// FormerClusters are the ids of their clusters that reattachments have replaced, the latest first.
+	FormerClusters []string `json:"former_cluster_ids,omitempty"`
+	// Detached is the text of a Detachment. It is not stored: each node sees its own.
+	Detached string `json:"detached,omitempty"`
 	// Budgets has the state of the exports' budgets. It is not stored: see ReadBudgets.
 	Budgets []BudgetStatus `json:"budgets,omitempty"`
 	// Bundle is their CA in PEM: the certificates of one trust domain, never merged with those of another.

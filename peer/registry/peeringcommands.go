@@ -39,6 +39,10 @@ type PeeringCommands struct {
 	SetConsent      storage.Call[ConsentChange, Peering]
 	PutRequest      storage.Call[StoredRequest, struct{}]
 	DeclineRequests storage.Call[RequestDecline, struct{}]
+
+	Reattach storage.Call[Reattachment, PeeringResult]
+
+	reattached func(storage.Tx, *Peering) (changed bool, err error)
 }
 
 // DefinePeerings adds the commands to reg.
@@ -46,7 +50,7 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 	tenancy.Platform.Declare(reg, PeeringKeys+"{peering}", invitationKeys+"{peering}")
 	tenancy.Platform.Declare(reg, requestKeys+"{peering}/{organization}")
 	declareOffers(reg)
-	return &PeeringCommands{
+	c := &PeeringCommands{
 		Invite:       storage.Define(reg, "peering.invite", invite),
 		Join:         storage.Define(reg, "peering.join", joinPeering),
 		Accept:       storage.Define(reg, "peering.accept", accept),
@@ -60,6 +64,8 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 		PutRequest:      storage.Define(reg, "peering.request", putRequest),
 		DeclineRequests: storage.Define(reg, "peering.decline", declineRequests),
 	}
+	c.Reattach = storage.Define(reg, "peering.reattach", c.reattach)
+	return c
 }
 
 // PeeringResult is the answer to a change that is applied at most once per request: the current peering, and the id of the change

@@ -59,6 +59,7 @@ type Client struct {
 // keeper maintains the tunnel of one peering.
 type keeper struct {
 	trustDomain string
+	clusterID   string
 	addresses   []string      // guarded by Client.mu
 	moved       chan struct{} // capacity 1: the addresses have changed
 	stop        context.CancelFunc
@@ -136,10 +137,16 @@ func (c *Client) update() {
 			continue
 		}
 		k := former[p.ID]
-		delete(former, p.ID)
+		if k != nil && k.clusterID != p.ClusterID { // it stays in former, so its tunnel is closed
+			k = nil
+		} else {
+			delete(former, p.ID)
+		}
 		if k == nil {
 			ctx, stop := context.WithCancel(context.Background())
-			k = &keeper{trustDomain: p.TrustDomain, addresses: addresses, moved: make(chan struct{}, 1), stop: stop}
+			k = &keeper{
+				trustDomain: p.TrustDomain, clusterID: p.ClusterID, addresses: addresses, moved: make(chan struct{}, 1), stop: stop,
+			}
 			c.work.Go(func() { c.keep(ctx, k) })
 		} else if !slices.Equal(k.addresses, addresses) {
 			k.addresses = addresses

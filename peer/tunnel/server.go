@@ -66,8 +66,8 @@ type Server struct {
 
 // inbound is a tunnel at the reachable side.
 type inbound struct {
-	peeringID, trustDomain string
-	conn                   *tls.Conn
+	peeringID, trustDomain, clusterID string
+	conn                              *tls.Conn
 	// session and control are nil until the tunnel is ready; they are guarded by Server.mu. Nothing is
 	// sent on control: closing it asks the other end to replace the tunnel.
 	session *muxSession
@@ -142,7 +142,7 @@ func (s *Server) all() (list []inbound) {
 	return list
 }
 
-// recheck closes the tunnels whose peering is no longer active.
+// recheck closes the tunnels whose peering is no longer active, or is with another cluster now.
 func (s *Server) recheck() {
 	for _, t := range s.all() {
 		if !s.active(&t) {
@@ -153,7 +153,7 @@ func (s *Server) recheck() {
 
 func (s *Server) active(t *inbound) bool {
 	peering, ok := s.o.Peerings.Active(t.trustDomain)
-	return ok && peering.ID == t.peeringID
+	return ok && peering.ID == t.peeringID && peering.ClusterID == t.clusterID
 }
 
 // hold serves one tunnel until it ends.
@@ -220,7 +220,7 @@ func (s *Server) add(t *inbound, h hello) (refused string) {
 	case len(s.tunnels[peering.ID]) >= maxTunnels:
 		return fmt.Sprintf("the peering has reached its limit of %d tunnels to this node", maxTunnels)
 	}
-	t.peeringID = peering.ID
+	t.peeringID, t.clusterID = peering.ID, peering.ClusterID
 	s.tunnels[t.peeringID] = append(s.tunnels[t.peeringID], t)
 	return ""
 }

@@ -331,6 +331,10 @@ func federationSamples() map[string]sample {
 			a := w.Root.Want(w.t, 200, "GET", "/v1/federation/peerings/"+w.peering, nil)
 			return request{params: map[string]string{"peering_id": w.peering}, body: object{"addresses": a.At("peering.addresses")}}
 		}),
+		"POST /v1/federation/peerings/{peering_id}:reattach": root(func(w *world) request {
+			a := w.Root.Want(w.t, 200, "GET", "/v1/federation/peerings/"+w.peering, nil)
+			return request{params: map[string]string{"peering_id": w.peering}, body: object{"cluster_id": a.At("peering.cluster_id")}}
+		}),
 		"PUT /v1/federation/peerings/{peering_id}/ca": root(func(w *world) request {
 			ca, err := os.ReadFile(filepath.Join(suite.Shared(w.t).Org(w.t, "globex").Nodes[0].DataDir, "trust", "ca.crt"))
 			if err != nil {

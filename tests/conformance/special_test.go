@@ -176,6 +176,8 @@ func (w *world) specialConflicts(t *testing.T) {
 	w.want(t, 409, w.at(t, "PUT /v1/federation/peerings/{peering_id}/exports"), of)
 	of.body = object{"addresses": []any{"globex.example:8421"}}
 	w.want(t, 409, w.at(t, "PUT /v1/federation/peerings/{peering_id}/addresses"), of)
+	of.body = object{"cluster_id": "clu_restored"}
+	w.want(t, 409, w.at(t, "POST /v1/federation/peerings/{peering_id}:reattach"), of)
 	of.body = object{"bundle": "-----BEGIN CERTIFICATE-----"}
 	w.want(t, 409, w.at(t, "PUT /v1/federation/peerings/{peering_id}/ca"), of)
 	w.want(t, 409, w.at(t, "POST /v1/admin/tenants"), request{as: w.Root, body: object{"tenant_create": object{"tenant_id": w.ID, "name": "twice"}}})

@@ -287,7 +287,7 @@ func TestPeersCheck_stub(t *testing.T) {
 
 	s.set(func() { s.info["cluster_id"] = "clu_restored" })
 	step, _ = check().failure("cluster")
-	mentions(t, step.Reason+step.Remedy, `"clu_restored" answers there, not clu_initech`, "pair again")
+	mentions(t, step.Reason+step.Remedy, "clu_restored in place of clu_initech", "pair again")
 
 	s.set(func() {
 		s.instead["/v1/peer/info"] = func(w http.ResponseWriter, _ *http.Request) {

@@ -28,6 +28,7 @@ func TestReleased(t *testing.T) {
 					chatsWithReleased(t, c)
 				}
 				endsLate(t, c)
+				restoredBesideReleased(t, c)
 			})
 			t.Run("it forwards", func(t *testing.T) {
 				t.Parallel()

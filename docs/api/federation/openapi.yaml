@@ -53,6 +53,8 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - {$ref: "#/components/parameters/FederationAddresses"}
         - {$ref: "#/components/parameters/Idle"}
+        - {$ref: "#/components/parameters/FromCluster"}
+        - {$ref: "#/components/parameters/ToCluster"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
@@ -1370,6 +1372,57 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/peerings/{peering_id}:reattach:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    post:
+      operationId: peeringsReattach
+      summary: Confirm the other organisation's cluster after its restore
+      description: >-
+        Grants, offers and routes stay. Open runs between the two organisations fail with the reason `peer_restored`, the former cluster is
+        refused, and new ledgers begin. With the present `cluster_id`, only stopped ledgers are replaced. 409 if the peering isn't active or
+        suspended; 409 `unsupported_capability` below store version 9, or if the other side's cluster lacked the feature `reattach`.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - {$ref: "../common.yaml#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeeringReattachRequest"}
+            examples:
+              one: {externalValue: examples/peerings-reattach.request.json}
+      responses:
+        "200":
+          description: The peering, with the new cluster.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeeringAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-reattach.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/peerings/{peering_id}/ca:
     parameters:
       - {$ref: "#/components/parameters/PeeringId"}
@@ -2563,6 +2616,18 @@ components:
       in: header
       description: The `ETag` of an answer that the caller has; when it still holds, the answer is 304.
       schema: {type: string}
+    FromCluster:
+      name: X-AgentOS-From-Cluster
+      in: header
+      description: >-
+        In any call at the federation listener, with `X-AgentOS-To-Cluster`: the id of the caller's cluster. Another one than the peering's is
+        refused with 401 and `details.reason: other_cluster`.
+      schema: {type: string}
+    ToCluster:
+      name: X-AgentOS-To-Cluster
+      in: header
+      description: The id of the cluster that the caller is paired with. Another one than the node's is refused in the same way.
+      schema: {type: string}
     FederationAddresses:
       name: X-AgentOS-Federation-Addresses
       in: header
@@ -3395,6 +3460,8 @@ components:
         organization: {type: string, description: "The other side's, as are the three below; empty until the invitation is accepted."}
         trust_domain: {type: string}
         cluster_id: {type: string, description: Absent until then.}
+        former_cluster_ids: {type: array, maxItems: 16, items: {type: string}, description: "Those that reattachments have replaced, the latest first."}
+        detached: {type: string, description: "Only while the called node sees that the two sides don't accept each other's cluster: why, and the remedy."}
         addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress; `tunnel.invalid:1` if it only dials out."}
         state: {type: string, enum: [invited, active, suspended, revoked]}
         fingerprints:
@@ -3622,6 +3689,15 @@ components:
       required: [addresses]
       properties:
         addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string, description: HOST:PORT}}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    PeeringReattachRequest:
+      type: object
+      required: [cluster_id]
+      properties:
+        cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}

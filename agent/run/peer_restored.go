@@ -1,0 +1,130 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+)
+
+// PeerRestored is the details.reason of a run that was open between two organisations when the
+// cluster of one of them was restored. The two journals may have diverged, and a run that the
+// backup shows as unsent may have been executed since, so none of them continues.
+const PeerRestored = "peer_restored"
+
+// restoration says which of a run's links a restore has broken. Both are if it was this cluster's.
+type restoration struct {
+	Origin   bool `json:"origin,omitempty"`
+	Executor bool `json:"executor,omitempty"`
+	// Attempt is the run's when its executor was found to be replaced; nil stands for any.
+	Attempt *uint64 `json:"attempt,omitempty"`
+}
+
+// EndRestored fails all open runs between this organisation and others. A restored cluster calls
+// it before it executes or relays anything.
+func (s *Service) EndRestored(ctx context.Context) error {
+	runs, err := s.toReview(ctx)
+	if err != nil {
+		return err
+	}
+	for part := range slices.Chunk(runs, batch) {
+		failures := make([]error, len(part))
+		var wg sync.WaitGroup
+		for i, k := range part {
+			args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event)}
+			args.Restored = &restoration{Origin: true, Executor: true}
+			wg.Go(func() { // concurrent commands share a synced write
+				if _, _, err := s.commands.review.Do(ctx, s.store, "", args); err != nil && !unreadable(err) {
+					failures[i] = fmt.Errorf("run: end %s of %s: %w", k.runID, k.tenantID, err)
+				}
+			})
+		}
+		wg.Wait()
+		if err := errors.Join(failures...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findRestoration returns which of a run's peers have been reattached to another cluster, or nil.
+// A held run continues while it has a target that hasn't.
+func (s *Service) findRestoration(r storage.Reader, st *state) (*restoration, error) {
+	var found restoration
+	if st.Remote.in() {
+		in, err := readInbound(r, st.keys)
+		if err == nil {
+			found.Origin, err = s.peerings.Replaced(r, in.PeeringID, in.ClusterID)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if st.Remote.out() {
+		f, err := readForwarding(r, st.keys)
+		if err != nil {
+			return nil, err
+		}
+		for i, t := range f.Targets {
+			if i != f.Next%len(f.Targets) && (f.Phase != Held || f.Refusals[i].Permanent) {
+				continue
+			}
+			if found.Executor, err = s.peerings.Replaced(r, t.PeeringID, t.ClusterID); err != nil {
+				return nil, err
+			} else if !found.Executor {
+				break
+			}
+		}
+		found.Attempt = &f.Attempt
+	}
+	if !found.Origin && !found.Executor {
+		return nil, nil
+	}
+	return &found, nil
+}
+
+// endRestored ends an open run whatever its phase. Only an executor that is still there is told.
+func (st *state) endRestored(tx storage.Tx, eventID string, a *restoration) error {
+	var peer string
+	if st.Remote.out() {
+		f, err := readForwarding(tx, st.keys)
+		if err != nil || a.Attempt != nil && *a.Attempt != f.Attempt { // it is reviewed again
+			return err
+		}
+		if a.Executor {
+			peer = f.Target().Organization
+			st.Remote &^= owing
+		}
+		f.Attempt++
+		if err := f.save(tx, st.keys); err != nil {
+			return err
+		}
+		if err := st.renewRelay(tx); err != nil {
+			return err
+		}
+	}
+	if st.Remote.in() && a.Origin {
+		in, err := readInbound(tx, st.keys)
+		if err != nil {
+			return err
+		}
+		peer, in.Superseded = in.Organization, true
+		if err := in.save(tx, st.keys); err != nil {
+			return err
+		}
+		if err := st.reported(tx); err != nil { // no report will come
+			return err
+		}
+	}
+	if st.CancelMS != 0 {
+		return st.endCanceled(tx, eventID)
+	}
+	why := fault.New(fault.Unavailable, "The run was open with %s when the cluster of one side was restored from a backup. "+
+		"It may have had effects: check first, before you create it again.", peer)
+	return st.endFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", PeerRestored).Unknown())
+}

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+func (a *app) peeringReattachCommand() *cobra.Command {
+	var clusterID string
+	cmd := &cobra.Command{
+		Use:   "reattach PEERING --cluster ID",
+		Short: "Confirm the other organisation's cluster after its restore",
+		Long: `Confirm the cluster that the other organisation has restored from a backup. Get its id from that organisation's
+operator, not from the network: a drill has the same CA. Grants, offers and routes stay. Open runs between the two
+organisations fail with peer_restored, the former cluster is refused, and new ledgers begin.
+
+With the id that the peering has already, it only begins a new ledger in place of one that has stopped. Both sides do that.`,
+		Example: "  agentos peering reattach globex --cluster clu_01M88ES9KKSZH2BFJ05704HH47",
+		Args:    exactly(1, "one organisation or peering id"),
+		PreRunE: needs("cluster"),
+		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+			p, err := c.ReattachPeering(cmd.Context(), args[0], clusterID)
+			if err != nil {
+				return err
+			}
+			a.say("next, test it: agentos peers check %s", plain(p.Organization))
+			return a.showPeering(cmd.Context(), c, p)
+		}),
+	}
+	cmd.Flags().StringVar(&clusterID, "cluster", "", `id of its cluster, as "agentos restore" or "agentos cluster status" prints it there`)
+	return cmd
+}
+
+// partnerRows prints what the operator of a restored cluster has to send its partners.
+func partnerRows(t *table, r *node.Restored) {
+	if len(r.Reattach) > 0 {
+		t.row("partners", fault.Enumerate(r.Reattach))
+		t.row("send them", registry.ReattachCommand(r.Organization, r.ClusterID))
+		t.row("CA fingerprint", r.CAFingerprint)
+		t.row("if they show another", "send trust/ca.crt too, for: agentos peering trust "+r.Organization+" --ca ca.crt")
+	}
+	if len(r.PairAgain) > 0 {
+		t.row("revoke and pair again", fault.Enumerate(r.PairAgain)+" (no reattachment in that release)")
+	}
+}

@@ -1,0 +1,28 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+// otherCluster is the step for an address at which the cluster ids don't match.
+func (k *check) otherCluster(v registry.PeerView) Step {
+	d := k.peering.Diagnose(&k.o.Self, v, k.o.Nodes(k.peering.ID))
+	if d.Reason == "" {
+		return failed(clusterStep, k.askPeer(), "it names no valid cluster")
+	}
+	return failed(clusterStep, d.Remedy, "%s", d.Reason)
+}
+
+// detachment returns a failed step for what this node has otherwise seen of a restore, unless the
+// path has shown it: the peer's new cluster may have other addresses, or no tunnel.
+func (k *check) detachment(path []Step) []Step {
+	if k.o.Detachment == nil || slices.ContainsFunc(path, func(s Step) bool { return s.Name == clusterStep && s.Status == Failed }) {
+		return nil
+	}
+	if d := k.o.Detachment(k.peering.ID); d.Reason != "" {
+		return []Step{failed(clusterStep, d.Remedy, "%s", d.Reason)}
+	}
+	return nil
+}

@@ -1,0 +1,281 @@
+package federation_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// savedCluster is a backup, with what a restore needs beside it.
+type savedCluster struct{ file, sealKey string }
+
+func backUp(t *testing.T, c *harness.Cluster) savedCluster {
+	t.Helper()
+	b := savedCluster{filepath.Join(t.TempDir(), "backup"), filepath.Join(c.Nodes[0].DataDir, "trust", "seal.key")}
+	operate(t, c.Nodes[0], c.AdminKey(t), 0, "backup", "--out", b.file)
+	return b
+}
+
+// restoreTo starts a node of c, with other ports, from a backup. It returns what restore has printed.
+func (b savedCluster) restoreTo(t *testing.T, c *harness.Cluster, args ...string) (*harness.Node, string) {
+	t.Helper()
+	n := c.Restored(t, fmt.Sprintf("stk_%s_restored_%d", c.Organization, len(c.Nodes)), args...)
+	n.Binary = c.Nodes[0].Binary
+	out := harness.Command(t, bound, t.TempDir(), nil,
+		n.Binary, "restore", "--from", b.file, "--data-dir", n.DataDir, "--seal-key-file", b.sealKey, "--stack-id", n.Name)
+	if out.Code != 0 {
+		t.Fatalf("restore: %+v", out)
+	}
+	n.Launch(t)
+	n.AwaitReady(t)
+	return n, strings.Join(strings.Fields(out.Stdout), " ")
+}
+
+// replace kills c's only node, and puts a restored one first in its place. The tenants' clients follow.
+func (b savedCluster) replace(t *testing.T, c *harness.Cluster, tenants []*harness.Tenant, args ...string) (printed string) {
+	t.Helper()
+	c.Nodes[0].Kill(t)
+	n, printed := b.restoreTo(t, c, args...)
+	c.Nodes[0], c.Nodes[len(c.Nodes)-1] = n, c.Nodes[0]
+	for _, tn := range tenants {
+		tn.Client, tn.Root = n.Client(tn.Key), c.Admin(t, 0)
+	}
+	return printed
+}
+
+// says repeats a command of c's administrator until it prints all parts.
+func says(t *testing.T, c *harness.Cluster, command string, parts ...string) (printed string) {
+	t.Helper()
+	if !harness.Poll(bound, 200*time.Millisecond, func() bool {
+		out := tryOperate(t, c.Nodes[0], c.AdminKey(t), strings.Fields(command)...)
+		printed = strings.Join(strings.Fields(out.Stdout+" "+out.Stderr), " ")
+		for _, part := range parts {
+			if !strings.Contains(printed, part) {
+				return false
+			}
+		}
+		return true
+	}) {
+		t.Fatalf("%s at %s doesn't say %q: %s", command, c.Organization, parts, printed)
+	}
+	return printed
+}
+
+// reattach lets c confirm the present cluster of other.
+func reattach(t *testing.T, c, other *harness.Cluster) {
+	t.Helper()
+	operate(t, c.Nodes[0], c.AdminKey(t), 0, "peering", "reattach", other.Organization, "--cluster", clusterOf(t, other))
+}
+
+// awaitPeer waits until c's first node reaches a node of the other organisation's present cluster.
+func awaitPeer(t *testing.T, c, other *harness.Cluster) {
+	t.Helper()
+	admin, want := c.Admin(t, 0), clusterOf(t, other)
+	var last harness.Answer
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+		last = admin.Do(t, "GET", "/v1/federation/peers/"+other.Organization, nil)
+		return last.At("peer.reachable") == true && last.Str("peer.cluster_id") == want
+	}) {
+		t.Fatalf("%s doesn't reach %s: %s", c.Organization, other.Organization, last.Body)
+	}
+}
+
+func failsRestored(t *testing.T, c *harness.Client, runIDs ...string) {
+	t.Helper()
+	for _, runID := range runIDs {
+		if a := await(t, c, runID, final); a.Str("run.error.details.reason") != "peer_restored" {
+			t.Errorf("at %s: %s", c.Base, a.Body)
+		}
+		tell(t, c, runID)
+	}
+}
+
+// pricedMarket sells agt_x for $0.02 a run, under a budget.
+func pricedMarket(t *testing.T, c *couple) *market {
+	t.Helper()
+	m := c.market(t)
+	putAgent(t, m.seller, "agt_x", offeredAgent{Instructions: "Answer."})
+	m.add(t, true, "agt_x", "--per-run", "0.02", "--cap", "0.10", "--budget", "500/month")
+	m.offers(t, true, "use", "globex/agt_x")
+	return m
+}
+
+// buy completes a priced run.
+func (m *market) buy(t *testing.T) string {
+	t.Helper()
+	a := m.ask(t, "agt_x", "/say hello")
+	if a.Str("run.status") != "completed" || a.At("run.usage.cost_usd") != json.Number("0.02") {
+		t.Fatalf("a priced run: %s", a.Body)
+	}
+	return a.Str("run.run_id")
+}
+
+// begin returns a priced run that stays open at both sides.
+func (m *market) begin(t *testing.T) string {
+	t.Helper()
+	runID := m.buyer.Ask(t, "agt_x", "/wait 300s\n/say late", `"run_options":{"timeout_ms":600000}`)
+	s, _ := watch(t, m.buyer.Client, runID, "model.requested")
+	s.Close()
+	return runID
+}
+
+func (m *market) explain(t *testing.T) string {
+	t.Helper()
+	return operate(t, m.acme.Nodes[0], m.buyer.Key, 0, "routes", "explain", "--agent", "agt_x")
+}
+
+// nothingReserved checks that the seller's grant has no reservation left.
+func (m *market) nothingReserved(t *testing.T) {
+	t.Helper()
+	if b := m.budget(t); b.Reserved != 0 {
+		t.Errorf("the grant's budget: %+v", b)
+	}
+}
+
+// TestReattach restores either side, or both, from a backup with open priced runs.
+//
+// Requirements: N7, P1.
+func TestReattach(t *testing.T) {
+	t.Parallel()
+	t.Run("seller", func(t *testing.T) { t.Parallel(); restoredSeller(t) })
+	t.Run("buyer that only dials out", func(t *testing.T) { t.Parallel(); restoredBuyer(t) })
+	t.Run("both with earlier CAs", func(t *testing.T) { t.Parallel(); restoredBoth(t) })
+}
+
+// restoredSeller restores the seller at another address, after a drill.
+func restoredSeller(t *testing.T) {
+	m := pricedMarket(t, pairUp(t, 1))
+	m.buy(t)
+	open := m.begin(t)
+	saved, former := backUp(t, m.globex), clusterOf(t, m.globex)
+	m.buy(t)
+	later := m.begin(t)
+
+	old := m.globex.Nodes[0]
+	printed := saved.replace(t, m.globex, []*harness.Tenant{m.seller})
+	command := "peering reattach globex --cluster " + clusterOf(t, m.globex)
+	mentions(t, printed, "partners acme", "send them agentos "+command)
+	failsRestored(t, m.seller.Client, open)
+	m.nothingReserved(t)
+	for _, asked := range []string{"peers list", "peering list", "peers check acme"} {
+		says(t, m.globex, asked, "still paired with the cluster "+former, "at acme: agentos "+command)
+	}
+	for _, asked := range []string{"peers list", "peering list", "peers check globex"} {
+		says(t, m.acme, asked, "in place of "+former, "no drill", "globex --cluster "+clusterOf(t, m.globex))
+	}
+	mentions(t, m.explain(t), "no drill: agentos "+command)
+	held := m.buyer.Ask(t, "agt_x", "/say held")
+
+	admin, path := m.acme.Admin(t, 0), "/v1/federation/peerings/globex:reattach"
+	m.buyer.Want(t, 403, "POST", path, harness.JSON(`{"cluster_id":"clu_x"}`))
+	admin.Want(t, 400, "POST", path, harness.JSON(`{"cluster_id":"clu x"}`))
+	admin.Want(t, 400, "POST", path, harness.JSON(`{"cluster_id":%q}`, clusterOf(t, m.acme)))
+	reattach(t, m.acme, m.globex)
+	reattach(t, m.acme, m.globex)
+	records := admin.Want(t, 200, "GET", "/v1/admin/audit?tenant_id=platform&action=peering.reattach", nil)
+	if strings.Count(string(records.Body), `"peering.reattach"`) != 1 || !strings.Contains(string(records.Body), former) {
+		t.Errorf("audit: %s", records.Body)
+	}
+	failsRestored(t, m.buyer.Client, open, later, held)
+	awaitPeer(t, m.acme, m.globex)
+	awaitPeer(t, m.globex, m.acme)
+	m.buy(t)
+	if there := runsOf(t, m.seller.Client); there[later]+there[held] != 0 {
+		t.Errorf("runs were sent to the restored cluster: %v", there)
+	}
+
+	old.Launch(t)
+	old.AwaitReady(t)
+	mentions(t, operate(t, old, m.globex.AdminKey(t), 1, "peers", "check", "acme"), "which replaces this one")
+	says(t, m.acme, "peering list", " active globex")
+}
+
+// restoredBuyer restores a buyer whose backup has a run as unsent that was executed afterwards.
+func restoredBuyer(t *testing.T) {
+	const dialsOut = "--federation-advertise=none"
+	m := pricedMarket(t, pairUp(t, 1, dialsOut))
+	m.buy(t)
+	open := m.begin(t)
+	m.proxy.Cut()
+	unsent := m.buyer.Ask(t, "agt_x", "/say once")
+	saved := backUp(t, m.acme)
+	m.proxy.Heal()
+	await(t, m.buyer.Client, unsent, status("completed"))
+	awaitPeer(t, m.globex, m.acme)
+
+	drill, _ := saved.restoreTo(t, m.acme, dialsOut)
+	failsRestored(t, drill.Client(m.buyer.Key), open, unsent)
+	mentions(t, operate(t, drill, m.acme.AdminKey(t), 1, "peers", "check", "globex"), "unless this cluster is a drill")
+	says(t, m.globex, "peering list", " active acme")
+	later := m.begin(t)
+	drill.Kill(t)
+
+	saved.replace(t, m.acme, []*harness.Tenant{m.buyer}, dialsOut)
+	failsRestored(t, m.buyer.Client, open, unsent)
+	command := "acme --cluster " + clusterOf(t, m.acme)
+	says(t, m.globex, "peers check acme", command)
+	says(t, m.acme, "peers list", command)
+	mentions(t, m.explain(t), "at globex: agentos peering reattach "+command)
+	waiting := m.buyer.Ask(t, "agt_x", "/say new", `"run_options":{"timeout_ms":600000}`)
+	reattach(t, m.globex, m.acme)
+	failsRestored(t, m.seller.Client, open, later)
+	await(t, m.buyer.Client, waiting, status("completed"))
+	awaitPeer(t, m.globex, m.acme) // through a new tunnel
+	m.nothingReserved(t)
+}
+
+// restoredBoth restores both sides. The seller's backup is older than the CAs of both.
+func restoredBoth(t *testing.T) {
+	m := pricedMarket(t, pairUp(t, 1))
+	rotate := func(c *harness.Cluster) {
+		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:rotate-ca", nil)
+		retired := func() bool { return c.Describe(t, 0).Str("cluster.ca.former.0.retired_at") != "" }
+		if !harness.Poll(bound, 100*time.Millisecond, retired) {
+			t.Fatalf("the former CA stays: %s", c.Describe(t, 0).Body)
+		}
+	}
+	open := m.begin(t)
+	seller := backUp(t, m.globex)
+	rotate(m.globex)
+	says(t, m.acme, "peering show globex", m.globex.Describe(t, 0).Str("cluster.ca.fingerprint"))
+	rotate(m.acme)
+	buyer := backUp(t, m.acme)
+
+	printed := seller.replace(t, m.globex, []*harness.Tenant{m.seller}, "--federation-advertise="+m.proxy.Addr())
+	m.proxy.To(m.globex.Nodes[0].FederationAddr())
+	buyer.replace(t, m.acme, []*harness.Tenant{m.buyer})
+	failsRestored(t, m.buyer.Client, open)
+	failsRestored(t, m.seller.Client, open)
+	fingerprint := m.globex.Describe(t, 0).Str("cluster.ca.fingerprint")
+	mentions(t, printed, fingerprint, "agentos peering trust globex")
+	says(t, m.acme, "peers check globex", "restored with an earlier one", "peering trust globex")
+	ca := filepath.Join(m.globex.Nodes[0].DataDir, "trust", "ca.crt")
+	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "trust", "globex", "--ca", ca, "--expect-fingerprint", fingerprint)
+
+	says(t, m.acme, "peers check globex", "globex --cluster "+clusterOf(t, m.globex), "acme --cluster "+clusterOf(t, m.acme))
+	reattach(t, m.acme, m.globex)
+	says(t, m.globex, "peering list", "detached", "acme --cluster "+clusterOf(t, m.acme))
+	reattach(t, m.globex, m.acme)
+	awaitPeer(t, m.acme, m.globex)
+	awaitPeer(t, m.globex, m.acme)
+	m.buy(t)
+}
+
+// restoredBesideReleased restores today's side of a peering with a released peer, and then that
+// peer. All messages say to pair again.
+func restoredBesideReleased(t *testing.T, c *couple) {
+	own, released := backUp(t, c.acme), backUp(t, c.globex)
+	mentions(t, own.replace(t, c.acme, []*harness.Tenant{c.here}), "revoke and pair again globex")
+	for _, asked := range []string{"peers list", "peers check globex"} {
+		says(t, c.acme, asked, "this cluster was restored", "pair again")
+	}
+	released.replace(t, c.globex, nil, "--federation-advertise="+c.proxy.Addr())
+	c.proxy.To(c.globex.Nodes[0].FederationAddr())
+	says(t, c.acme, "peers check globex", "can't be reattached", "pair again")
+	says(t, c.acme, "peering reattach globex --cluster "+clusterOf(t, c.globex), "lacked the feature reattach", "pair again")
+}
