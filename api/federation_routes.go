@@ -99,6 +99,9 @@ func (c *call) explainRoute() error {
 	if placed.Redact != "" {
 		members = append(members, member{"redact", placed.Redact})
 	}
+	if placed.Replace {
+		members = append(members, member{"on_lost", placement.OnLostReplace})
+	}
 	return c.reply(http.StatusOK, members...)
 }
 

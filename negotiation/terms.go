@@ -67,6 +67,8 @@ type Terms struct {
 	Cap Amount `json:"cap_usd"`
 	// Subcontracts says that the seller may pass work on to other organisations.
 	Subcontracts bool `json:"subcontracts"`
+	// Repeatable says that it does no harm if a run's work is done twice, so that a buyer may replace it.
+	Repeatable bool `json:"repeatable,omitempty"`
 }
 
 // Priced reports whether runs cost anything under t, which may be nil.
@@ -121,6 +123,7 @@ func (t *Terms) Covering(other *Terms) Terms {
 	return Terms{
 		Fee: max(t.Fee, other.Fee), Input: max(t.Input, other.Input), Output: max(t.Output, other.Output),
 		Cap: max(t.Cap, other.Cap), Subcontracts: t.Subcontracts || other.Subcontracts,
+		Repeatable: t.Repeatable && other.Repeatable,
 	}
 }
 

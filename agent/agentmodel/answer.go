@@ -23,6 +23,9 @@ import (
 // without an answer; a retry then attaches to the run.
 var ErrInterrupted = errors.New("agentmodel: interrupted")
 
+// errReplaced says that the run was replaced, and that the call is now attached to the replacement.
+var errReplaced = errors.New("agentmodel: the run was replaced")
+
 const (
 	// reauthorizeEvery is how often the credential of an open call is checked.
 	reauthorizeEvery = 5 * time.Second
@@ -60,6 +63,9 @@ func (c *Call) Answer(ctx context.Context, sink func(model.Delta) error) (*model
 		PolicyOutcome: model.PolicyOutcome{Decision: model.Allowed, Reasons: []string{}, Redactions: []model.Redaction{}},
 	}}
 	err := a.follow(ctx)
+	for errors.Is(err, errReplaced) {
+		err = a.follow(ctx)
+	}
 	c.gone = ctx.Err() != nil || a.text.err != nil
 	switch err = cmp.Or(err, a.text.err, ctx.Err()); {
 	case err == nil:
@@ -262,7 +268,13 @@ func (a *answer) end(ctx context.Context) (*run.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.result.Usage.CostNUSD = int64(cmp.Or(r.TotalUsage, &r.Usage).CostUSD*1e9 + 0.5)
+	a.result.Usage.CostNUSD += int64(cmp.Or(r.TotalUsage, &r.Usage).CostUSD*1e9 + 0.5)
+	if r.ReplacedBy != "" {
+		a.run.RunID, a.waiting, a.inStep = r.ReplacedBy, false, false
+		a.resumed = nil // the replacement asks its own questions
+		a.text.endParagraph()
+		return nil, errReplaced
+	}
 	a.result.Route.Node, a.result.RunContext = r.Placement.StackID, r.PolicyContext
 	out := r.Output
 	switch {

@@ -12,7 +12,8 @@ import (
 
 // Cancel requests that a run be ended, and returns it: already canceled if nobody was working on it, otherwise with
 // CancelRequestedAt set. Repeating the request while it is pending is harmless. If the run has already ended, the error is
-// fault.Conflict. With an idempotency key in by, the cancel is applied once, and replayed reports that it was applied before.
+// fault.Conflict. If the run was replaced, its replacement is canceled and returned. With an idempotency key in by, the
+// cancel is applied once, and replayed reports that it was applied before.
 func (s *Service) Cancel(ctx context.Context, by tenancy.Actor, runID string) (r *Run, replayed bool, index uint64, err error) {
 	if !by.Auth.Has(tenancy.RunsCancel) {
 		return nil, false, 0, fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel.").With("scope", string(tenancy.RunsCancel))
@@ -31,6 +32,9 @@ func (s *Service) Cancel(ctx context.Context, by tenancy.Actor, runID string) (r
 		return nil, false, index, err
 	}
 	r, at, err := s.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, runID)
+	for err == nil && r.ReplacedBy != "" {
+		r, at, err = s.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, r.ReplacedBy)
+	}
 	return r, done != args.EventID, max(index, at), err
 }
 
@@ -56,7 +60,14 @@ func evalCancel(tx storage.Tx, a cancelArgs) (eventID string, err error) {
 }
 
 func cancelRun(tx storage.Tx, a cancelArgs) error {
-	return update(tx, keys{a.TenantID, a.RunID}, func(st *state) error { return st.cancel(tx, &a) })
+	st, err := readLatest(tx, keys{a.TenantID, a.RunID})
+	if err == nil {
+		err = st.cancel(tx, &a)
+	}
+	if err == nil {
+		st.save(tx)
+	}
+	return err
 }
 
 // cancel ends a run that nobody is working on yet, and otherwise asks the run's worker to end it.

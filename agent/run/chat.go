@@ -206,7 +206,7 @@ func chatRuns(r storage.Reader, tenantID string, call *ChatCall, now time.Time) 
 		if e.digest != call.Digest {
 			continue
 		}
-		st, err := readState(r, keys{tenantID, e.runID})
+		st, err := readLatest(r, keys{tenantID, e.runID})
 		switch {
 		case unreadable(err):
 			continue
@@ -251,13 +251,18 @@ func (s *Service) LatestTurn(ctx context.Context, tenantID, dialogue string, fit
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
 		entries, _, err := chatEntries(r, tenantID, dialogue)
 		for _, e := range entries {
-			k := keys{tenantID, e.runID}
-			if latest, err := k.isLatestTurn(r); err != nil && !unreadable(err) {
+			st, err := readLatest(r, keys{tenantID, e.runID})
+			if unreadable(err) {
+				continue
+			} else if err != nil {
+				return err
+			}
+			if latest, err := st.isLatestTurn(r); err != nil && !unreadable(err) {
 				return err
 			} else if !latest {
 				continue
 			}
-			if candidate, err := read(r, k, false); err != nil || fits(candidate) {
+			if candidate, err := read(r, st.keys, false); err != nil || fits(candidate) {
 				turn = candidate
 				return err
 			}
@@ -267,19 +272,18 @@ func (s *Service) LatestTurn(ctx context.Context, tenantID, dialogue string, fit
 	return turn, err
 }
 
-func (k keys) isLatestTurn(r storage.Reader) (bool, error) {
-	st, err := readState(r, k)
-	if err != nil || st.ConversationID == "" {
-		return false, err
+func (st *state) isLatestTurn(r storage.Reader) (bool, error) {
+	if st.ConversationID == "" {
+		return false, nil
 	}
-	c, err := readConversation(r, k.tenantID, st.ConversationID)
+	c, err := readConversation(r, st.tenantID, st.ConversationID)
 	if err != nil || c == nil {
 		return false, err
 	}
 	if n := len(c.Waiting); n > 0 {
-		return c.Waiting[n-1] == k.runID, nil
+		return c.Waiting[n-1] == st.runID, nil
 	}
-	return c.LastRunID == k.runID, nil
+	return c.LastRunID == st.runID, nil
 }
 
 // ResumeChat attaches the caller to a run of the agent that has answered an earlier call. The error is

@@ -122,7 +122,7 @@ type chatCallerArgs struct {
 
 // evalChatCaller stores the report of a run's caller. That of a caller who was replaced is ignored.
 func evalChatCaller(tx storage.Tx, a chatCallerArgs) (none struct{}, err error) {
-	st, err := readState(tx, keys{a.TenantID, a.RunID})
+	st, err := readLatest(tx, keys{a.TenantID, a.RunID})
 	if err != nil {
 		return none, err
 	}
@@ -136,7 +136,7 @@ func evalChatCaller(tx storage.Tx, a chatCallerArgs) (none struct{}, err error) 
 		c.LeftMS, c.CancelBy = now, a.CancelBy
 	}
 	if c.CancelBy != "" && !st.Status.Final() {
-		tx.Set(deadlineKey(now+ChatGrace.Milliseconds(), a.TenantID, a.RunID), nil)
+		tx.Set(deadlineKey(now+ChatGrace.Milliseconds(), a.TenantID, st.runID), nil)
 	}
 	return none, c.save(tx, st.keys)
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/feature"
@@ -152,13 +151,7 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 	if k := meta.chat; k != nil {
 		args.RunID, args.Key, args.Hash = k.runID, k.key, k.hash
 	}
-	for key, value := range req.Context.Labels {
-		args.Labels = append(args.Labels, labelKeys(auth.TenantID, key, value)...)
-	}
-	if user := req.Context.UserID; user != "" {
-		args.Labels = append(args.Labels, userPrefix(auth.TenantID, user))
-	}
-	slices.Sort(args.Labels)
+	args.Labels = req.Context.indexes(auth.TenantID)
 	rec := record{
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,

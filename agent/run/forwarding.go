@@ -72,6 +72,8 @@ type Forwarding struct {
 	Salt      []byte `json:"salt,omitempty"`
 	ClusterID string `json:"cluster_id,omitempty"`
 	Sent      *sent  `json:"sent,omitempty"`
+	// Failover is set if the run's route replaces runs whose peer is lost.
+	Failover *Failover `json:"failover,omitempty"`
 }
 
 // Hop is a node that forwarded a run, and its cluster.

@@ -103,6 +103,9 @@ func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
 	if err := st.followSlice(tx, event.Type(v.Type), v.Payload); err != nil {
 		return err
 	}
+	if err := f.noteObstacle(tx, st.keys, event.Type(v.Type), v.Payload); err != nil {
+		return err
+	}
 	if err := st.followWait(tx, f, event.Type(v.Type), v.Payload, at); err != nil {
 		return err
 	}
@@ -130,6 +133,8 @@ func readable(t event.Type, payload []byte) error {
 		return errors.New("it has no output")
 	case t == event.RunFailed && (o.Error == nil || !fault.Code(o.Error.Code).Known()):
 		return errors.New("it has no error with a known code")
+	case t == event.RunFailed && o.Error.Details["replaced_by"] != nil: // clients would follow it
+		return errors.New("only a run's origin replaces it")
 	}
 	return nil
 }

@@ -225,6 +225,9 @@ func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 		return err
 	}
 	limit := options.limit()
+	if rec.Replaces != "" { // it has only the time that was left
+		options.TimeoutMS = min(options.TimeoutMS, rec.Options.TimeoutMS)
+	}
 	if st.Remote.in() { // the origin's time limit is all that it has
 		options.TimeoutMS = min(options.TimeoutMS, st.DeadlineMS-st.CreatedMS)
 		if limit, err = c.agentLimit(tx, args); err != nil { // a peer's limits don't replace the agent's
@@ -284,8 +287,12 @@ func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
 			return st.endCanceled(tx, a.EventID)
 		}
 		if f.Lost {
-			return st.endFailed(tx, a.EventID, f.errLost(st))
+			return st.endLost(tx, f, a.EventID, f.errLost(st))
 		}
-		return st.endFailed(tx, a.EventID, &fault.Error{Code: fault.Code(a.Failure.Code), Message: a.Failure.Message, Details: a.Failure.Details})
+		why := &fault.Error{Code: fault.Code(a.Failure.Code), Message: a.Failure.Message, Details: a.Failure.Details}
+		if why.Details["peer_lost"] == true {
+			return st.endLost(tx, f, a.EventID, why)
+		}
+		return st.endFailed(tx, a.EventID, why)
 	})
 }

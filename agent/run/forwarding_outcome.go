@@ -12,6 +12,13 @@ import (
 
 // sendOutcome keeps the outcome of a call for the run's relay, which sends it.
 func (st *state) sendOutcome(tx storage.Tx, c *storedCall, o Resolution, _ string) error {
+	f, err := readForwarding(tx, st.keys)
+	if err == nil {
+		err = f.ruleOutReplacement(tx, st.keys, gotAnswer) // an approval has done so already
+	}
+	if err != nil {
+		return err
+	}
 	o.At = tx.Now().UTC()
 	c.Resolved, c.Refused = &o, nil
 	if err := st.saveCall(tx, c); err != nil {

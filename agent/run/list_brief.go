@@ -18,7 +18,7 @@ type Brief struct {
 }
 
 // ListBriefs returns the newest limit runs that f selects, newest first. Unlike List it reads neither
-// requests nor outputs, so that limit may be in the thousands.
+// requests nor outputs, so that limit may be in the thousands. It leaves out runs that were replaced.
 func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, limit int) (list []Brief, err error) {
 	if err := f.validate(); err != nil {
 		return nil, err
@@ -47,6 +47,9 @@ func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, lim
 			}
 			if err != nil {
 				return err
+			}
+			if runID, _ := st.replacedBy(v); runID != "" {
+				continue
 			}
 			list = append(list, Brief{runID, st.Status, timeOf(cmp.Or(st.CompletedMS, st.StartedMS, st.CreatedMS))})
 		}

@@ -107,6 +107,8 @@ type Placed struct {
 	MaxHops *int
 	// Redact is the ruleset that the route redacts with, if the run goes to another organisation.
 	Redact string
+	// Replace says that the route replaces a run whose peer is lost.
+	Replace bool
 	// Candidates explain the choice: every place that was considered, the chosen one first. They are omitted if the run stays
 	// here because no route says otherwise, unless Placing.Explain is set.
 	Candidates []Candidate
@@ -159,6 +161,9 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 		Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact, Given: a.Given,
 	}
 	a.Forwarding.prepareReceipts(s.clusterID)
+	if placed.Replace {
+		a.Forwarding.Failover = new(Failover)
+	}
 	a.Forwarding.forwardHops(&meta.Constraints, &asked, placed)
 	if err := s.agreeToWait(ctx, a.Forwarding, meta.MultiHopWaiting); err != nil {
 		return err

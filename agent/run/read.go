@@ -74,6 +74,7 @@ func read(r storage.Reader, k keys, withInput bool) (*Run, error) {
 		Placement:      Placement{StackID: rec.StackID, Organization: rec.Organization},
 		ConversationID: req.conversationID(),
 		CorrelationID:  rec.CorrelationID,
+		Replaces:       rec.Replaces,
 	}
 	if st.Charged {
 		out.Usage.CostUSD = float64(st.ChargeNUSD) / 1e9
@@ -115,6 +116,9 @@ func (r *Run) crossed(s storage.Reader, st *state) error {
 		}
 		if r.Placement = a.placement(); a.Sent != nil && st.Status.Final() {
 			r.ReceiptID = a.crossing(st.runID).ReceiptID
+		}
+		if a.Failover != nil {
+			r.ReplacedBy = a.Failover.ReplacedBy
 		}
 	}
 	if st.Remote.in() {

@@ -29,6 +29,9 @@ type record struct {
 	Author string `json:"author,omitempty"`
 	// Chain is nil unless a max_hops from above binds the run.
 	Chain *chain `json:"chain,omitempty"`
+	// Replaces is the lost run that this one replaces. Keyed says that an idempotency key leads there.
+	Replaces string `json:"replaces,omitempty"`
+	Keyed    bool   `json:"keyed,omitempty"`
 }
 
 // encodeRecord completes an encoded record with the times and the options, which it puts in front.

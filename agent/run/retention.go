@@ -242,6 +242,9 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*expiredRun, err
 	if alive, err := st.relativeAlive(r); alive || err != nil {
 		return nil, err
 	}
+	if keep, err := s.replacementKeeps(r, st); keep || err != nil {
+		return nil, err
+	}
 	one := &expiredRun{Entry: entry}
 	if keep, err := s.conversationKeeps(r, st, one); keep || err != nil {
 		return nil, err
@@ -292,6 +295,16 @@ func (st *state) relativeAlive(r storage.Reader) (bool, error) {
 	return false, nil
 }
 
+// replacementKeeps reports whether the run was replaced by one that has not expired. Clients that know
+// only the first id find that one through it.
+func (s *expirySearch) replacementKeeps(r storage.Reader, st *state) (bool, error) {
+	if runID, err := st.replacedBy(r); runID == "" {
+		return false, err
+	}
+	last, err := readLatest(r, st.keys)
+	return err == nil && (!last.Status.Final() || !s.periods.over(last, s.nowMS)), err
+}
+
 // conversationKeeps reports whether the run's conversation goes on, which needs all its runs. Otherwise it notes in one that the conversation is
 // over. The runs of a conversation that was forgotten are like any others.
 func (s *expirySearch) conversationKeeps(r storage.Reader, st *state, one *expiredRun) (bool, error) {
@@ -325,6 +338,7 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state, one *expiredRun) (b
 	}
 	var rec struct {
 		Key     string `json:"key"`
+		Keyed   bool   `json:"keyed"`
 		Request struct {
 			Context struct {
 				UserID string            `json:"user_id"`
@@ -335,7 +349,7 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state, one *expiredRun) (b
 	if err := json.Unmarshal(raw, &rec); err != nil {
 		return false, broken("record", st.keys, err)
 	}
-	if rec.Key != "" && !st.Remote.in() { // other organisations keep their keys themselves
+	if (rec.Key != "" || rec.Keyed) && !st.Remote.in() { // other organisations keep their keys themselves
 		if st.CreatedMS+keyKept.Milliseconds() > s.nowMS {
 			return true, nil
 		}

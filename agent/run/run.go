@@ -104,6 +104,9 @@ type Run struct {
 	Waiting        *Waiting  `json:"waiting,omitempty"`
 	ConversationID string    `json:"conversation_id,omitempty"`
 	ParentRunID    string    `json:"parent_run_id,omitempty"`
+	// ReplacedBy is the run that has replaced this one, because its peer was lost. Replaces is the link back.
+	ReplacedBy string `json:"replaced_by,omitempty"`
+	Replaces   string `json:"replaces,omitempty"`
 	// Children are the runs below this one, set by Get only. TotalUsage includes theirs. Both are nil if there never were any.
 	Children      []ChildRun `json:"children,omitempty"`
 	TotalUsage    *Usage     `json:"total_usage,omitempty"`

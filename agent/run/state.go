@@ -323,6 +323,9 @@ func (st *state) news(r storage.Reader, eventID string, t event.Type, at time.Ti
 	if json.Unmarshal(raw, &labels) == nil && labels != nil {
 		n.Data.Labels = labels
 	}
+	if err == nil {
+		n.Data.ReplacedBy, err = st.replacedBy(r)
+	}
 	return n, err
 }
 

@@ -188,6 +188,9 @@ func (s *Service) before(ctx context.Context, by tenancy.Actor, v *stored, at ti
 		return false, nil
 	}
 	last, _, err := s.o.Runs.Get(ctx, storage.Read{}, v.TenantID, v.LastRunID)
+	for err == nil && last.ReplacedBy != "" {
+		last, _, err = s.o.Runs.Get(ctx, storage.Read{}, v.TenantID, last.ReplacedBy)
+	}
 	if err != nil || last.Status.Final() {
 		if fault.Is(err, fault.NotFound) {
 			err = nil

@@ -108,6 +108,7 @@ type Data struct {
 	Status         string            `json:"status"`
 	Labels         map[string]string `json:"labels"`
 	ConversationID string            `json:"conversation_id,omitempty"`
+	ReplacedBy     string            `json:"replaced_by,omitempty"`
 }
 
 // wants reports whether w is to be told of n.

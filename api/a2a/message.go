@@ -1,6 +1,7 @@
 package a2a
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -196,7 +197,7 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 	if err != nil {
 		return "", err
 	}
-	if m.ContextID != "" && m.ContextID != contextOf(run) {
+	if m.ContextID != "" && m.ContextID != cmp.Or(run.ConversationID, m.TaskID) {
 		return "", fault.Invalid("params.message.contextId", "The task belongs to another context.")
 	}
 	open, err := runwatch.OpenCalls(ctx, q.api, run)

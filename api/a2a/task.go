@@ -81,26 +81,47 @@ func (q *request) decodeParams(p any, tenant *string) error {
 	return nil
 }
 
-// run returns a run of this agent.
+// run returns the run of this agent that does a task's work: the one with its id, or the last
+// replacement of that one.
 func (q *request) run(ctx context.Context, taskID string) (*client.Run, error) {
 	none := fault.New(fault.NotFound, "This agent has no such task.")
 	if taskID == "" || strings.ContainsAny(taskID, "/%") {
 		return nil, none
 	}
-	run, err := q.api.GetRun(ctx, taskID)
+	run, err := q.api.LatestRun(ctx, taskID)
 	if fault.Is(err, fault.NotFound) || err == nil && run.AgentID != q.AgentID {
 		return nil, none
 	}
 	return run, err
 }
 
+// taskID returns the id of a run's task, which is that of the first run if it is a replacement.
+func (q *request) taskID(ctx context.Context, run *client.Run) (string, error) {
+	for run.Replaces != "" {
+		replaced, err := q.api.GetRun(ctx, run.Replaces)
+		if fault.Is(err, fault.NotFound) { // it has expired
+			break
+		} else if err != nil {
+			return "", err
+		}
+		run = replaced
+	}
+	return run.ID, nil
+}
+
 // task returns a run as a task.
 func (q *request) task(ctx context.Context, run *client.Run) (*task, error) {
-	t := &task{ID: run.ID, ContextID: contextOf(run)}
+	taskID, err := q.taskID(ctx, run)
+	if err != nil {
+		return nil, err
+	}
+	t := &task{ID: taskID, ContextID: cmp.Or(run.ConversationID, taskID), runID: run.ID}
 	t.Status.Timestamp = changedAt(run).UTC().Format(timestampLayout)
 	switch run.Status {
 	case "queued":
-		t.Status.State = submitted
+		if t.Status.State = submitted; run.Replaces != "" {
+			t.Status.State = working
+		}
 	case "completed":
 		t.Status.State = completed
 		t.Artifacts = []artifact{{ArtifactID: answerID, Parts: output(run)}}
@@ -128,9 +149,6 @@ func (q *request) task(ctx context.Context, run *client.Run) (*task, error) {
 func changedAt(run *client.Run) time.Time {
 	return *cmp.Or(run.CompletedAt, run.StartedAt, &run.CreatedAt)
 }
-
-// contextOf returns the context of a run. One without a conversation is alone in its own.
-func contextOf(run *client.Run) string { return cmp.Or(run.ConversationID, run.ID) }
 
 // say adds what the agent says about its state.
 func (t *task) say(messageID string, parts ...part) {
@@ -186,7 +204,7 @@ func (q *request) cancel(ctx context.Context) (*task, error) {
 	}
 	soon, stop := context.WithTimeout(ctx, canceling)
 	defer stop()
-	for _, err := range q.api.Follow(soon, t.ID, 0) {
+	for _, err := range q.api.FollowReplacements(soon, t.ID, 0) {
 		if err != nil {
 			break
 		}
@@ -202,7 +220,10 @@ func (q *request) watch(ctx context.Context, t *task, emit emit) error {
 	q.Params = nil // a run may take long, and a message is large if it has files
 	q.Release()
 	var text bytes.Buffer // what the client has of the answer
-	for f, err := range runwatch.Frames(ctx, q.api, t.ID, q.After) {
+	if t.runID != t.ID {  // the client may have a position in the journal of the replaced run
+		q.After = 0
+	}
+	for f, err := range runwatch.Frames(ctx, q.api, t.runID, q.After) {
 		switch {
 		case err != nil:
 			return err

@@ -100,7 +100,8 @@ type task struct {
 	Artifacts []artifact `json:"artifacts,omitempty"`
 	History   []message  `json:"history,omitempty"`
 
-	delegated bool // the run waits for a child
+	runID     string // of the run that does the work, which differs from ID if that one was replaced
+	delegated bool   // the run waits for a child
 }
 
 type status struct {

@@ -16,6 +16,8 @@ type Terms struct {
 	CapUSD float64 `json:"cap_usd"`
 	// Subcontracts says that the seller may pass work on to other organisations.
 	Subcontracts bool `json:"subcontracts"`
+	// Repeatable says that it does no harm if a run's work is done twice, so that a buyer may replace it.
+	Repeatable bool `json:"repeatable,omitempty"`
 }
 
 // AnnouncedTerms replace the terms of an offer at a later time.

@@ -13,7 +13,7 @@ type Route struct {
 	Match       RouteMatch    `json:"match"`
 	Targets     []RouteTarget `json:"targets"`
 	LostAfterMS int64         `json:"lost_after_ms"`
-	OnLost      string        `json:"on_lost,omitempty"` // fail
+	OnLost      string        `json:"on_lost,omitempty"` // fail or replace
 	CreatedAt   time.Time     `json:"created_at,omitzero"`
 	UpdatedAt   time.Time     `json:"updated_at,omitzero"`
 	// Redact is the id of the ruleset that redacts what is sent to another organisation, or "" for none.
@@ -98,6 +98,8 @@ type RouteExplanation struct {
 	// Redact is the ruleset that redacts what is sent to another organisation, or "" for none.
 	Redact     string      `json:"redact,omitempty"`
 	Candidates []Candidate `json:"candidates"`
+	// OnLost is "replace" if the run would start again at the next target when its peer is lost.
+	OnLost string `json:"on_lost,omitempty"`
 }
 
 // ExplainRoute returns where a run would go, without creating one.

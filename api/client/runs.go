@@ -167,6 +167,9 @@ type Run struct {
 	Waiting        *Waiting `json:"waiting"`
 	ConversationID string   `json:"conversation_id"`
 	ParentRunID    string   `json:"parent_run_id"`
+	// ReplacedBy is the run that has replaced this one, because its peer was lost. Replaces is the link back.
+	ReplacedBy string `json:"replaced_by"`
+	Replaces   string `json:"replaces"`
 	// Children are the runs that its calls of agents created, with those below them; not included in lists. TotalUsage includes theirs, and is nil
 	// if there never were any.
 	Children      []ChildRun `json:"children"`
@@ -372,6 +375,7 @@ func set(q url.Values, name, v string) {
 }
 
 // CancelRun requests that a run be canceled. If the run has already ended, the error is fault.Conflict.
+// If it was replaced, its replacement is canceled and returned.
 func (c *Client) CancelRun(ctx context.Context, runID string) (*Run, error) {
 	return change[Run](ctx, c, http.MethodPost, "run", "/v1/runs/{run_id}:cancel", nil, runID)
 }

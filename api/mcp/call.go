@@ -156,9 +156,9 @@ func (t *tools) watchOf(ctx context.Context, call *server.Call, runID string) (*
 	if !id.Valid(runID) {
 		return nil, fault.Invalid("arguments.run_id", "Send the run_id of an earlier result.")
 	}
-	run, err := t.api.GetRun(ctx, runID)
+	run, err := t.api.LatestRun(ctx, runID)
 	if fault.Is(err, fault.NotFound) { // another node may have created it a moment ago
-		run, err = t.api.With(client.Call{Consistency: client.Linearizable}).GetRun(ctx, runID)
+		run, err = t.api.With(client.Call{Consistency: client.Linearizable}).LatestRun(ctx, runID)
 	}
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ type watch struct {
 // wait returns when the run has ended, when it needs something that the client doesn't know of, or at
 // the deadline. Every result names the run, because the client would otherwise start another one.
 func (w *watch) wait(ctx context.Context) *server.Result {
-	if w.run.Final() || w.needsClient() {
+	if w.run.Final() && w.run.ReplacedBy == "" || w.needsClient() {
 		return w.result()
 	}
 	waiting, stop := context.WithDeadline(ctx, w.deadline)
@@ -58,7 +58,7 @@ func (w *watch) follow(ctx context.Context) error {
 		changed := f.Event == nil && w.run.Waiting != nil // also a call below it may have changed
 		if state := progressOf(f.Event); state != "" {
 			notify(state)
-			changed = f.Event.Type == "agentos.run.waiting"
+			changed = f.Event.Type == "agentos.run.waiting" || f.Event.ReplacedBy() != ""
 		} else if time.Since(notified) >= heartbeat {
 			notify(w.status())
 		}
@@ -89,7 +89,7 @@ func progressOf(e *client.Event) string {
 
 // refresh reads the run's state.
 func (w *watch) refresh(ctx context.Context) error {
-	run, err := w.api.GetRun(ctx, w.run.ID)
+	run, err := w.api.LatestRun(ctx, w.run.ID)
 	if err != nil {
 		return err
 	}

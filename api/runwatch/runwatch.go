@@ -23,8 +23,9 @@ func NewClient(transport http.RoundTripper) (*client.Client, error) {
 	})
 }
 
-// Frames yields the frames of a run after a sequence number. It also yields an empty frame first
-// and then each second, because the question of a run below it causes no event.
+// Frames yields the frames of a run after a sequence number, and then those of its replacements. It
+// also yields an empty frame first and then each second, because the question of a run below it
+// causes no event.
 func Frames(ctx context.Context, api *client.Client, runID string, after uint64) iter.Seq2[client.Frame, error] {
 	return func(yield func(client.Frame, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -32,7 +33,7 @@ func Frames(ctx context.Context, api *client.Client, runID string, after uint64)
 		var failed error
 		go func() {
 			defer close(frames)
-			for f, err := range api.Follow(ctx, runID, after) {
+			for f, err := range api.FollowReplacements(ctx, runID, after) {
 				if failed = err; err == nil {
 					frames <- f
 				}

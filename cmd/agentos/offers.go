@@ -207,6 +207,7 @@ func termsRows(t *table, terms client.Terms, announced *client.AnnouncedTerms, j
 		t.row("announced", price(announced.Terms)+", from "+cell(announced.From))
 	}
 	t.row("subcontracts", yes(terms.Subcontracts, ""))
+	t.row("repeatable", yes(terms.Repeatable, ""))
 	if journal == "full" {
 		t.row("journal", "full: the buyer sees the tool calls, intermediate answers, models and costs")
 	} else {

@@ -23,8 +23,8 @@ type offerFlags struct {
 	offer                        client.NewOffer
 	to, from                     string
 	perRun, perIn, perOut, limit string
-	subcontracts                 bool
 	listed                       bool
+	subcontracts, repeatable     bool
 	budget                       budgetFlags
 }
 
@@ -74,6 +74,7 @@ you leave out stays.`,
 	flags.StringVar(&f.limit, "cap", "", "most that one run is charged, in USD; when left out, --per-run, plus 1 if tokens have a price")
 	flags.StringVar(&f.from, "from", "", "announce the terms for this date or RFC 3339 time, and keep the current ones until then")
 	flags.BoolVar(&f.subcontracts, "subcontracts", false, "say that you may pass work on to other organisations")
+	flags.BoolVar(&f.repeatable, "repeatable", false, "say that doing a run's work twice does no harm, so that a buyer may replace lost runs")
 	flags.StringVar(&f.offer.Journal, "journal", "", "what the partner sees of your work: withheld (the default) or full")
 	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false, "confirm that the partner's runs may use memory that other runs use")
 	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
@@ -183,7 +184,7 @@ func (a *app) offerLimits(ctx context.Context, c *conn, o *client.Offer) *client
 // out is taken from the existing offer, so that changing one thing doesn't make it free.
 func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *conn) (*client.Terms, error) {
 	priced := slices.ContainsFunc([]string{"per-run", "per-million-in", "per-million-out"}, flags.Changed)
-	if !priced && !flags.Changed("cap") && !flags.Changed("subcontracts") {
+	if !priced && !slices.ContainsFunc([]string{"cap", "subcontracts", "repeatable"}, flags.Changed) {
 		return nil, nil
 	}
 	o := &f.offer
@@ -197,7 +198,10 @@ func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *conn) (
 		t = existing[0].Terms
 	}
 	if priced {
-		t = client.Terms{Subcontracts: t.Subcontracts}
+		t = client.Terms{Subcontracts: t.Subcontracts, Repeatable: t.Repeatable}
+	}
+	if flags.Changed("repeatable") {
+		t.Repeatable = f.repeatable
 	}
 	if flags.Changed("subcontracts") {
 		t.Subcontracts = f.subcontracts

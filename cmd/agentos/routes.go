@@ -52,7 +52,7 @@ func routeRows(t *table, v *client.Route) {
 		t.row("peers get", "input, history, answers and files, "+redactionExposure(v.Redact))
 	}
 	t.row("lost after", lostAfter(v.LostAfterMS))
-	t.row("on lost", v.OnLost)
+	t.row("on lost", onLost(v.OnLost))
 	t.row("updated", v.UpdatedAt)
 }
 
@@ -109,7 +109,7 @@ func lostAfter(ms int64) string {
 // routeFlags are the flags of routes put.
 type routeFlags struct {
 	file, agent, tier, region, class string
-	redact                           string
+	redact, onLost                   string
 	labels, capabilities, to         []string
 	lostAfter                        time.Duration
 }
@@ -117,14 +117,18 @@ type routeFlags struct {
 func (a *app) routesPutCommand(routes resource[client.Route]) *cobra.Command {
 	var f routeFlags
 	cmd := &cobra.Command{
-		Use:   "put ROUTE (--to TARGET | --file FILE)",
+		Use:   "put ROUTE (--to TARGET | --file FILE | --on-lost ACTION)",
 		Short: "Create or replace a route",
 		Long: `Create or replace a route: by flags, or from a JSON or YAML file with its members (match, targets, lost_after_ms, …),
 bare or under "route", as "routes show --output json" prints it. --to names where runs go and may be repeated: an
 organisation, "ORG/NODE", "node:NODE", or "local", each with "=WEIGHT" for its share of the runs, 1 when left out; a target
-of weight 0 takes only what no other can.`,
+of weight 0 takes only what no other can. A target keeps the offer that the route has accepted from it for the same agent,
+and the route then keeps its redaction. With only --lost-after or --on-lost, an existing route keeps everything else.
+
+With --on-lost replace, a run whose peer is lost starts again at the next target, so its work may be done twice.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
   agentos routes put rte_canary --label team=red --to local=95 --to globex=5
+  agentos routes put rte_globex_agt_summarizer --lost-after 30s --on-lost replace
   agentos routes put rte_eu --file route.yaml`,
 		Args: exactly(1, "one route id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -133,7 +137,7 @@ of weight 0 takes only what no other can.`,
 				return err
 			}
 			return a.with(roleTenantAdmin, func(c *conn) error {
-				put, err := c.PutRoute(cmd.Context(), args[0], v)
+				put, err := a.putRoute(cmd, c, args[0], v, &f)
 				if err != nil {
 					return err
 				}
@@ -161,6 +165,7 @@ of weight 0 takes only what no other can.`,
 	flags.StringArrayVar(&f.capabilities, "capability", nil, "capability that every target must have; may be repeated")
 	flags.StringVar(&f.redact, "redact", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
+	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
 	return cmd
 }
 
@@ -168,7 +173,7 @@ of weight 0 takes only what no other can.`,
 func (a *app) routeOf(cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	var v client.Route
 	if f.file != "" {
-		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "redact"} {
+		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "redact"} {
 			if cmd.Flags().Changed(name) {
 				return v, usage("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
 			}
@@ -177,7 +182,9 @@ func (a *app) routeOf(cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 		v.ID, v.TenantID = "", "" // given by the argument and the key
 		return v, err
 	}
-	if len(f.to) == 0 {
+	matching := []string{"agent", "label", "tier", "region", "class", "capability", "redact"}
+	changed := cmd.Flags().Changed
+	if len(f.to) == 0 && (!changed("lost-after") && !changed("on-lost") || slices.ContainsFunc(matching, changed)) {
 		return v, usage("%s needs --to, which says where runs go, or --file", cmd.CommandPath())
 	}
 	labels, err := labelFlags(f.labels)
@@ -188,7 +195,7 @@ func (a *app) routeOf(cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 		AgentID: f.agent, Labels: labels, ModelTier: f.tier, Region: f.region, DataClassification: f.class, RequiredCapabilities: f.capabilities,
 	}
 	v.LostAfterMS = f.lostAfter.Milliseconds()
-	v.Redact = f.redact
+	v.Redact, v.OnLost = f.redact, f.onLost
 	for _, text := range f.to {
 		t, err := targetFlag(text)
 		if err != nil {

@@ -94,11 +94,13 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 		groupRows(head, e.Candidates)
 		head.row("by route", route)
 		redactionRow(head, e.Candidates, e.Redact)
+		onLostRow(head, e)
 		return head.flush()
 	}
 	head.row("goes to", target)
 	head.row("by route", route)
 	redactionRow(head, e.Candidates, e.Redact)
+	onLostRow(head, e)
 	if err := head.flush(); err != nil {
 		return err
 	}

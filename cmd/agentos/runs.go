@@ -36,6 +36,9 @@ func (a *app) runsCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if r.ID != args[0] {
+					a.say("%s was replaced, so its replacement %s is canceled", plain(args[0]), plain(r.ID))
+				}
 				if !r.Final() && r.Waiting != nil && r.Waiting.For == "peer" {
 					a.say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
 						plain(r.Placement.Organization), r.Status, cell(r.Deadline))
@@ -81,6 +84,12 @@ func (a *app) printRun(c *conn, r *client.Run) error {
 		}
 		for _, need := range childNeeds(r.Children) {
 			t.row("waits for", a.here(need))
+		}
+		if r.Replaces != "" {
+			t.row("replaces", r.Replaces)
+		}
+		if r.ReplacedBy != "" {
+			t.row("replaced by", r.ReplacedBy)
 		}
 		if late := r.Placement.LateResult; late != nil {
 			t.row("too late", fmt.Sprintf("%s had it %s at %s", r.Placement.Organization, late.Status, cell(late.CompletedAt)))
@@ -209,6 +218,8 @@ deployment, unless --all or --label asks for them; JSON output has them.`,
 // outcome summarises a run's result, or what the run is waiting for.
 func outcome(r *client.Run) string {
 	switch {
+	case r.ReplacedBy != "":
+		return "replaced"
 	case r.Error != nil:
 		return string(r.Error.Code)
 	case r.Output != nil:

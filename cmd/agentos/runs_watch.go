@@ -27,7 +27,7 @@ func (a *app) runsWatchCommand() *cobra.Command {
 ends, and then its output. With JSON output each event is one line, as received, and the run is the last line. If the
 connection breaks, the command reconnects, to another node of the deployment if necessary, and resumes. Interrupting it
 does not cancel the run. The exit code is 8 if the run failed or was canceled, and 9 if its end was not seen within
---patience.`,
+--patience. If the run is replaced because its peer is lost, the command goes on with the replacement.`,
 		Example: "  agentos runs watch run_01J...\n  agentos runs watch run_01J... --output json | jq .event.type",
 		Args:    exactly(1, "one run id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,7 +51,7 @@ func patienceFlag(cmd *cobra.Command, d *time.Duration) {
 // watch prints the journal of a run and then its outcome. With JSON output, each event is one line, as received, and the run is
 // the last line.
 func (a *app) watch(ctx context.Context, c *conn, runID string) error {
-	final := ""
+	var final, replacement string
 	received, stop := a.reportWaits(ctx, c, runID)
 	defer stop()
 	for f, err := range c.journal(ctx, runID) {
@@ -70,7 +70,7 @@ func (a *app) watch(ctx context.Context, c *conn, runID string) error {
 			continue
 		}
 		if f.Event.Final() {
-			final = f.Event.Type
+			final, replacement = f.Event.Type, f.Event.ReplacedBy()
 		}
 		line := string(f.Data)
 		if a.output != "json" {
@@ -81,6 +81,10 @@ func (a *app) watch(ctx context.Context, c *conn, runID string) error {
 		}
 	}
 	stop()
+	if replacement != "" {
+		a.say("the run was replaced; following %s", plain(replacement))
+		return a.watch(ctx, c, replacement)
+	}
 	r, err := c.GetRun(ctx, runID)
 	if err != nil {
 		return err

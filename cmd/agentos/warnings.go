@@ -11,6 +11,9 @@ import (
 // warnOfRoute warns of probable mistakes in a route that was just put. They are only warnings, because a route may be created
 // before the peering and the agent that it is for.
 func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
+	if r.OnLost == onLostReplace && len(r.Targets) == 1 {
+		a.say("warning: the route %s has only one target; until it has another, no run is replaced", plain(r.ID))
+	}
 	orgs, owners := map[string]bool{}, map[string][]string{} // owners are the organisations, by the names of their nodes
 	add := func(organization, stackID string) {
 		if orgs[organization] = true; !slices.Contains(owners[stackID], organization) {

@@ -508,6 +508,7 @@ components:
         per_million_output_usd: {type: number, minimum: 0, maximum: 1000000, description: "The price of a million output tokens."}
         cap_usd: {type: number, minimum: 0, maximum: 1000000, description: "The most that one run is charged; at least the fee."}
         subcontracts: {type: boolean, description: The seller may pass work on to other organisations.}
+        repeatable: {type: boolean, description: "Doing a run's work twice does no harm, so a buyer may replace a lost run."}
     Usage:
       type: object
       required: [input_tokens, output_tokens, total_tokens, cost_usd]

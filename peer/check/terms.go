@@ -85,5 +85,8 @@ func (k *check) withdrawnRemedy(t routeTarget, theirs string) string {
 	if terms.Subcontracts {
 		again += " --subcontracts"
 	}
+	if terms.Repeatable {
+		again += " --repeatable"
+	}
 	return giveUp + "; or " + again
 }

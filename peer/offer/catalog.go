@@ -101,7 +101,8 @@ func (e *Entry) compare(route *placement.Route) {
 	switch {
 	case e.Terms.Exceeds(t.Terms):
 		e.State = PriceChanged
-	case t.Pinned == nil || t.Pinned.Digest() != e.Digest || e.Terms.Subcontracts && !t.Terms.Subcontracts:
+	case t.Pinned == nil || t.Pinned.Digest() != e.Digest || e.Terms.Subcontracts && !t.Terms.Subcontracts,
+		t.Terms.Repeatable && !e.Terms.Repeatable:
 		e.State = DetailsChanged
 	}
 }

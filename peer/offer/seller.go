@@ -159,6 +159,11 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 			return nil, 0, err
 		}
 	}
+	if req.Terms != nil && req.Terms.Repeatable { // a leader of an earlier release would drop the mark
+		if err := feature.RunReplacement.Check(ctx, s.store, storage.Read{}); err != nil {
+			return nil, 0, err
+		}
+	}
 	args := addArgs{By: by.ForPlatform(), Request: req}
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
 		if _, err := tenancy.GetTenant(r, req.TenantID); fault.Is(err, fault.NotFound) {

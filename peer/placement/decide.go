@@ -217,7 +217,7 @@ func (d *decision) placed() *run.Placed {
 		}
 	}
 	if d.route != nil && len(p.Targets) > 0 {
-		p.Redact = d.route.Redact
+		p.Redact, p.Replace = d.route.Redact, d.route.OnLost == OnLostReplace
 	}
 	return p
 }

@@ -43,7 +43,7 @@ type Route struct {
 	Redact string `json:"redact,omitempty"`
 	// LostAfterMS is how long a peer may be silent before a run there is given up; 0 waits until the run's own deadline.
 	LostAfterMS int64     `json:"lost_after_ms"`
-	OnLost      string    `json:"on_lost"` // fail
+	OnLost      string    `json:"on_lost"` // OnLostFail or OnLostReplace
 	CreatedAt   time.Time `json:"created_at"`
 	UpdatedAt   time.Time `json:"updated_at"`
 }
@@ -156,10 +156,8 @@ func (r *Route) normalize() error {
 		return fault.Invalid("route_id", "A route id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case r.Redact != "" && !id.Valid(r.Redact):
 		return fault.Invalid("route.redact", "redact is the id of a ruleset, such as pol_default.")
-	case r.OnLost == OnLostReplace:
-		return fault.Invalid("route.on_lost", "on_lost \"replace\" is not supported yet; use \"fail\".")
-	case r.OnLost != OnLostFail:
-		return fault.Invalid("route.on_lost", "on_lost must be \"fail\".")
+	case r.OnLost != OnLostFail && r.OnLost != OnLostReplace:
+		return fault.Invalid("route.on_lost", "on_lost must be \"fail\" or \"replace\".")
 	case r.LostAfterMS != 0 && (r.LostAfterMS < minLostAfterMS || r.LostAfterMS > agent.MaxTimeoutMS):
 		return fault.Invalid("route.lost_after_ms", "lost_after_ms must be %d to %d, or 0 to wait for the run's own deadline.", minLostAfterMS, agent.MaxTimeoutMS)
 	case len(r.Targets) == 0 || len(r.Targets) > MaxTargets:
@@ -182,6 +180,9 @@ func (r *Route) normalize() error {
 			return fault.Invalid(at, "The target %s is named twice.", t.name())
 		}
 		seen[t.name()] = true
+	}
+	if r.OnLost == OnLostReplace {
+		return r.validateReplace()
 	}
 	return nil
 }

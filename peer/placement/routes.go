@@ -137,6 +137,11 @@ func (r *Routes) Put(ctx context.Context, by tenancy.Actor, route Route) (_ *Rou
 			return nil, false, 0, err
 		}
 	}
+	if route.OnLost == OnLostReplace { // a member of an earlier release would drop a run's link to its replacement
+		if err := feature.RunReplacement.Check(ctx, r.store, storage.Read{}); err != nil {
+			return nil, false, 0, err
+		}
+	}
 	if err := r.checkOffers(ctx, &route); err != nil {
 		return nil, false, 0, err
 	}

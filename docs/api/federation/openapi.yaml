@@ -4000,7 +4000,7 @@ components:
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
-            on_lost: {type: string, enum: [fail, replace], default: fail, description: "`replace` is refused in this version: no two clusters may run one run."}
+            on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
@@ -4077,6 +4077,7 @@ components:
             target: {type: string, nullable: true, description: The node's stack id; null is nowhere.}
             route_id: {type: string, nullable: true, description: The route that decided; null when none matches.}
         redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
+        on_lost: {type: string, enum: [replace], description: "Present if the run would be replaced when its peer is lost, so that its work may be done twice."}
         candidates: {type: array, items: {$ref: "#/components/schemas/Candidate"}}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}

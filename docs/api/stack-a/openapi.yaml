@@ -5369,6 +5369,8 @@ components:
         placement: {$ref: "#/components/schemas/Placement"}
         conversation_id: {$ref: "../common.yaml#/components/schemas/Name"}
         parent_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        replaced_by: {type: string, description: "The run that has replaced this one, because its peer was lost. A cancel applies to that run, and answers with it."}
+        replaces: {type: string, description: The run that this one replaces.}
         children:
           type: array
           description: The runs that its calls of agents created, oldest first; not in lists.
@@ -6963,6 +6965,7 @@ components:
             status: {type: string}
             labels: {type: object, additionalProperties: {type: string}}
             conversation_id: {type: string}
+            replaced_by: {type: string, description: The run that has replaced the failed one.}
         attempts:
           type: array
           description: The latest 20, the newest last.

@@ -115,7 +115,12 @@
       on("parts", data => { renew(parse(data)); count(); });
       on("cut", () => { list.replaceChildren(); cut = true; }); // more has happened than a page shows
       on("text", data => write(JSON.parse(data)));
-      on("end", () => { source.close(); source = null; });
+      on("end", () => {
+        source.close();
+        source = null;
+        const replacement = document.querySelector("#replacement a"); // the work goes on there
+        if (replacement) location.assign(replacement.href);
+      });
       // A browser connects again by itself, unless the answer is no stream: the session has ended, or the node is stopping.
       source.onerror = () => { if (source.readyState === EventSource.CLOSED) reopen(); };
     }
