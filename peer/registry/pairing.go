@@ -211,9 +211,11 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 	case other.ClusterID == c.ID:
 		return "", fault.New(fault.Conflict, "A cluster can't pair with itself (%s).", c.ID)
 	case other.TrustDomain == c.TrustDomain && other.CA != ours:
-		return "", fault.New(fault.Conflict, "The trust domain %s is this organisation's own, and the other side has another CA for it: a trust domain has one CA.", c.TrustDomain)
+		return "", fault.New(fault.Conflict, "The trust domain %s is this organisation's own, and the other side has another CA for it: a trust domain has one CA. %s",
+			c.TrustDomain, cellAdvice(c.Organization))
 	case other.TrustDomain != c.TrustDomain && other.Organization == c.Organization:
-		return "", fault.New(fault.Conflict, "The organisation %s is this cluster's own, and the other side gives it another trust domain (%s).", c.Organization, other.TrustDomain)
+		return "", fault.New(fault.Conflict, "The organisation %s is this cluster's own, and the other side gives it another trust domain (%s). %s",
+			c.Organization, other.TrustDomain, cellAdvice(c.Organization))
 	}
 	some, err := searchPeerings(r, other.TrustDomain, other.Organization)
 	if err != nil {
@@ -221,10 +223,20 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 	}
 	for i := range some {
 		if q := &some[i]; q.ID != peeringID && q.Live() && (q.TrustDomain == other.TrustDomain || q.Organization == other.Organization) {
-			return "", fault.New(fault.Conflict, "There is a peering with %s (%s) already, %s: revoke it first.", q.Organization, q.TrustDomain, q.ID).With("peering_id", q.ID)
+			refusal := fault.New(fault.Conflict, "There is a peering with %s (%s) already, %s: revoke it first.", q.Organization, q.TrustDomain, q.ID)
+			if q.ClusterID != other.ClusterID {
+				refusal.Message += " " + cellAdvice(q.Organization)
+			}
+			return "", refusal.With("peering_id", q.ID)
 		}
 	}
 	return ours, nil
+}
+
+// cellAdvice says how an organisation gets a second cluster that can be paired.
+func cellAdvice(organization string) string {
+	return "A further cluster of the same owner has to be a cell with its own name, trust domain and CA: " +
+		"found it with a name such as --organization " + organization + ".west."
 }
 
 // PeeringAccept is the accepter's own record, written after the inviter has agreed.
