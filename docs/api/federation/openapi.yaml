@@ -3215,7 +3215,7 @@ components:
             executor_cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
             generation: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
         after: {type: integer, format: int64, minimum: 0, description: "The origin's last page, or 0."}
-        head_hash: {$ref: "#/components/schemas/SyncHash"}
+        head_hash: {$ref: "../common.yaml#/components/schemas/SHA256"}
         countersignatures:
           type: array
           maxItems: 16
@@ -3224,15 +3224,15 @@ components:
             required: [signature, countersignature]
             properties:
               number: {type: integer, format: int64}
-              signature: {$ref: "#/components/schemas/SyncSignature"}
-              countersignature: {$ref: "#/components/schemas/SyncSignature"}
-        signers: {$ref: "#/components/schemas/SyncSigners"}
+              signature: {$ref: "../common.yaml#/components/schemas/PageSignature"}
+              countersignature: {$ref: "../common.yaml#/components/schemas/PageCountersignature"}
+        signers: {type: array, maxItems: 32, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
         statement:
           type: object
           required: [month]
           properties:
-            month: {type: string, pattern: "^[0-9]{4}-(0[1-9]|1[0-2])$"}
-            missing: {type: array, maxItems: 1001, items: {type: object}, description: Rows of a statement with the state missing.}
+            month: {$ref: "#/components/schemas/StatementMonth"}
+            missing: {type: array, maxItems: 1001, items: {$ref: "#/components/schemas/StatementRow"}, description: Rows with the state missing.}
         stopped: {type: string, description: Why the origin has stopped the ledger.}
     LedgerSyncAnswer:
       type: object
@@ -3240,45 +3240,11 @@ components:
       properties:
         head: {type: integer, format: int64, minimum: 0, description: "The executor's last page, or 0."}
         countersigned: {type: integer, format: int64, minimum: 0, description: The last page whose countersignature it has.}
-        pages:
-          type: array
-          maxItems: 16
-          items:
-            type: object
-            required: [head, lines, sums, signature]
-            properties:
-              head: {type: string}
-              lines: {type: array, minItems: 1, maxItems: 1000, items: {type: string}}
-              sums: {type: string}
-              signature: {$ref: "#/components/schemas/SyncSignature"}
-              countersignature: {$ref: "#/components/schemas/SyncSignature"}
-        signers: {$ref: "#/components/schemas/SyncSigners"}
+        pages: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
+        signers: {type: array, maxItems: 32, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
         stopped: {type: boolean, description: The ledger takes no more pages.}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
-    SyncHash: {type: string, pattern: "^[0-9a-f]{64}$", description: A SHA-256 hash.}
-    SyncSignature:
-      type: object
-      properties:
-        signer: {$ref: "#/components/schemas/SyncHash"}
-        value: {type: string, format: byte}
-        disputes:
-          type: array
-          description: Only in a countersignature.
-          items:
-            type: object
-            properties:
-              position: {type: integer}
-              reason: {type: string}
-    SyncSigners:
-      type: array
-      maxItems: 32
-      description: The certificates that the signatures refer to, in DER.
-      items:
-        type: object
-        properties:
-          certificate: {type: string, format: byte}
-          ca: {type: string, format: byte}
     NotifyAnswer:
       type: object
       required: [found, correlation_id]
