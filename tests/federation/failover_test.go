@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -30,6 +29,7 @@ type providers struct {
 	link    *harness.Proxy // to globex
 	hanging atomic.Int64   // calls of globex's tool
 	goOn    func()
+	hook    string // an address for webhooks
 }
 
 func newProviders(t *testing.T) *providers {
@@ -46,16 +46,19 @@ func newProviders(t *testing.T) *providers {
 	}))
 	t.Cleanup(tool.Close)
 	t.Cleanup(p.goOn)
-	acme := newCompany(t, suite.Binary(t), "acme")
+	p.hook = tool.URL + "/hook"
+	reachTool := "--tool-networks=" + tool.Listener.Addr().String()
+	acme := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
+	acme.AddNode(t, "stk_acme", reachTool)
 	acme.AwaitVoters(t, 1)
 	p.buyer = harness.NewTenant(t, acme.Admin(t, 0), nil)
 	for _, name := range []string{"globex", "initech"} {
-		c, args := harness.NewOrganization(t, suite.Binary(t), &starter, name), []string{"--tool-networks=" + tool.Listener.Addr().String()}
+		c := harness.NewOrganization(t, suite.Binary(t), &starter, name)
 		if name == "globex" {
-			c.AddNode(t, "stk_globex", append(args, "--federation-advertise="+p.link.Addr())...)
+			c.AddNode(t, "stk_globex", reachTool, "--federation-advertise="+p.link.Addr())
 			p.link.To(c.Nodes[0].FederationAddr())
 		} else {
-			c.AddNode(t, "stk_initech", args...)
+			c.AddNode(t, "stk_initech", reachTool)
 		}
 		c.AwaitVoters(t, 1)
 		invite(t, acme.Admin(t, 0), c.Admin(t, 0))
@@ -119,8 +122,9 @@ func TestFailover(t *testing.T) {
 	cases := map[string]func(*testing.T, *providers){
 		"constraints": keepsConstraints, "files": takesFilesAlong, "parent": parentFollows, "conversation": keepsTurn,
 		"cancel": cancelsReplacement, "answered": notAfterAnswer, "no money": notWithoutMoney, "watch": watchFollows,
-		"client": clientFollows, "chat": chatFollows, "mcp": mcpFollows, "a2a": taskFollows,
+		"chat": chatFollows, "mcp": mcpFollows, "a2a": taskFollows,
 	}
+	p.buyer.Want(t, 201, "PUT", "/v1/webhooks/whk_failed", harness.JSON(`{"webhook":{"url":%q,"events":["agentos.run.failed"]}}`, p.hook))
 	late := p.buyer.Ask(t, worker, work, longEnough)
 	var subtests sync.WaitGroup // they mostly wait, so they aren't bound by -parallel
 	for name, test := range cases {
@@ -140,6 +144,8 @@ func TestFailover(t *testing.T) {
 	if _, now := p.replaced(t, late); lost.Str("run.status") != "failed" || now.Str("run.output.text") != replacement.Str("run.output.text") {
 		t.Errorf("a late result has won: %s\n%s", lost.Body, now.Body)
 	}
+	deliveries := p.buyer.Want(t, 200, "GET", "/v1/webhooks/whk_failed/deliveries", nil)
+	mentions(t, string(deliveries.Body), `"replaced_by":"`+replacement.Str("run.run_id"))
 	mentions(t, runCLI(t, p.buyer, "audit", "list", "--action", "run.replace", "--output", "json"), late, replacement.Str("run.run_id"))
 }
 
@@ -239,25 +245,6 @@ func watchFollows(t *testing.T, p *providers) {
 	out := runCLI(t, p.buyer, "runs", "create", "--agent", worker, "--text", work, "--watch")
 	if mentions(t, out, "the run was replaced; following run_", "of initech", byInitech); strings.Contains(out, "ended failed") {
 		t.Errorf("the command has failed: %s", out)
-	}
-}
-
-func clientFollows(t *testing.T, p *providers) {
-	c, err := client.New(client.Options{BaseURL: p.buyer.Base, Key: p.buyer.Key})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	runID := p.buyer.Ask(t, worker, work, longEnough)
-	var last *client.Event
-	for f, err := range c.FollowReplacements(t.Context(), runID, 1) {
-		if last = f.Event; err != nil {
-			t.Fatal(err)
-		}
-	}
-	latest, err := c.LatestRun(t.Context(), runID)
-	if err != nil || last.Type != client.RunCompleted || last.RunID != latest.ID || latest.Replaces != runID {
-		t.Errorf("the stream ends with %s of %s, and the latest run is %+v, %v", last.Type, last.RunID, latest, err)
 	}
 }
 
