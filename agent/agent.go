@@ -113,6 +113,8 @@ type Tool struct {
 	// Offers are the tools of a server, which is a tool of kind mcp. LeftOut are those of its tools that can't be used, with the reasons.
 	Offers  []Offer   `json:"offers,omitempty"`
 	LeftOut []LeftOut `json:"left_out,omitempty"`
+	// Card is the pinned card of an outside agent, and nil for any other tool.
+	Card *Card `json:"card,omitempty"`
 	// Server is the id of the server that offers this tool. Such tools aren't stored, but follow from what is stored of their server.
 	Server string `json:"server,omitempty"`
 	// CreatedAt and UpdatedAt are zero for tools that aren't stored, and for those that an earlier release has stored.

@@ -33,6 +33,8 @@ type Options struct {
 	ToolWarnings func(context.Context, *Tool) []string
 	// Offers asks a server for the tools that it offers, and returns those that can't be used apart. Without it, servers offer nothing.
 	Offers func(context.Context, *Tool) ([]Offer, []LeftOut, error)
+	// Card fetches the card of an outside agent. It may be nil.
+	Card func(context.Context, *Tool) (*Card, error)
 	// Logger is optional.
 	Logger *zap.Logger
 }
@@ -50,6 +52,7 @@ type Catalog struct {
 	schemas  func(json.RawMessage) error
 	warnings func(context.Context, *Tool) []string
 	offers   func(context.Context, *Tool) ([]Offer, []LeftOut, error)
+	card     func(context.Context, *Tool) (*Card, error)
 }
 
 // New returns a Catalog.
@@ -59,7 +62,7 @@ func New(o Options) *Catalog {
 	}
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
-		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool,
+		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool, card: o.Card,
 		agents: tenancy.Records[Agent]{Table: &o.Commands.agents, Store: o.Store, Log: o.Logger},
 		tools:  tenancy.Records[Tool]{Table: &o.Commands.tools, Store: o.Store, Log: o.Logger},
 	}
@@ -233,7 +236,7 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 	if err := c.executable(ctx, t.usesSeparateApprover(), feature.SeparateApprover); err != nil {
 		return nil, false, 0, err
 	}
-	t.Offers, t.LeftOut, t.Server = nil, nil, ""
+	t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""
 	if c.prepare != nil {
 		if err := c.prepare(ctx, &t); err != nil {
 			return nil, false, 0, err
@@ -254,6 +257,9 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 
 // pin stores the definitions of a server's tools in t, as the server gives them now, and refuses names of builtin tools.
 func (c *Catalog) pin(ctx context.Context, t *Tool) error {
+	if err := c.pinCard(ctx, t); err != nil {
+		return err
+	}
 	if t.Kind == mcp && c.offers != nil {
 		var err error
 		if t.Offers, t.LeftOut, err = c.offers(ctx, t); err != nil {
@@ -281,10 +287,10 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 	if err != nil {
 		return nil, 0, err
 	}
-	if t.Kind != mcp {
+	if t.Kind != mcp && t.Card == nil {
 		return nil, 0, fault.New(fault.Conflict, "%s is no server: its definition is what was put.", toolID).With("field", "tool_id")
 	}
-	former := t.Offers
+	former, updated := t.Offers, t.UpdatedAt
 	if err := c.pin(ctx, t); err != nil {
 		return nil, 0, err
 	}
@@ -293,6 +299,7 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 	}
 	done, index, err := c.commands.refreshTool.Do(ctx, c.store, id.New(id.Command), refreshTool{
 		By: by.ForTenant(), ID: toolID, Config: t.Config, Offers: t.Offers, LeftOut: t.LeftOut,
+		Card: t.Card, Description: t.Description, UpdatedAt: updated,
 	})
 	if err != nil {
 		return nil, index, err

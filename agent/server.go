@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -129,6 +131,10 @@ type refreshTool struct {
 	// Config is that with which the server was asked.
 	Config  json.RawMessage `json:"config"`
 	LeftOut []LeftOut       `json:"left_out"`
+	// Card and Description are set for an outside agent, whose definition was that of UpdatedAt.
+	Card        *Card     `json:"card,omitempty"`
+	Description string    `json:"description,omitempty"`
+	UpdatedAt   time.Time `json:"updated_at,omitzero"`
 }
 
 // Refreshed is a server with its new definitions, and how they differ from the former ones. Its lists have the ids of tools.
@@ -144,12 +150,18 @@ func (c *Commands) evalRefreshTool(tx storage.Tx, r refreshTool) (Refreshed, err
 	if err != nil {
 		return Refreshed{}, err
 	}
-	if !bytes.Equal(former.Config, r.Config) {
+	if !bytes.Equal(former.Config, r.Config) || r.Card != nil && !former.UpdatedAt.Equal(r.UpdatedAt) {
 		return Refreshed{}, fault.New(fault.Conflict, "The tool was changed while its server was asked; try again.")
 	}
 	done := Refreshed{Tool: *former, Added: []string{}, Removed: []string{}, Changed: []string{}}
 	done.Tool.Offers, done.Tool.LeftOut = r.Offers, r.LeftOut
 	done.compare(former.Offers)
+	if r.Card != nil {
+		done.Tool.Card, done.Tool.Description = r.Card, r.Description
+		if !reflect.DeepEqual(former.Card, r.Card) {
+			done.Changed = append(done.Changed, r.ID)
+		}
+	}
 	if err := c.takeNames(tx, &done.Tool); err != nil {
 		return Refreshed{}, err
 	}

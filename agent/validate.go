@@ -192,7 +192,7 @@ func (t *Tool) normalize(kinds []string) error {
 	t.Name = ToolName(t.ID)
 	if len(t.InputSchema) == 0 || string(t.InputSchema) == "null" {
 		t.InputSchema = json.RawMessage(`{"type":"object"}`)
-		if t.Kind == "agent" {
+		if t.Kind == "agent" || t.Kind == KindA2A && !slices.Contains(kinds, KindA2A) {
 			t.InputSchema = json.RawMessage(`{"type":"object","properties":{"text":{"type":"string"}},"required":["text"]}`)
 		}
 	}
@@ -204,8 +204,8 @@ func (t *Tool) normalize(kinds []string) error {
 		return fault.Invalid("tool_id", "A tool id must be \"tool.\" and a dotted name of letters, digits, '.', '_' and '-', at most %d bytes long.", id.MaxLen)
 	case len(t.Name) > maxToolName:
 		return fault.Invalid("tool_id", "A tool's name can have at most %d characters, the most that models accept.", maxToolName)
-	case !slices.Contains([]string{"http", "agent", "mcp", "worker"}, t.Kind) && !slices.Contains(kinds, t.Kind):
-		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp or agent.")
+	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A}, t.Kind) && !slices.Contains(kinds, t.Kind):
+		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp, a2a or agent.")
 	case t.Approval != "" && t.Approval != "never" && t.Approval != Always:
 		return fault.Invalid("tool.approval", "A tool's approval must be never or always.")
 	case t.WaitMS < 0 || t.WaitMS > MaxWaitMS:

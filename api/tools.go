@@ -51,6 +51,8 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 				return c.part("tool.config", t.Config, new(tool.WebhookConfig))
 			case t.Kind == tool.KindMCP && len(t.Config) > 0:
 				return c.part("tool.config", t.Config, new(tool.ServerConfig))
+			case t.Kind == tool.KindA2A && len(t.Config) > 0:
+				return c.part("tool.config", t.Config, new(tool.A2AConfig))
 			case t.Kind == tool.KindWorker && len(t.Config) > 0:
 				return c.part("tool.config", t.Config, new(tool.WorkerConfig))
 			case t.Kind == tool.KindAgent && len(t.Config) > 0:

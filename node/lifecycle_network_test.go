@@ -116,6 +116,9 @@ func (p *process) Do(r *http.Request) (*http.Response, error) {
 	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
 		return nil, err
 	}
+	if r.URL.Host == outsideHost {
+		return p.org.w.serveOutside(p.org, r)
+	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err

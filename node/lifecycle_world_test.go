@@ -16,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tests/a2aserver"
 )
 
 // busyTenantID is the tenant, in each organisation, on which the drawn steps act.
@@ -32,6 +33,7 @@ type world struct {
 	began     time.Time
 	orgs      []*org
 	listeners sync.Map // *process by federation address
+	outside   a2aserver.Agent
 	processes sync.WaitGroup
 	logs      []processLog
 

@@ -101,7 +101,7 @@ var sections = []struct {
 	{"Tools", []Setting{
 		{
 			Name: "tool-networks",
-			Doc:  "Private networks that tools of the kinds http and mcp, and webhooks, may reach, separated by commas: 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:443. None when left out, or with none; agentos up allows the machine itself. tool.http.fetch never reaches them, because models choose its addresses. All nodes of a cluster use the same.",
+			Doc:  "Private networks that tools of the kinds http, mcp and a2a, and webhooks, may reach, separated by commas: 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:443. None when left out, or with none; agentos up allows the machine itself. tool.http.fetch never reaches them, because models choose its addresses. All nodes of a cluster use the same.",
 		},
 		{
 			Name: "tool-proxy", Default: "off", oneOf: "off, address, name",

@@ -261,6 +261,7 @@ func (n *Node) openAgents(context.Context) error {
 			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
 			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
+			tool.KindA2A:     n.openOutsideAgents(),
 		}),
 		Logger: n.log.Named("tool"),
 	})
@@ -274,6 +275,7 @@ func (n *Node) openAgents(context.Context) error {
 		CheckOutputSchema: n.checkOutputSchema,
 		ToolWarnings:      w.tools.Warnings,
 		Offers:            w.tools.Offers,
+		Card:              w.tools.Card,
 		Logger:            n.log,
 	})
 	w.hub = event.New(event.Options{Store: w.store, Organization: n.o.Organization, Heartbeat: heartbeat, Memory: n.hubMemory()})

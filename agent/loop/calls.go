@@ -22,7 +22,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		User: tool.User{ID: w.work.Request.Context.UserID, Origin: w.work.Origin}, Tool: action.Tool, EffectID: action.EffectID,
 		CorrelationID: w.work.CorrelationID, Traceparent: event.WithSpan(w.work.Traceparent, action.Span), Input: action.Requested.Input,
 		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
-		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond,
+		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange),
 	}
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}
@@ -44,7 +44,7 @@ func (w *worker) invoke(ctx context.Context, in tool.Invocation) Outcome {
 	output, truncated, err := w.r.o.Tools.Invoke(ctx, in)
 	return Outcome{
 		Kind: ToolReturned, Output: output, Truncated: truncated, Err: err, Took: time.Since(began), Interrupted: err != nil && ctx.Err() != nil,
-		Attachments: *in.Attachments,
+		Attachments: *in.Attachments, Exchange: *in.Exchange,
 	}
 }
 
@@ -68,6 +68,9 @@ func (w *worker) await(action *Action) Outcome {
 	interrupted, leaving := w.ctx.Done(), w.r.accepting.Done()
 	if w.state.Running() { // then the results say what was interrupted
 		interrupted, leaving = nil, nil
+	}
+	if action.Ending {
+		interrupted = nil
 	}
 	select {
 	case result := <-w.results:

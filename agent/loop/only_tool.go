@@ -40,6 +40,13 @@ func (w *worker) planInput(p *Plan, a *agent.Agent) error {
 // foldOnlyOutput takes the outcome of an only_tool agent's call as the end of the run.
 func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 	value := json.RawMessage(body.Output)
+	var said string
+	var onlyText bool // an outside agent has answered in words, which are the run's output
+	if t := s.allowed(body.ToolID); t != nil && t.Card != nil && !body.Truncated {
+		if said, onlyText = tool.A2AText(value); onlyText {
+			value = json.RawMessage(said)
+		}
+	}
 	switch {
 	case body.Error != nil:
 		s.fatal = body.Error
@@ -53,7 +60,8 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 	}
 	text, cut := tool.CutText(string(value), MaxOutput)
 	s.answer = &payload.Output{Type: "text", Text: payload.Text(text), Truncated: cut || body.Truncated}
-	if !s.plan.TextOnly && !s.answer.Truncated && len(value) > 0 && tool.EncodedLen(text)+len(value) <= MaxOutput {
+	if !s.plan.TextOnly && (!onlyText || len(s.plan.OutputSchema) > 0 && json.Valid(value)) &&
+		!s.answer.Truncated && len(value) > 0 && tool.EncodedLen(text)+len(value) <= MaxOutput {
 		s.answer.Type, s.answer.Value = "json", value
 	}
 }

@@ -56,7 +56,7 @@ func (p *Plan) omitUnsupported() {
 // resolvedOutside reports whether somebody else than the run's worker gives the outcome of t's calls.
 func resolvedOutside(t *agent.Tool) bool {
 	_, byWorker := tool.ServedBy(t)
-	return byWorker || t.ID == tool.Ask || t.ID == tool.Wait || tool.AgentOf(t) != ""
+	return byWorker || t.ID == tool.Ask || t.ID == tool.Wait || tool.AgentOf(t) != "" || t.Card != nil
 }
 
 // digest identifies what an approval covers: the call's input, and the tool as it is defined now.
@@ -150,7 +150,7 @@ func (s *State) register(now time.Time, c *toolCall, open *run.OpenCall) Action 
 
 // leave returns the append that registers a call, or also parks the run.
 func (s *State) leave(now time.Time, c *toolCall, open run.OpenCall) Action {
-	c.outside = &run.WaitingCall{ID: c.CallID, ToolID: c.ToolID, Needs: open.Needs}
+	c.outside = &run.WaitingCall{ID: c.CallID, ToolID: c.ToolID, Needs: open.Needs, Task: open.Task != nil}
 	if open.Question != nil {
 		c.outside.Input = open.Input
 	}
@@ -170,13 +170,17 @@ func (s *State) leave(now time.Time, c *toolCall, open run.OpenCall) Action {
 
 // soon reports whether the outcome of a call that is left to others may come within seconds.
 func (c *toolCall) soon() bool {
-	return c.outside != nil && (c.outside.Needs == run.NeedsResult || c.outside.Needs == run.NeedsRun)
+	return c.outside != nil && !c.outside.Task && (c.outside.Needs == run.NeedsResult || c.outside.Needs == run.NeedsRun)
 }
 
 // withdraw returns the entries that end a call that is left to others, because the run ends.
 func (s *State) withdraw(now time.Time, c *toolCall) []Entry {
+	failure := run.EndedFirst(c.outside.Needs, s.repeatable(c))
+	if c.outside.Task { // the leader cancels it afterwards
+		failure = run.TaskCanceled(fault.Conflict, false)
+	}
 	return []Entry{
-		s.entryOf(&c.step, now, event.ToolCallCompleted, &payload.ToolCallCompleted{CallID: c.CallID, ToolID: c.ToolID, Status: StatusError, Error: run.EndedFirst(c.outside.Needs, s.repeatable(c))}),
+		s.entryOf(&c.step, now, event.ToolCallCompleted, &payload.ToolCallCompleted{CallID: c.CallID, ToolID: c.ToolID, Status: StatusError, Error: failure}),
 		s.stepEnd(now, &c.step, StatusError),
 	}
 }

@@ -94,6 +94,8 @@ func (w *worker) plan() (*Plan, error) {
 		if work.CanPark { // whoever reads the journal knows that steps may overlap
 			p.MaxParallel = work.Request.Options.MaxParallelCalls
 		}
+		p.Contexts = work.ToolContexts
+		p.omitBlocked(work.Auth.PolicyContext)
 		p.omitUnsupported()
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		p.Terms = work.Terms

@@ -15,6 +15,7 @@ import (
 // answer comes, and then made again with it.
 type question struct {
 	asks  *mcp.Question   // not registered yet
+	task  json.RawMessage // of an outside agent, not registered yet
 	asked json.RawMessage // what the tool wants back with the answer
 	reply json.RawMessage // the answer
 	// workers counts those that may have gone on with the call since the answer came; without an answer, it is 0. A call that a former worker

@@ -61,6 +61,10 @@ type Plan struct {
 	Tools []agent.Tool
 	// ToolsOmitted are the tools that the agent or the request names and that are not among Tools.
 	ToolsOmitted []payload.OmittedTool
+	// Blocked says why policy keeps the run from calling some of those, by their ids.
+	Blocked map[string]error
+	// Contexts has the contexts of outside agents in the run's conversation; nil without a conversation.
+	Contexts map[string]json.RawMessage
 	// MayInvoke is false if the run's principal may not call any tools.
 	MayInvoke bool
 	MaxSteps  int
@@ -147,6 +151,7 @@ type State struct {
 	leaving     bool // the worker must stop at the next step boundary
 	facts       []Entry
 	settle      []quota.Settlement
+	tasks       taskState
 	modelBack   bool // a model has answered that was away, which isn't journaled yet
 	intent      []Entry
 	next        ActionKind // what to do once the intent is journaled

@@ -59,6 +59,9 @@ type Action struct {
 	Pause time.Duration
 	// ModelBack says that a model has answered that was away.
 	ModelBack bool
+	// Tasks goes with an Append, and Exchange with a CallTool.
+	Tasks    run.TaskUpdates
+	Exchange tool.Exchange
 	// Request is the model request for PrepareModel.
 	Request *model.ChatRequest
 	History *model.History
@@ -73,6 +76,8 @@ type Action struct {
 	For                run.WaitsFor
 	Limit              string
 	Outside, Interrupt bool
+	// Ending is set on an Await of a canceled run, which no interruption ends.
+	Ending bool
 	// Release is set on a Stop that leaves the run unfinished.
 	Release bool
 }
@@ -127,6 +132,7 @@ type Outcome struct {
 	Truncated   bool
 	// Attachments belong to the result of a tool call.
 	Attachments payload.Attachments
+	Exchange    tool.Exchange
 	Took        time.Duration
 	// Interrupted is set if the worker itself interrupted the action, because of a cancel, the deadline or a drain.
 	Interrupted bool
@@ -190,10 +196,16 @@ func (s *State) decide(now time.Time) Action {
 			return Action{Kind: Stop}
 		case s.overtaken:
 			return Action{Kind: Reload}
+		case s.find((*toolCall).unregisteredTask) != nil:
+			return s.registerTask(now, s.find((*toolCall).unregisteredTask), ends)
 		case len(s.facts) >= maxFacts, len(s.facts) > 0 && (running && ends || s.leaving && !ends):
 			return s.appendAction(Action{})
 		case running && (ends || s.leaving): // what the calls have come to belongs into the journal
 			return Action{Kind: Await, Interrupt: ends}
+		case s.cancel != nil && !expired && s.awaitsCancels(now):
+			action := s.pauseUntil(s.tasks.cancelUntil, true)
+			action.Ending = true
+			return action
 		case s.cancel != nil:
 			return s.finish(now, event.RunCanceled, &payload.RunCanceled{Status: "canceled", By: s.cancel.By})
 		case expired:
@@ -257,7 +269,7 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 		return s.pauseUntil(s.lingerUntil, true), true
 	case unanswered:
 		return s.park(now, Action{}), true
-	case s.plan.Limited && len(s.settle) > 0: // what is left depends on what the last call has spent
+	case s.plan.Limited && len(s.settle)+len(s.tasks.updates.Settle) > 0: // what is left depends on what the last call has spent
 		return s.appendAction(Action{}), true
 	}
 	return s.prepare(), true
@@ -294,7 +306,10 @@ func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
 // run returns the action that makes a tool call.
 func (s *State) run(c *toolCall) Action {
 	c.running = true
-	return Action{Kind: CallTool, Tool: s.allowed(c.ToolID), Requested: c.requested, EffectID: c.effectID, Span: c.step.span, Question: c.asked, Answer: c.reply}
+	return Action{
+		Kind: CallTool, Tool: s.allowed(c.ToolID), Requested: c.requested, EffectID: c.effectID, Span: c.step.span,
+		Question: c.asked, Answer: c.reply, Exchange: tool.Exchange{Context: s.plan.Contexts[c.ToolID]},
+	}
 }
 
 // appendAction returns the action that appends what has happened, followed by s.intent.
@@ -302,11 +317,12 @@ func (s *State) appendAction(e Action) Action {
 	e.Kind = Append
 	e.Entries = append(s.facts[:len(s.facts):len(s.facts)], s.intent...)
 	e.Settle, e.Turns, e.ModelBack = s.settle, s.turns.unsaved, s.modelBack
+	e.Tasks.Settle, e.Tasks.Contexts = s.tasks.updates.Settle, s.tasks.updates.Contexts
 	return e
 }
 
 func (s *State) appended(in Outcome) (Action, bool) {
-	s.last = in.Last
+	s.last, s.tasks.updates = in.Last, run.TaskUpdates{}
 	s.facts, s.settle, s.turns.unsaved, s.modelBack = s.facts[:0], nil, nil, false
 	for i := range s.intent {
 		s.fold(&s.intent[i])
@@ -317,7 +333,7 @@ func (s *State) appended(in Outcome) (Action, bool) {
 	case Park:
 		return Action{Kind: Stop}, true
 	case Register:
-		c.asks = nil
+		c.asks, c.task = nil, nil
 		if c.soon() {
 			s.lingerUntil = in.Now.Add(linger)
 		}
@@ -364,7 +380,7 @@ func (s *State) finish(now time.Time, t event.Type, body any) Action {
 // run's error says so: whoever repeats the run would repeat that call.
 func (s *State) fail(now time.Time, failure *payload.Error) Action {
 	uncertain := func(c *toolCall) bool {
-		return c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
+		return c.awaitsTask() || c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
 	}
 	if s.unreported || s.find(uncertain) != nil {
 		marked := *failure

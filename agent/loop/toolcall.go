@@ -126,7 +126,7 @@ func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 		return Action{}, false
 	}
 	s.intent, s.next, s.starting = s.announce(now, c, t), CallTool, c
-	return s.appendAction(Action{ToolCall: true}), true
+	return s.appendAction(Action{ToolCall: true, Tasks: run.TaskUpdates{Reserve: s.price(c, t)}}), true
 }
 
 // announce returns the entries with which a call begins.
@@ -153,6 +153,8 @@ func (s *State) refusal(c *toolCall) error {
 		return errClientCall()
 	case !s.plan.MayInvoke:
 		return fault.New(fault.Forbidden, "The run's principal may call no tools: it lacks the scope tools:invoke.")
+	case s.plan.Blocked[c.ToolID] != nil:
+		return s.plan.Blocked[c.ToolID]
 	case s.allowed(c.ToolID) == nil:
 		return fault.New(fault.Forbidden, "The run may not call %s; go on without it.", c.ToolID)
 	case c.Unfit != "":
@@ -175,6 +177,9 @@ func (s *State) refuse(now time.Time, c *toolCall, why error) {
 func (s *State) toolReturned(in Outcome) {
 	c := s.call(in.CallID)
 	c.running = false
+	if s.delegated(c, &in) {
+		return
+	}
 	if in.Err = s.ask(c, in.Err); in.Err == nil && c.asks != nil {
 		return
 	}
@@ -204,6 +209,7 @@ func (s *State) toolReturned(in Outcome) {
 // toolDone records the end of an open tool call and of its step.
 func (s *State) toolDone(now time.Time, c *toolCall, status string, body *payload.ToolCallCompleted) {
 	body.CallID, body.ToolID, body.Status = c.CallID, c.ToolID, status
+	s.settlePrice(c, true) // it is still reserved if the call's worker was lost
 	s.fact(s.entryOf(&c.step, now, event.ToolCallCompleted, body))
 	s.closeStep(now, &c.step, c.status)
 }

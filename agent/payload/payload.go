@@ -171,6 +171,8 @@ type ToolCallRequested struct {
 	TimeoutMS int64           `json:"timeout_ms"`
 	// ChildRunID is the run that the call creates, if the tool is an agent.
 	ChildRunID string `json:"child_run_id,omitempty"`
+	// PriceUSD is reserved for the call of an outside agent that has a price.
+	PriceUSD USD `json:"price_usd,omitempty"`
 }
 
 // ToolCallCompleted is the payload of tool.call.completed.

@@ -25,7 +25,7 @@ const (
 	NeedsTimer Needs = "timer"
 	// NeedsResult: a tool worker makes the call.
 	NeedsResult Needs = "result"
-	// NeedsRun: a child run does what the call asks for.
+	// NeedsRun: a child run, or the task of an outside agent, does what the call asks for.
 	NeedsRun Needs = "run"
 )
 
@@ -88,6 +88,8 @@ type WaitingCall struct {
 	Peer string `json:"peer,omitempty"`
 	// Input is what the tool asks, if it has asked something by itself. Readers find it in the list of calls.
 	Input json.RawMessage `json:"-"`
+	// Task is set if an outside agent has a task for the call.
+	Task bool `json:"-"`
 }
 
 // storedCall is a Call as stored. It is at runs/{run}/calls/{call} while it is open or has to be
@@ -126,6 +128,10 @@ type storedCall struct {
 	Question json.RawMessage `json:"question,omitempty"`
 	// OutputHash stands for Resolved.Output in an ended call. The journal has the output itself.
 	OutputHash string `json:"output_hash,omitempty"`
+	// Task is set while an outside agent may have an open task for the call.
+	Task *task `json:"task,omitempty"`
+
+	polled *polledArgs // the poll that ends the call
 }
 
 // answered reports whether the call goes on because of its outcome, which is the answer to a question of its tool.
@@ -148,6 +154,7 @@ func (c *storedCall) open() bool { return c.Resolved == nil }
 // because 0 means that a run isn't in the deadline index.
 func (c *storedCall) dueMS() int64 {
 	switch {
+	case c.Task != nil: // see schedulePoll
 	case c.Until != nil:
 		return max(c.Until.UnixMilli(), 1)
 	case c.Needs == NeedsTimer: // until the zero time
@@ -214,15 +221,17 @@ func (st *state) waitingCalls(r storage.Reader) (waiting []WaitingCall, err erro
 	return waiting, err
 }
 
-// uncertain reports whether a tool worker has a call of the run that must not be made again.
+// uncertain reports whether a tool worker or an outside agent has a call of the run that must not be made again.
 func (st *state) uncertain(r storage.Reader) (bool, error) {
 	calls, err := st.openCalls(r)
-	return slices.ContainsFunc(calls, func(c *storedCall) bool { return c.WorkerID != "" && !c.Repeatable }), err
+	return slices.ContainsFunc(calls, func(c *storedCall) bool {
+		return c.WorkerID != "" && !c.Repeatable || c.Task != nil && !c.Task.canceled()
+	}), err
 }
 
 func (c *storedCall) waiting() WaitingCall {
 	w := WaitingCall{ID: c.ID, ToolID: c.ToolID, Needs: c.Needs, Until: c.Until, ChildRunID: c.ChildRunID, Peer: c.Elsewhere}
-	if c.Question != nil {
+	if w.Task = c.Task != nil; c.Question != nil {
 		w.Input = c.Input
 	}
 	return w
@@ -233,6 +242,9 @@ func (k keys) saveCall(tx storage.Tx, c *storedCall) error { return k.writeCall(
 // archiveCall stores a call that is over, with a hash of its output. It keeps the input only if
 // somebody may repeat the outcome, whose response shows it.
 func (k keys) archiveCall(tx storage.Tx, c *storedCall) error {
+	if err := c.abandonTask(tx, k.tenantID); err != nil {
+		return err
+	}
 	ended, o := *c, *c.Resolved
 	if o.Output != nil {
 		ended.OutputHash, o.Output = hashOf(string(o.Output)), nil
@@ -281,6 +293,9 @@ func (st *state) forgetCalls(tx storage.Tx) error {
 		return err
 	}
 	for _, c := range calls {
+		if err := c.abandonTask(tx, st.tenantID); err != nil {
+			return err
+		}
 		c.abandon(tx, st.tenantID)
 		tx.Delete(st.call(c.ID))
 		tx.Delete(c.listKey(st.tenantID))

@@ -37,6 +37,7 @@ type Commands struct {
 	review   storage.Call[reviewArgs, struct{}]
 	reopen   storage.Call[reopenArgs, struct{}]
 
+	polled      storage.Call[polledArgs, struct{}]
 	toolSession storage.Call[toolSessionArgs, struct{}]
 	toolImages  storage.Call[toolImagesArgs, struct{}]
 	chatFind    storage.Call[chatFindArgs, chatFound]
@@ -75,6 +76,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 	c.toolImages = storage.Define(reg, "run.tool_images", evalToolImages)
 	c.chatFind = storage.Define(reg, "run.chat_find", evalChatFind)
 	c.chatCaller = storage.Define(reg, "run.chat_caller", evalChatCaller)
+	c.defineTasks(reg)
 	declareKinds(reg)
 	return c
 }

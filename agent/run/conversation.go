@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/nexixai/agentos/feature"
@@ -66,6 +67,8 @@ type conversation struct {
 	// Policy has the class and region of the latest run, which cover those of all others. It is nil
 	// if release 7bed3b09 has written the record.
 	Policy *tenancy.PolicyContext `json:"policy_context,omitempty"`
+	// ToolContexts has the contexts of outside agents, by the ids of their tools, which define the values.
+	ToolContexts map[string]json.RawMessage `json:"tool_contexts,omitempty"`
 }
 
 func conversationKey(tenantID, conversationID string) string {

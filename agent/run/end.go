@@ -12,6 +12,9 @@ import (
 
 // end appends a final event and finishes the run.
 func (st *state) end(tx storage.Tx, d *event.Draft) error {
+	if err := st.settleCharges(tx, nil); err != nil {
+		return err
+	}
 	if err := st.abandonAccount(tx); err != nil {
 		return err
 	}
@@ -41,7 +44,7 @@ func (st *state) closeCalls(tx storage.Tx, finalID string) error {
 			t    event.Type
 			body any
 		}{
-			{event.ToolCallCompleted, &payload.ToolCallCompleted{CallID: c.ID, ToolID: c.ToolID, Status: "error", DurationMS: took, Error: EndedFirst(c.Needs, c.Repeatable)}},
+			{event.ToolCallCompleted, &payload.ToolCallCompleted{CallID: c.ID, ToolID: c.ToolID, Status: "error", DurationMS: took, Error: c.endedFirst()}},
 			{event.StepCompleted, &payload.StepCompleted{Status: "error", DurationMS: took}},
 		} {
 			raw, err := payload.Encode(one.body)
@@ -68,6 +71,9 @@ func (st *state) endFailed(tx storage.Tx, eventID string, why *fault.Error) erro
 // the queue, its lease, its deadline and its reservation.
 func (st *state) finish(tx storage.Tx) error {
 	if err := st.forfeit(tx); err != nil {
+		return err
+	}
+	if err := st.settleCharges(tx, nil); err != nil {
 		return err
 	}
 	if err := st.closeAccount(tx); err != nil {

@@ -32,11 +32,19 @@ func (st *state) executor() executor {
 type workers struct{}
 
 func (workers) cancel(tx storage.Tx, st *state, eventID string) error {
-	if st.Session == "" {
+	tasks, err := st.cancelTasks(tx)
+	if err != nil && !unreadable(err) {
+		return err
+	}
+	if st.Session == "" && (!tasks || st.phase() != awaitingCalls) {
 		return st.endCanceled(tx, eventID)
 	}
 	if err := st.append(tx, &event.Draft{ID: eventID, Type: event.CancelRequested, Payload: event.CancelRequestedBy(st.CancelBy)}); err != nil {
 		return err
+	}
+	if st.Session == "" { // it ends when its tasks are canceled
+		st.watch(tx, tx.Now().Add(TaskGrace).UnixMilli())
+		return nil
 	}
 	queue.RequestCancel(tx, st.lease())
 	return nil
@@ -68,7 +76,12 @@ func (workers) released(tx storage.Tx, st *state, _, eventID string) error {
 
 // overdue leaves a leased run to its worker for the grace period, because the worker can say what was going on.
 func (workers) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) error {
+	if waits, err := st.awaitTasks(tx); waits || err != nil {
+		return err
+	}
 	switch now := tx.Now().UnixMilli(); {
+	case st.phase() == awaitingCalls && st.CancelMS != 0:
+		return st.endCanceled(tx, eventID)
 	case st.phase() == awaitingCalls && now >= st.endMS():
 		took := time.Duration(st.endMS()-st.CreatedMS) * time.Millisecond
 		failure := fault.New(fault.Timeout, "The run did not end within its %v, while it waited for a call; give it more time with run_options.timeout_ms or max_wait_ms.", took).With("timeout_ms", took.Milliseconds())

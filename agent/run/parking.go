@@ -34,6 +34,8 @@ type OpenCall struct {
 	Child *Child `json:"child,omitempty"`
 	// Question is set for a call that has begun and goes on with the answer, instead of ending with it. It is what the tool wants back then.
 	Question json.RawMessage `json:"question,omitempty"`
+	// Task is set for a call that an outside agent's task does. It is what the tool needs to poll it.
+	Task json.RawMessage `json:"task,omitempty"`
 }
 
 // register stores calls whose outcomes come from outside.
@@ -55,7 +57,7 @@ func (st *state) register(tx storage.Tx, calls []OpenCall) error {
 		if former != nil && former.Resolved.Decision == Approve && c.Needs != NeedsApproval {
 			stored.Approved = former.Resolved
 		}
-		if former != nil && c.Question != nil { // not its first
+		if former != nil && (c.Question != nil || c.Task != nil) { // not its first
 			stored.Approved = cmp.Or(stored.Approved, former.Approved)
 		}
 		if c.Child != nil {
@@ -69,6 +71,12 @@ func (st *state) register(tx storage.Tx, calls []OpenCall) error {
 		if !c.Until.IsZero() {
 			until := c.Until.UTC()
 			stored.Until = &until
+		}
+		if c.Task != nil {
+			former.pollAt(tx, st.tenantID, 0)
+			stored.Task = &task{State: c.Task}
+			st.schedulePoll(tx, &stored)
+		} else if stored.Until != nil {
 			st.watch(tx, min(st.WatchMS, stored.dueMS()))
 		}
 		if err := st.saveCall(tx, &stored); err != nil {
@@ -187,5 +195,6 @@ func (c *storedCall) completed() *payload.ToolCallCompleted {
 	if o.Error != nil {
 		p.Status, p.Error = o.Error.journaled(c.Needs, c.Repeatable)
 	}
+	c.polled.complete(p)
 	return p
 }

@@ -69,6 +69,8 @@ type Work struct {
 	Approved    map[string]string
 	// Questions has what the tools want back that have asked something, by the ids of their calls.
 	Questions map[string]json.RawMessage
+	// ToolContexts has the contexts of outside agents in the run's conversation; nil without a conversation.
+	ToolContexts map[string]json.RawMessage
 }
 
 // Append is one atomic addition to a journal. A final event also ends the run's quota slot and its lease.
@@ -99,6 +101,8 @@ type Append struct {
 	// ModelBack says that a model has answered that was away: a few of the runs that wait for theirs go on now. A leader of an earlier version
 	// ignores it.
 	ModelBack bool `json:"model_back,omitempty"`
+	// Tasks is applied if and only if the events are appended.
+	Tasks TaskUpdates `json:"tasks,omitzero"`
 }
 
 // assignment reads the run's record.
@@ -179,6 +183,9 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 			return err
 		}
 		if err := st.readOutside(r, w); err != nil {
+			return err
+		}
+		if w.ToolContexts, err = st.toolContexts(r); err != nil {
 			return err
 		}
 		if w.History, err = st.resumeHistory(r, w.Auth.PolicyContext, false); err != nil {
@@ -335,6 +342,9 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and decide again.").With("last_sequence", st.Sequence)
 	}
 	if err := st.settleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
+		return 0, err
+	}
+	if err := st.updateTasks(tx, &a.Tasks); err != nil {
 		return 0, err
 	}
 	st.beginPack(tx, len(a.Events))

@@ -42,6 +42,8 @@ type Invocation struct {
 	NoQuestions bool
 	// Attachments, if not nil, receives what the outcome has beside its output or error.
 	Attachments *payload.Attachments
+	// Exchange may be set for the call of an outside agent.
+	Exchange *Exchange
 }
 
 // User identifies whom a run is for.
@@ -70,6 +72,7 @@ const (
 	KindHTTP    = "http"
 	KindMCP     = "mcp"
 	KindAgent   = "agent"
+	KindA2A     = agent.KindA2A
 )
 
 // Options configures a Set.
@@ -182,6 +185,9 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 	output, err = s.guarded(bounded, kind, &in)
 	if question, ok := errors.AsType[*mcp.Question](err); ok {
 		return nil, false, question
+	}
+	if pending, ok := errors.AsType[*Pending](err); ok {
+		return nil, false, pending
 	}
 	switch {
 	case err == nil && rawjson.Valid(output):

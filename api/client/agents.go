@@ -102,10 +102,25 @@ type Tool struct {
 	// sets both. In lists, the offers have no input schema.
 	Offers  []OfferedTool `json:"offers,omitempty"`
 	LeftOut []LeftOutTool `json:"left_out,omitempty"`
+	// Card is the pinned card of an outside agent (kind a2a). The node sets it.
+	Card *AgentCard `json:"card,omitempty"`
 	// Server is the id of the MCP server that offers this tool.
 	Server    string    `json:"server,omitempty"`
 	CreatedAt time.Time `json:"created_at,omitzero"`
 	UpdatedAt time.Time `json:"updated_at,omitzero"`
+}
+
+// AgentCard is what is pinned of an outside agent's card.
+type AgentCard struct {
+	Name        string   `json:"name"`
+	Description string   `json:"description"`
+	Version     string   `json:"version"`
+	Skills      []string `json:"skills,omitempty"`
+	// URL, Binding, ProtocolVersion and Tenant describe the interface that is used.
+	URL             string `json:"url"`
+	Binding         string `json:"binding"`
+	ProtocolVersion string `json:"protocol_version"`
+	Tenant          string `json:"tenant,omitempty"`
 }
 
 // OfferedTool is a tool of an MCP server.
@@ -132,7 +147,7 @@ type RefreshedTool struct {
 	} `json:"changes"`
 }
 
-// RefreshTool takes over what an MCP server offers now.
+// RefreshTool takes over what an MCP server offers now, or the present card of an outside agent.
 func (c *Client) RefreshTool(ctx context.Context, toolID string) (*RefreshedTool, error) {
 	path, err := route("/v1/tools/{tool_id}:refresh", toolID)
 	if err != nil {
@@ -155,7 +170,7 @@ func (c *Client) PutTool(ctx context.Context, toolID string, t Tool) (*Tool, err
 	if err != nil {
 		return nil, err
 	}
-	r.Slow = t.Kind == "mcp"
+	r.Slow = t.Kind == "mcp" || t.Kind == "a2a"
 	return request[Tool](ctx, c, r, "tool")
 }
 

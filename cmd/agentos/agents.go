@@ -32,6 +32,7 @@ bare or under "agent", as "agents get --output json" prints it. A member that ag
 			Example: `  agentos agents put agt_mine --file agent.yaml
   echo '{"name":"Mine","model_ref":"tier:fast","instructions":"Be brief."}' | agentos agents put agt_mine --file -`,
 		}, func(v *client.Agent) { v.ID, v.TenantID = "", "" }, (*client.Client).PutAgent),
+		a.agentsConnectCommand(),
 		a.agentRevisionsCommand(),
 		a.agentRevertCommand(agents),
 		agents.delete(a, &cobra.Command{Use: "delete AGENT", Short: "Delete an agent; its runs are kept", Example: "  agentos agents delete agt_mine"}, (*client.Client).DeleteAgent),

@@ -32,7 +32,7 @@ func (a *app) toolsCommand() *cobra.Command {
 config), bare or under "tool", as "tools get --output json" prints it. A member that tools don't have is refused.`,
 			Example: "  agentos tools put tool.weather --file weather.yaml\n  agentos tools get tool.weather --output json > weather.json",
 		}, func(v *client.Tool) {
-			v.ID, v.TenantID, v.Name, v.Offers, v.LeftOut, v.Server = "", "", "", nil, nil, ""
+			v.ID, v.TenantID, v.Name, v.Offers, v.LeftOut, v.Card, v.Server = "", "", "", nil, nil, nil, ""
 		}, (*client.Client).PutTool),
 		a.toolsServeCommand(),
 		tools.delete(a, &cobra.Command{Use: "delete TOOL", Short: "Delete one of the tenant's own tools", Example: "  agentos tools delete tool.weather"}, (*client.Client).DeleteTool),
@@ -55,6 +55,7 @@ func toolRows(t *table, v *client.Tool) {
 		t.row("input schema", string(v.InputSchema))
 	}
 	t.row("config", string(v.Config))
+	cardRows(t, v.Card)
 	for _, o := range v.Offers {
 		t.row("offers", o.ID+"  "+o.Description)
 	}

@@ -135,9 +135,9 @@ func readHeaders(name string) (map[string]string, error) {
 
 func (a *app) toolsRefreshCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "refresh TOOL", Short: "Refresh an MCP server's tools, and show the difference",
+		Use: "refresh TOOL", Short: "Refresh an MCP server's tools or an outside agent's card, and show the difference",
 		Long: `Take over what an MCP server offers now, and show the difference. Until then, runs use the definitions of its tools as they were,
-so that a server can't change them unnoticed.`,
+so that a server can't change them unnoticed. For an outside agent, accept its present card.`,
 		Example: "  agentos tools refresh tool.crm",
 		Args:    exactly(1, "one tool id"),
 		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
@@ -157,6 +157,10 @@ so that a server can't change them unnoticed.`,
 				}
 				if len(changes.Added)+len(changes.Removed)+len(changes.Changed) == 0 {
 					t.row("unchanged", done.Tool.ID)
+				}
+				if done.Tool.Card != nil {
+					cardRows(t, done.Tool.Card)
+					t.row("description", done.Tool.Description)
 				}
 				leftOutRows(t, &done.Tool)
 			})

@@ -1033,9 +1033,9 @@ paths:
     post:
       operationId: toolsRefresh
       tags: [tools]
-      summary: Take over what an MCP server offers now
+      summary: Take over what an MCP server offers now, or the card of an outside agent
       description: >-
-        Until then, runs use the definitions of its tools as they were. A tool that is no server is 409.
+        Until then, runs use the definitions of its tools as they were. A tool of another kind than `mcp` or `a2a` is 409.
       security:
         - bearer: []
         - apiKey: []
@@ -6188,10 +6188,10 @@ components:
         tool_id: {type: string}
         reason:
           type: string
-          enum: [unknown, not_entitled, not_allowed, not_of_agent, unsupported]
+          enum: [unknown, not_entitled, not_allowed, not_of_agent, unsupported, policy]
           description: >-
             There is no such tool, the tenant may not use it, the request's `tooling` excludes it, the request allows it and the
-            agent doesn't have it, or the run can't wait for its calls.
+            agent doesn't have it, the run can't wait for its calls, or its data class or region excludes an outside agent.
     StepStartedPayload:
       type: object
       required: [step_kind, name]
@@ -6217,6 +6217,7 @@ components:
         input: {description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        price_usd: {type: number, minimum: 0, description: What is reserved for the call of an outside agent.}
     ToolCallCompletedPayload:
       type: object
       required: [tool_call_id, tool_id, status, output, duration_ms, error]
@@ -6657,7 +6658,7 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp], description: "A node that is part of another program may know further kinds."}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a], description: "A node that is part of another program may know further kinds."}
             description: {type: string, maxLength: 4096}
             input_schema:
               type: object
@@ -6675,7 +6676,7 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
+      description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. Of kind `a2a`: an outside agent, by its `url`. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
       properties:
         queue: {description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
         agent_id: {description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
@@ -6692,6 +6693,11 @@ components:
         timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take, with `worker` from the fetch on; 0 is 30 s. With a `url`, at most 10 minutes count."}
         oauth:
           description: "Of kind `mcp` with a `url`: an object with `grant` (`authorization_code`, the default, or `client_credentials`), `client_id`, `client_secret` or `private_key` (shown as `********`), `scopes` and `issuer`, all optional. Other kinds ignore it."
+        max_data_classification: {description: "Of kind `a2a`, where it is required: the highest class of runs that have the tool; `public`, `internal`, `confidential` or `restricted`."}
+        region: {description: "Of kind `a2a`: where the agent keeps data. Runs that are bound to any other region lack the tool."}
+        allowed_hosts: {description: "Of kind `a2a`: a list of other hosts that the card may name, each as `host` or `host:port`."}
+        card_key: {description: "Of kind `a2a`: public keys, in PEM or as a JWK or JWK set, of which one must have signed the card."}
+        per_call_usd: {description: "Of kind `a2a`: the amount that each call counts against limits and budgets."}
         tools:
           description: "Of kind `mcp`: an object with the server's names of tools; each has `idempotent` and `approval` where they differ from those of the server. Other kinds ignore it."
     Tool:
@@ -6701,7 +6707,7 @@ components:
         tool_id: {$ref: "#/components/schemas/ToolId"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string, description: "As models see it: the id without `tool.`, with `_` for dots."}
-        kind: {type: string, enum: [builtin, http, agent, mcp, worker]}
+        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a]}
         description: {type: string}
         input_schema:
           type: object
@@ -6740,6 +6746,19 @@ components:
             properties:
               name: {type: string}
               reason: {type: string}
+        card:
+          type: object
+          description: The pinned card of an outside agent, with the interface that is used.
+          required: [name, description, version, url, binding, protocol_version]
+          properties:
+            name: {type: string}
+            description: {type: string}
+            version: {type: string}
+            skills: {type: array, maxItems: 32, items: {type: string}}
+            url: {type: string}
+            binding: {type: string, description: "`JSONRPC` or `HTTP+JSON`."}
+            protocol_version: {type: string, description: "`1.0` or `0.3`."}
+            tenant: {type: string}
         server: {$ref: "#/components/schemas/ToolId"}
     ToolRefresh:
       type: object

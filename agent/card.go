@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+)
+
+// KindA2A is the kind of tools that are outside agents of the Agent2Agent protocol.
+const KindA2A = "a2a"
+
+// Card is what is pinned of an outside agent's card.
+type Card struct {
+	Name        string `json:"name"`
+	Description string `json:"description"`
+	Version     string `json:"version"`
+	// Skills has the name and description of each skill.
+	Skills []string `json:"skills,omitempty"`
+	// URL, Binding, ProtocolVersion and Tenant describe the interface that is used.
+	URL             string `json:"url"`
+	Binding         string `json:"binding"`
+	ProtocolVersion string `json:"protocol_version"`
+	Tenant          string `json:"tenant,omitempty"`
+}
+
+// summary returns the description of a tool that has none of its own.
+func (c *Card) summary() string {
+	text := strings.TrimSpace(strings.Join(append([]string{c.Description}, c.Skills...), "\n- "))
+	return strings.ToValidUTF8(text[:min(len(text), maxDescription)], "")
+}
+
+// pinCard stores an outside agent's present card in t. A description that came from the former card follows.
+func (c *Catalog) pinCard(ctx context.Context, t *Tool) error {
+	if t.Kind != KindA2A || c.card == nil {
+		return nil
+	}
+	card, err := c.card(ctx, t)
+	if err != nil || card == nil {
+		return err
+	}
+	if t.Description == "" || t.Card != nil && t.Description == t.Card.summary() {
+		t.Description = card.summary()
+	}
+	t.Card = card
+	return nil
+}
+
+// TaskStatus is what a poll has found out about an outside agent's task. It is empty while the agent
+// is at work; otherwise one of Output, Err and Question is set.
+type TaskStatus struct {
+	Output    json.RawMessage
+	Truncated bool
+	Err       error
+	// Question is the input of a call that needs an answer, and State what the tool wants back with it.
+	Question, State json.RawMessage
+}

@@ -1,0 +1,276 @@
+package run
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// A call of an outside agent waits for that agent's task. The leader polls the task (task_poller.go)
+// and gives the call its outcome, or turns it into a question. Before a parked run ends by a cancel or
+// its deadline, the leader cancels its tasks, so that the journal can say whether the agents confirmed
+// that. A task whose call ends in any other way is canceled afterwards.
+
+// taskPolls has an entry {run}/{call} for the next poll of a task, and {run}/{call}/cancel, with an
+// abandonedTask as its value, for a task whose call has ended.
+const taskPollKeys = "task-poll/"
+
+var taskPolls = leader.Index{Prefix: taskPollKeys}
+
+const (
+	firstPoll = 250 * time.Millisecond
+	lastPoll  = time.Minute
+	// pollFirst is the time of an entry that precedes all of its tenant's polls.
+	pollFirst = 1
+	// TaskGrace is how long the end of a run waits for its tasks to be canceled.
+	TaskGrace = 15 * time.Second
+)
+
+// task is the part of a call that waits for an outside agent.
+type task struct {
+	// State is defined by the tool, and has the task's id.
+	State json.RawMessage `json:"state"`
+	// PollMS is the call's entry in taskPolls, or 0. Polls counts those since the last message.
+	PollMS int64 `json:"poll_ms,omitempty"`
+	Polls  int   `json:"polls,omitempty"`
+	// Confirmed is set once the agent was asked to cancel the task, and says whether it did.
+	Confirmed *bool `json:"confirmed,omitempty"`
+}
+
+type abandonedTask struct {
+	ToolID string          `json:"tool_id"`
+	State  json.RawMessage `json:"state"`
+}
+
+func (c *Commands) defineTasks(reg *storage.Registry) {
+	c.polled = storage.Define(reg, "run.task_polled", evalPolled)
+	tenancy.Derived.Declare(reg,
+		taskPollKeys+"{ms}/{tenant}/{run}/{call}",
+		taskPollKeys+"{ms}/{tenant}/{run}/{call}/cancel",
+		"tenant/{tenant}/runs/{run}/charges",
+	)
+}
+
+// pollAt moves the call's entry in taskPolls to ms; 0 removes it. The call has to be saved.
+func (c *storedCall) pollAt(tx storage.Tx, tenantID string, ms int64) {
+	if c == nil || c.Task == nil {
+		return
+	}
+	if c.Task.PollMS != 0 {
+		tx.Delete(taskPolls.Key(c.Task.PollMS, tenantID, c.RunID, c.ID))
+	}
+	if c.Task.PollMS = ms; ms != 0 {
+		tx.Set(taskPolls.Key(ms, tenantID, c.RunID, c.ID), nil)
+	}
+}
+
+// schedulePoll schedules the next poll of a call's task, or the end of its wait if that comes first.
+func (st *state) schedulePoll(tx storage.Tx, c *storedCall) {
+	var ms int64
+	if c.Needs == NeedsRun { // otherwise the task waits for an answer
+		ms = tx.Now().Add(min(firstPoll<<min(c.Task.Polls, 10), lastPoll)).UnixMilli()
+	}
+	if c.Until != nil && (ms == 0 || c.Until.UnixMilli() < ms) {
+		ms = c.Until.UnixMilli()
+	}
+	if st.CancelMS != 0 {
+		ms = pollFirst
+	}
+	c.pollAt(tx, st.tenantID, ms)
+}
+
+// abandonTask has the leader cancel the task of a call that is over, unless that was tried already.
+func (c *storedCall) abandonTask(tx storage.Tx, tenantID string) error {
+	if c.Task == nil || c.Task.Confirmed != nil {
+		return nil
+	}
+	c.pollAt(tx, tenantID, 0)
+	raw, err := storage.Encode(abandonedTask{ToolID: c.ToolID, State: c.Task.State})
+	tx.Set(taskPolls.Key(tx.Now().UnixMilli(), tenantID, c.RunID, c.ID, "cancel"), raw)
+	c.Task = nil
+	return err
+}
+
+// endingSince returns since when a parked run is due to end, by a cancel or its deadline, or 0.
+func (st *state) endingSince(now time.Time) (ms int64) {
+	switch {
+	case st.phase() != awaitingCalls:
+		return 0
+	case st.CancelMS == 0 && now.UnixMilli() >= st.endMS():
+		return st.endMS()
+	}
+	return st.CancelMS
+}
+
+// cancelTasks has the leader cancel the run's open tasks, and reports whether there are any.
+func (st *state) cancelTasks(tx storage.Tx) (found bool, err error) {
+	calls, err := st.openCalls(tx)
+	for _, c := range calls {
+		if err == nil && c.Task != nil && c.Task.Confirmed == nil {
+			c.pollAt(tx, st.tenantID, pollFirst)
+			found, err = true, st.saveCall(tx, c)
+		}
+	}
+	return found, err
+}
+
+// awaitTasks delays the end of a parked run until its tasks are canceled, and reports whether it does.
+func (st *state) awaitTasks(tx storage.Tx) (waits bool, err error) {
+	since := st.endingSince(tx.Now())
+	until := since + TaskGrace.Milliseconds()
+	if since == 0 || tx.Now().UnixMilli() >= until {
+		return false, nil
+	}
+	if waits, err = st.cancelTasks(tx); waits {
+		st.watch(tx, until)
+	}
+	return waits, err
+}
+
+// TaskCanceled returns the error of a call whose task was given up, because the run ends or, with
+// fault.Timeout, because the call's time is over.
+func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
+	why := "The run ended before the agent's task did."
+	if code == fault.Timeout {
+		why = "The agent's task did not end in time."
+	}
+	f := fault.New(code, "%s The agent has canceled it.", why)
+	if !confirmed {
+		f = fault.New(code, "%s The agent has not confirmed a cancel.%s", why, checkFirst).Unknown()
+	}
+	return new(payload.ErrorOf(f.With("cancel_confirmed", confirmed)))
+}
+
+// canceled reports whether the agent has confirmed a cancel.
+func (t *task) canceled() bool { return t.Confirmed != nil && *t.Confirmed }
+
+// endedFirst returns the error of a call that has no outcome when its run ends.
+func (c *storedCall) endedFirst() *payload.Error {
+	if c.Task != nil {
+		return TaskCanceled(fault.Conflict, c.Task.canceled())
+	}
+	return EndedFirst(c.Needs, c.Repeatable)
+}
+
+// polledArgs is the result of handling an entry of taskPolls. At most one of Output, Error, Question
+// and Confirmed is set.
+type polledArgs struct {
+	Key       string          `json:"key"`
+	EventID   string          `json:"event_id"`
+	Output    json.RawMessage `json:"output,omitempty"`
+	Truncated bool            `json:"truncated,omitempty"`
+	Error     *payload.Error  `json:"error,omitempty"`
+	Question  json.RawMessage `json:"question,omitempty"`
+	State     json.RawMessage `json:"state,omitempty"`
+	Confirmed *bool           `json:"confirmed,omitempty"`
+}
+
+// polledCall returns the open call that an entry of taskPolls is for, and its run. The call is nil if
+// the entry is outdated or belongs to an abandoned task.
+func polledCall(r storage.Reader, e leader.Entry) (st *state, c *storedCall, err error) {
+	runID, callID, _ := strings.Cut(e.ID, "/")
+	k := keys{e.TenantID, runID}
+	if c, err = findRecord[storedCall](r, k.call(callID)); c != nil && c.open() && c.Task != nil && c.Task.PollMS == e.MS {
+		if st, err = readState(r, k); err == nil {
+			return st, c, nil
+		}
+	}
+	if unreadable(err) {
+		err = nil
+	}
+	return nil, nil, err
+}
+
+func evalPolled(tx storage.Tx, a polledArgs) (none struct{}, err error) {
+	e, _ := taskPolls.Parse(a.Key)
+	tx.Delete(a.Key)
+	st, c, err := polledCall(tx, e)
+	if c == nil {
+		return none, err
+	}
+	c.Task.PollMS = 0
+	switch {
+	case a.Confirmed != nil:
+		err = st.taskCanceled(tx, c, &a)
+	case a.Output != nil || a.Error != nil:
+		err = st.resolveTask(tx, c, &a)
+	case a.Question != nil && st.phase() == awaitingCalls: // a worker wouldn't learn of it, so it waits
+		err = st.askForTask(tx, c, &a)
+	default:
+		c.Task.Polls++
+		st.schedulePoll(tx, c)
+		err = st.saveCall(tx, c)
+	}
+	st.save(tx)
+	return none, err
+}
+
+// resolveTask ends a call with the outcome of its task.
+func (st *state) resolveTask(tx storage.Tx, c *storedCall, a *polledArgs) error {
+	o := Resolution{Output: a.Output}
+	if a.Error != nil {
+		o.Error = &CallError{Code: string(a.Error.Code), Message: string(a.Error.Message)}
+	}
+	c.Task, c.polled = nil, a
+	return st.resolve(tx, c, o, a.EventID)
+}
+
+// complete adds to the payload of a call's end what a Resolution can't express. a may be nil.
+func (a *polledArgs) complete(p *payload.ToolCallCompleted) {
+	if a != nil {
+		p.Error, p.Truncated = a.Error, a.Truncated
+	}
+}
+
+// taskCanceled records an attempt to cancel a task. If the run is about to end, its end journals that.
+func (st *state) taskCanceled(tx storage.Tx, c *storedCall, a *polledArgs) error {
+	if st.endingSince(tx.Now()) != 0 {
+		c.Task.Confirmed = a.Confirmed
+		st.watch(tx, tx.Now().UnixMilli())
+		return st.saveCall(tx, c)
+	}
+	if a.Error = TaskCanceled(fault.Timeout, *a.Confirmed); st.CancelMS != 0 {
+		a.Error = TaskCanceled(fault.Conflict, *a.Confirmed)
+	}
+	return st.resolveTask(tx, c, a)
+}
+
+// askForTask makes a parked run's call wait for the answer to its task's question, and journals that.
+func (st *state) askForTask(tx storage.Tx, c *storedCall, a *polledArgs) (err error) {
+	c.Needs, c.Input, c.Question = NeedsAnswer, a.Question, a.State
+	if c.Elsewhere, err = st.answeredAt(tx); err != nil {
+		return err
+	}
+	st.schedulePoll(tx, c)
+	if err := st.saveCall(tx, c); err != nil {
+		return err
+	}
+	open, err := st.openCalls(tx)
+	if err != nil {
+		return err
+	}
+	var w payload.RunWaiting
+	for _, o := range open { // earlier events have the inputs of the others
+		waits := payload.WaitingCall{
+			CallID: o.ID, ToolID: o.ToolID, Needs: string(o.Needs), Until: o.Until, ChildRunID: o.ChildRunID,
+			SeparateApprover: o.SeparateApprover,
+		}
+		if o.Task != nil && o.Needs == NeedsAnswer {
+			waits.Input = o.Input
+		}
+		w.Calls = append(w.Calls, waits)
+	}
+	body, err := payload.Encode(&w)
+	if err != nil {
+		return fmt.Errorf("run: encode wait: %w", err)
+	}
+	return st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunWaiting, Payload: body})
+}

@@ -1,0 +1,212 @@
+package tool
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/retry"
+)
+
+// A2A is the kind of tools that are outside agents of the Agent2Agent protocol. Invoke only sends a
+// message. If that leaves a task open, the cluster follows it with Poll and Cancel.
+type A2A struct {
+	// Client makes the requests; the requirements are those of NewWebhook.
+	Client Doer
+	// Usable, if set, returns why the cluster can't store such tools yet, or nil.
+	Usable func() error
+}
+
+var _ Kind = (*A2A)(nil)
+
+// Pending is the error of a call whose outcome is that of an outside agent's open task.
+type Pending struct {
+	// State is what Poll and Cancel need.
+	State json.RawMessage
+}
+
+// Error implements error.
+func (*Pending) Error() string { return "tool: the agent's task has not ended" }
+
+// Exchange is what a call of an outside agent takes and returns beside input and output.
+type Exchange struct {
+	// Context stands for the agent's context in the run's conversation. The call may replace it.
+	Context json.RawMessage
+	// Delivered is set unless the agent has certainly not accepted the message.
+	Delivered bool
+}
+
+// a2aState is the content of Pending.State and, with only its first two members, of Exchange.Context.
+type a2aState struct {
+	// Target identifies the interface that has issued the ids. They are sent to no other.
+	Target    string `json:"target"`
+	ContextID string `json:"context_id,omitempty"`
+	TaskID    string `json:"task_id,omitempty"`
+	// Answers counts the answers that were sent, and SentMS is when the last message was.
+	Answers int   `json:"answers,omitempty"`
+	SentMS  int64 `json:"sent_ms,omitempty"`
+	// Asked identifies the last question.
+	Asked       string `json:"asked,omitempty"`
+	NoQuestions bool   `json:"no_questions,omitempty"`
+}
+
+func (s a2aState) encode() json.RawMessage {
+	raw, _ := json.Marshal(s) // strings and numbers always encode
+	return raw
+}
+
+func interfaceOf(card *agent.Card) string {
+	sum := sha256.Sum256([]byte(card.URL + "\n" + card.Tenant))
+	return hex.EncodeToString(sum[:16])
+}
+
+// Card returns the present card of an outside agent, and nil for any other tool.
+func (s *Set) Card(ctx context.Context, t *agent.Tool) (*agent.Card, error) {
+	kind, ok := s.kinds[t.Kind].(*A2A)
+	if !ok {
+		return nil, nil
+	}
+	o, err := kind.options(t)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	card, err := a2a.FetchCard(ctx, o)
+	return (*agent.Card)(card), err
+}
+
+// Repeatable implements Kind: the tenant declares that the agent recognises a repeated message.
+func (*A2A) Repeatable(t *agent.Tool, _ json.RawMessage) bool { return t.Idempotent }
+
+// Invoke implements Kind. It sends the input or, if the task has asked something, the answer.
+func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, error) {
+	exchange := cmp.Or(in.Exchange, new(Exchange))
+	prepare := k.begin
+	if in.Answer != nil {
+		prepare = k.answer
+	}
+	c, m, err := prepare(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	task, err := c.send(ctx, m, in.Tool.Idempotent, exchange)
+	if err != nil && !exchange.Delivered && in.Answer == nil {
+		return nil, fmt.Errorf("%w: %w", errUnsent, err)
+	} else if err != nil {
+		return nil, err
+	}
+	if task.ContextID != "" {
+		c.state.ContextID = task.ContextID
+		exchange.Context = a2aState{Target: c.state.Target, ContextID: task.ContextID}.encode()
+	}
+	if task.State.Final() {
+		return c.outcome(task)
+	}
+	c.state.TaskID, c.state.SentMS, c.state.NoQuestions = task.ID, time.Now().UnixMilli(), in.NoQuestions
+	return nil, &Pending{State: c.state.encode()}
+}
+
+// a2aCall is one call of an outside agent.
+type a2aCall struct {
+	*a2a.Client
+	state a2aState
+	quote func([]byte) string
+}
+
+// begin checks that the agent still has the pinned card, and returns the call's first message.
+func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
+	o, err := k.options(in.Tool)
+	if err != nil || in.Tool.Card == nil {
+		return nil, m, cmp.Or[error](err, fault.New(fault.Internal, "%s has no card", in.Tool.ID))
+	}
+	card, err := a2a.FetchCard(ctx, o)
+	if err != nil {
+		return nil, m, fmt.Errorf("%w: %w", errUnsent, err)
+	}
+	if changes := card.Changes((*a2a.Card)(in.Tool.Card)); len(changes) > 0 {
+		return nil, m, fault.New(fault.Conflict, "The agent card has changed (%s); accept it with 'agentos tools refresh %s'.",
+			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")
+	}
+	c = &a2aCall{Client: a2a.New(o, card), state: a2aState{Target: interfaceOf(in.Tool.Card)}, quote: o.Quote}
+	var former a2aState
+	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
+		c.state.ContextID = former.ContextID
+	}
+	m = a2a.Message{ID: in.EffectID, ContextID: c.state.ContextID, Text: AgentInput(in.Input)}
+	if m.Text == string(in.Input) {
+		m.Data = in.Input
+	}
+	return c, m, nil
+}
+
+// answer returns the message with the answer to the task's question.
+func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
+	if c, err = k.resume(in.Tool, in.Question); err != nil {
+		return nil, m, err
+	}
+	c.state.Answers++
+	m = a2a.Message{ID: fmt.Sprintf("%s-%d", in.EffectID, c.state.Answers), TaskID: c.state.TaskID, ContextID: c.state.ContextID}
+	if m.Text = string(in.Answer); in.Answer[0] == '{' || in.Answer[0] == '[' {
+		m.Data = in.Answer
+	} else if in.Answer[0] == '"' {
+		err = json.Unmarshal(in.Answer, &m.Text)
+	}
+	return c, m, err
+}
+
+// resume returns the call that a Pending has described. t is nil if the tool has been deleted.
+func (k *A2A) resume(t *agent.Tool, state json.RawMessage) (*a2aCall, error) {
+	c := new(a2aCall)
+	if t == nil || t.Card == nil || json.Unmarshal(state, &c.state) != nil || c.state.Target != interfaceOf(t.Card) {
+		return nil, fault.New(fault.Conflict, "The tool was deleted or given another address while the agent had the task. %s",
+			CheckFirst).Unknown()
+	}
+	o, err := k.options(t)
+	c.Client, c.quote = a2a.New(o, (*a2a.Card)(t.Card)), o.Quote
+	return c, err
+}
+
+// send sends a message, and up to twice more if that can't make the agent act twice.
+func (c *a2aCall) send(ctx context.Context, m a2a.Message, idempotent bool, exchange *Exchange) (*a2a.Task, error) {
+	for pause := 250 * time.Millisecond; ; pause *= 4 {
+		task, err := c.Send(ctx, m)
+		transient := err != nil && fault.CodeOf(err).Retryable()
+		unknown := transient && !errors.Is(err, a2a.ErrUnsent) && !fault.Is(err, fault.RateLimited)
+		exchange.Delivered = exchange.Delivered || err == nil || unknown
+		if !transient || unknown && !idempotent || pause > time.Second || fault.Of(err).RetryAfter > pause ||
+			!retry.Wait(ctx, nil, pause) {
+			return task, err
+		}
+	}
+}
+
+// outcome returns the output or the error of a task that has ended or can't go on.
+func (c *a2aCall) outcome(task *a2a.Task) (json.RawMessage, error) {
+	if task.State == a2a.Completed {
+		return rawjson.Marshal(task.Result)
+	}
+	err := fault.New(fault.InvalidRequest, "The agent's task is in the state %s.", task.State).With("state", string(task.State))
+	if said := c.quote([]byte(task.Status.Text)); said != "" {
+		err.Message += " The agent says: " + said
+	}
+	return nil, err
+}
+
+// A2AText returns the text of an outside agent's output, if that has nothing else.
+func A2AText(output json.RawMessage) (text string, ok bool) {
+	var c *a2a.Content
+	if json.Unmarshal(output, &c) != nil || c == nil || len(c.Data)+len(c.Files) > 0 {
+		return "", false
+	}
+	return c.Text, true
+}

@@ -1,0 +1,111 @@
+package tool
+
+import (
+	"encoding/json"
+	"net/url"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// A2AConfig is the config of a tool of kind a2a.
+type A2AConfig struct {
+	// URL is the agent's base URL, or that of its card.
+	URL string `json:"url"`
+	// Headers are sent with each request. Their values are never shown.
+	Headers map[string]string `json:"headers,omitempty"`
+	// AllowedHosts are those beside URL's that the card may name, each as host or host:port.
+	AllowedHosts []string `json:"allowed_hosts,omitempty"`
+	// CardKey has public keys, in PEM or as JWK, of which one must have signed the card.
+	CardKey string `json:"card_key,omitempty"`
+	// MaxDataClassification is the highest class of runs that have the tool.
+	MaxDataClassification string `json:"max_data_classification"`
+	// Region is where the agent keeps data. Runs that are bound to any other region lack the tool.
+	Region string `json:"region,omitempty"`
+	// PerCallUSD is what each call counts against limits and budgets.
+	PerCallUSD float64 `json:"per_call_usd,omitempty"`
+	// TimeoutMS limits sending a message, not the task.
+	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+}
+
+// A2AConfigOf returns the config of an outside agent, which is empty for any other tool, and for nil.
+func A2AConfigOf(t *agent.Tool) (c A2AConfig) {
+	if t == nil || t.Card == nil || json.Unmarshal(t.Config, &c) != nil {
+		return A2AConfig{}
+	}
+	return c
+}
+
+// Check implements Kind.
+func (k *A2A) Check(t *agent.Tool) error {
+	var c A2AConfig
+	if len(t.Config) > 0 {
+		if err := strictjson.Decode(t.Config, &c); err != nil {
+			return strictjson.Within("tool.config", err)
+		}
+	}
+	if err := checkRequest(c.URL, c.Headers); err != nil {
+		return err
+	}
+	for _, host := range c.AllowedHosts {
+		if u, err := url.Parse("https://" + host); err != nil || host == "" || u.Host != host {
+			return fault.Invalid("tool.config.allowed_hosts", "%.200q is not a host, or a host and a port.", host)
+		}
+	}
+	switch rank, _ := tenancy.ClassRank(c.MaxDataClassification); {
+	case rank < 0:
+		return fault.Invalid("tool.config.max_data_classification",
+			"Name the highest class of data that the agent may get: public, internal, confidential or restricted.")
+	case c.Region != "" && !id.Valid(c.Region):
+		return fault.Invalid("tool.config.region", "A region is 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case c.TimeoutMS < 0 || c.TimeoutMS > MaxTimeout.Milliseconds():
+		return fault.Invalid("tool.config.timeout_ms", "The timeout must be between 0 and %d ms.", MaxTimeout.Milliseconds())
+	}
+	if err := quota.ValidateUSD("tool.config.per_call_usd", c.PerCallUSD); err != nil {
+		return err
+	}
+	if _, err := k.options(t); err != nil || k.Usable == nil {
+		return err
+	}
+	return k.Usable()
+}
+
+// options returns how the agent that t stands for is reached.
+func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
+	var c A2AConfig
+	if err := json.Unmarshal(t.Config, &c); err != nil {
+		return o, fault.New(fault.Internal, "config of %s", t.ID).Because(err)
+	}
+	secrets := &WebhookConfig{Headers: c.Headers}
+	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: secrets.reason}
+	if c.CardKey == "" {
+		return o, nil
+	}
+	if o.Keys, err = a2a.ParseKeys(c.CardKey); err != nil {
+		return o, fault.Invalid("tool.config.card_key", "The card key can't be used: %v.", err)
+	}
+	return o, nil
+}
+
+// CheckPolicy returns fault.PolicyBlocked if t is an outside agent that must not get a run's data.
+func CheckPolicy(t *agent.Tool, p tenancy.PolicyContext) error {
+	if t.Card == nil {
+		return nil
+	}
+	c := A2AConfigOf(t)
+	most, _ := tenancy.ClassRank(c.MaxDataClassification)
+	switch class, known := tenancy.ClassRank(p.DataClassification); {
+	case !known || class > most:
+		return fault.New(fault.PolicyBlocked, "The run's data is %s, and %s may get at most %s data.",
+			p.DataClassification, t.ID, c.MaxDataClassification).With("reason", "data_classification")
+	case p.Region != "" && p.Region != c.Region:
+		return fault.New(fault.PolicyBlocked, "The run is bound to the region %s, which is not that of %s.", p.Region, t.ID).
+			With("reason", "region")
+	}
+	return nil
+}

@@ -1,0 +1,230 @@
+package a2a
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// MaxCard limits an agent card, in bytes.
+const MaxCard = 256 << 10
+
+// Limits on what is kept of a card, in bytes.
+const (
+	maxName    = 256
+	maxText    = 2 << 10
+	maxAddress = 2 << 10
+	maxSkill   = 512
+	maxSkills  = 32
+)
+
+// The supported bindings and versions of the protocol.
+const (
+	jsonRPC  = "JSONRPC"
+	rest     = "HTTP+JSON"
+	version1 = "1.0"
+	version0 = "0.3"
+)
+
+// Card is what is used of an agent card.
+type Card struct {
+	Name, Description, Version string
+	// Skills has the name and description of each skill.
+	Skills []string
+	// URL, Binding, ProtocolVersion and Tenant describe the chosen interface.
+	URL, Binding, ProtocolVersion, Tenant string
+}
+
+// Changes names the members in which two cards differ.
+func (c *Card) Changes(other *Card) (names []string) {
+	for _, member := range []struct {
+		name string
+		same bool
+	}{
+		{"name", c.Name == other.Name},
+		{"description", c.Description == other.Description},
+		{"version", c.Version == other.Version},
+		{"skills", slices.Equal(c.Skills, other.Skills)},
+		{"url", c.URL == other.URL},
+		{"binding", c.Binding == other.Binding},
+		{"protocol_version", c.ProtocolVersion == other.ProtocolVersion},
+		{"tenant", c.Tenant == other.Tenant},
+	} {
+		if !member.same {
+			names = append(names, member.name)
+		}
+	}
+	return names
+}
+
+// wireCard has the members of both versions that are needed here. The SDK's type isn't used, because
+// it rejects a whole card for a form of securitySchemes that it doesn't know.
+type wireCard struct {
+	Name, Description, Version string
+	Skills                     []struct{ Name, Description string }
+	Capabilities               struct {
+		Extensions []struct {
+			URI      string
+			Required bool
+		}
+	}
+	SupportedInterfaces []endpoint
+
+	// Version 0.3.
+	URL, PreferredTransport string
+	AdditionalInterfaces    []struct{ URL, Transport string }
+}
+
+type endpoint struct{ URL, ProtocolBinding, ProtocolVersion, Tenant string }
+
+// refuseCard returns the error for a card that can't be used.
+func refuseCard(reason, format string, args ...any) error {
+	return fault.Invalid("tool.config.url", format, args...).With("reason", reason)
+}
+
+// FetchCard gets the card at o.URL, or at the well-known path below it, and decodes it.
+func FetchCard(ctx context.Context, o Options) (*Card, error) {
+	base, err := url.Parse(o.URL)
+	if err != nil {
+		return nil, fault.Invalid("tool.config.url", "The url is invalid.").Because(err)
+	}
+	places := []*url.URL{base}
+	if !strings.HasSuffix(base.Path, ".json") { // agents before version 0.3 have the second name
+		places = []*url.URL{base.JoinPath(".well-known/agent-card.json"), base.JoinPath(".well-known/agent.json")}
+	}
+	for _, place := range places {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, place.String(), nil)
+		if err != nil {
+			return nil, err
+		}
+		request.Header.Set(versionHeader, version1)
+		request.Header.Set("Accept", "application/json")
+		response, body, err := o.do(request, MaxCard)
+		switch {
+		case errors.Is(err, errTooLarge):
+			return nil, refuseCard("card_too_large", "The agent card of %.200s is larger than 256 KiB.", base.Host)
+		case err != nil:
+			return nil, err
+		case response.StatusCode == http.StatusNotFound:
+			continue
+		case response.StatusCode != http.StatusOK:
+			return nil, o.statusError(base.Host, response, body)
+		case response.Request != nil && !o.allows(response.Request.URL):
+			return nil, errOtherHost("is redirected to", response.Request.URL)
+		}
+		return DecodeCard(body, o)
+	}
+	return nil, refuseCard("card_missing", "There is no agent card at %.200s%.200s.", base.Host, places[0].EscapedPath())
+}
+
+// DecodeCard decodes a card, verifies it if o has keys, and chooses an interface on an allowed host.
+func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
+	if len(raw) > MaxCard {
+		return nil, refuseCard("card_too_large", "The agent card is larger than 256 KiB.")
+	}
+	raw = bytes.TrimPrefix(raw, []byte("\uFEFF"))
+	if len(o.Keys) > 0 {
+		if raw, err = verify(raw, o.Keys); err != nil {
+			return nil, err
+		}
+	}
+	var w wireCard
+	if err := json.Unmarshal(raw, &w); err != nil || w.Name == "" {
+		return nil, refuseCard("card_invalid", "The response is not an agent card: a JSON object with a name is expected.")
+	}
+	for _, extension := range w.Capabilities.Extensions {
+		if extension.Required {
+			return nil, refuseCard("card_unsupported", "The agent requires the extension %.200q.", extension.URI)
+		}
+	}
+	chosen, err := o.choose(w.endpoints())
+	if err != nil {
+		return nil, err
+	}
+	c := &Card{
+		Name: cut(w.Name, maxName), Description: cut(w.Description, maxText), Version: cut(w.Version, maxName),
+		URL: chosen.URL, Binding: chosen.ProtocolBinding, ProtocolVersion: chosen.ProtocolVersion, Tenant: chosen.Tenant,
+	}
+	for _, skill := range w.Skills[:min(len(w.Skills), maxSkills)] {
+		c.Skills = append(c.Skills, cut(strings.TrimSuffix(skill.Name+": "+skill.Description, ": "), maxSkill))
+	}
+	return c, nil
+}
+
+// endpoints returns the supported interfaces in the card's order, those of version 1.0 first.
+func (w *wireCard) endpoints() (supported []endpoint) {
+	all := append(w.SupportedInterfaces, endpoint{w.URL, cmp.Or(w.PreferredTransport, jsonRPC), version0, ""})
+	for _, e := range w.AdditionalInterfaces {
+		all = append(all, endpoint{e.URL, e.Transport, version0, ""})
+	}
+	for _, e := range all {
+		major, _, _ := strings.Cut(cmp.Or(e.ProtocolVersion, version1), ".")
+		switch e.ProtocolBinding = strings.ToUpper(e.ProtocolBinding); {
+		case e.URL == "" || len(e.URL) > maxAddress || len(e.Tenant) > maxName:
+		case major == "1" && (e.ProtocolBinding == jsonRPC || e.ProtocolBinding == rest && pathSegment(e.Tenant)):
+			e.ProtocolVersion = version1
+			supported = append(supported, e)
+		case major == "0" && e.ProtocolBinding == jsonRPC:
+			e.ProtocolVersion = version0
+			supported = append(supported, e)
+		}
+	}
+	slices.SortStableFunc(supported, func(a, b endpoint) int { return cmp.Compare(b.ProtocolVersion, a.ProtocolVersion) })
+	return supported
+}
+
+// choose returns the first interface on an allowed host.
+func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
+	var refusal error
+	for i := range endpoints {
+		target, err := url.Parse(endpoints[i].URL)
+		switch {
+		case err != nil || target.Host == "" || target.User != nil || target.Scheme != "http" && target.Scheme != "https":
+		case o.allows(target):
+			return &endpoints[i], nil
+		case refusal == nil:
+			refusal = errOtherHost("names", target)
+		}
+	}
+	return nil, cmp.Or(refusal, refuseCard("card_unsupported",
+		"The agent card has no supported interface: JSONRPC (version 1.0 or 0.3) or HTTP+JSON (1.0) at an absolute URL."))
+}
+
+func errOtherHost(verb string, target *url.URL) error {
+	return refuseCard("card_other_host", "The agent card %s another host, %.200q. Credentials go only to the tool's url "+
+		"and to config.allowed_hosts (--allow-host), and never from https to http.", verb, target.Scheme+"://"+target.Host)
+}
+
+// allows reports whether requests, and so the credentials, may go to target.
+func (o *Options) allows(target *url.URL) bool {
+	own, err := url.Parse(o.URL)
+	if err != nil || own.Scheme == "https" && target.Scheme != "https" {
+		return false
+	}
+	return hostPort(own) == hostPort(target) || slices.ContainsFunc(o.Hosts, func(host string) bool {
+		return hostPort(&url.URL{Scheme: target.Scheme, Host: host}) == hostPort(target)
+	})
+}
+
+func hostPort(u *url.URL) string {
+	port := "443"
+	if u.Scheme == "http" {
+		port = "80"
+	}
+	return net.JoinHostPort(strings.ToLower(u.Hostname()), cmp.Or(u.Port(), port))
+}
+
+// pathSegment reports whether the SDK may put s into the path of a REST request, which it doesn't escape.
+func pathSegment(s string) bool { return s != "." && s != ".." && !strings.ContainsAny(s, "/?#%") }
+
+// cut returns at most limit bytes of text, as valid UTF-8.
+func cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(len(text), limit)], "") }

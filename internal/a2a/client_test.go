@@ -1,0 +1,118 @@
+package a2a_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// responder is an a2a.Doer that opens no connection.
+type responder func(request string) (status int, body string)
+
+func (r responder) Do(request *http.Request) (*http.Response, error) {
+	text := request.URL.Path
+	if request.Body != nil {
+		body, _ := io.ReadAll(request.Body)
+		text += " " + string(body)
+	}
+	status, body := r(text)
+	header := http.Header{"Content-Type": {"application/json"}}
+	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+func optionsOf(r responder) a2a.Options {
+	return a2a.Options{URL: home, Client: r, Quote: func(text []byte) string { return fmt.Sprintf("%.100s", text) }}
+}
+
+func clientOf(binding, version string, r responder) *a2a.Client {
+	return a2a.New(optionsOf(r), &a2a.Card{URL: home + "/rpc", Binding: binding, ProtocolVersion: version})
+}
+
+const (
+	newTask = `{"id":"t","status":{"state":"TASK_STATE_COMPLETED"},"artifacts":[null,{"parts":[null,{"text":"a"},{"text":"b"}]}]}`
+	oldTask = `{"kind":"task","id":"t","status":{"state":"completed","timestamp":"2026-01-01T10:00:00.123456"},` +
+		`"history":[{"role":"agent","parts":[{"kind":"text","text":"ab"}]}]}`
+)
+
+// Cards often name another version than their agents speak.
+func TestClient_WrongVersionInCard(t *testing.T) {
+	for claimed, speaks := range map[string][2]string{"1.0": {"tasks/get", oldTask}, "0.3": {"GetTask", newTask}} {
+		task, err := clientOf("JSONRPC", claimed, func(request string) (int, string) {
+			if strings.Contains(request, speaks[0]) {
+				return 200, `{"jsonrpc":"2.0","id":"1","result":` + speaks[1] + "}"
+			}
+			return 400, `{"jsonrpc":"2.0","id":null,"error":{"code":-32601,"message":"Method not found"}}`
+		}).Get(t.Context(), "t")
+		if err != nil || task.State != a2a.Completed || task.Result.Text != "ab" {
+			t.Errorf("card of %s: %+v, %v", claimed, task, err)
+		}
+	}
+}
+
+func TestClient_Errors(t *testing.T) {
+	for _, c := range []struct {
+		binding string
+		status  int
+		body    string
+		code    fault.Code
+		bad     bool
+	}{
+		{"JSONRPC", 500, `{"jsonrpc":"2.0","error":{"code":-32001}}`, fault.NotFound, false},
+		{"JSONRPC", 200, `{"jsonrpc":"2.0","error":{"code":-32603}}`, fault.Unavailable, false},
+		{"JSONRPC", 502, "<html>", fault.Unavailable, false},
+		{"JSONRPC", 429, "", fault.RateLimited, false},
+		{"JSONRPC", 401, "", fault.InvalidRequest, false},
+		{"JSONRPC", 200, `{"error":{"code":-32602,"data":[null]}}`, fault.Unavailable, true},
+		{"JSONRPC", 200, "<html>", fault.Unavailable, true},
+		{"JSONRPC", 200, `{"result":null}`, fault.Unavailable, true},
+		{"JSONRPC", 200, strings.Repeat(" ", 4<<20) + `{"result":` + newTask + "}", fault.Unavailable, true},
+		{"HTTP+JSON", 200, `{"id":"../../admin","status":{}}`, fault.Unavailable, true},
+		{"HTTP+JSON", 404, `{"error":{"details":[{"@type":"type.googleapis.com/google.rpc.ErrorInfo",` +
+			`"reason":"TASK_NOT_FOUND","domain":"a2a-protocol.org"}]}}`, fault.NotFound, false},
+	} {
+		_, err := clientOf(c.binding, "1.0", func(string) (int, string) { return c.status, c.body }).Get(t.Context(), "t")
+		if fault.CodeOf(err) != c.code || errors.Is(err, a2a.ErrBadResponse) != c.bad {
+			t.Errorf("%d %.80s: %v", c.status, c.body, err)
+		}
+	}
+}
+
+func TestFetchCard_FormerPath(t *testing.T) {
+	card, err := a2a.FetchCard(t.Context(), optionsOf(func(request string) (int, string) {
+		if request != "/.well-known/agent.json" {
+			return 404, ""
+		}
+		return 200, canonical
+	}))
+	if err != nil || card.Name != "Travel" {
+		t.Errorf("%+v, %v", card, err)
+	}
+}
+
+// FuzzResponse checks that any response ends in a usable task or an error with a code. A panic would
+// end the leader's process.
+func FuzzResponse(f *testing.F) {
+	for _, result := range []string{newTask, oldTask, `{"task":` + newTask + "}", `{"message":{"parts":[{"raw":"aGk="}]}}`} {
+		f.Add(200, `{"result":`+result+"}")
+	}
+	f.Add(400, `{"jsonrpc":"2.0","error":{"code":-32602,"data":[null]}}`)
+	f.Add(400, `{"error":{"details":[null,{}]}}`)
+	f.Fuzz(func(t *testing.T, status int, body string) {
+		for _, at := range [][2]string{{"JSONRPC", "1.0"}, {"JSONRPC", "0.3"}, {"HTTP+JSON", "1.0"}} {
+			c := clientOf(at[0], at[1], func(string) (int, string) { return status, body })
+			check := func(task *a2a.Task, err error) {
+				if fault.Is(err, fault.Internal) || err == nil && task.ID == "" && !task.State.Final() {
+					t.Fatalf("%v: %+v, %v", at, task, err)
+				}
+			}
+			check(c.Send(t.Context(), a2a.Message{ID: "m"}))
+			check(c.Get(t.Context(), "t"))
+		}
+	})
+}

@@ -1,0 +1,126 @@
+package a2a
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/internal/sending"
+)
+
+const (
+	// maxResponse limits a message or a task, in bytes.
+	maxResponse   = 4 << 20
+	versionHeader = "A2A-Version"
+)
+
+var (
+	// ErrUnsent is in the chain of an error if the request never had a connection.
+	ErrUnsent = errors.New("a2a: nothing was sent")
+	// ErrBadResponse is in the chain of an error if the response was too large or violated the protocol.
+	ErrBadResponse = errors.New("a2a: bad response")
+
+	errTooLarge = fmt.Errorf("%w: too large", ErrBadResponse)
+)
+
+// Doer makes HTTP requests.
+type Doer interface {
+	Do(*http.Request) (*http.Response, error)
+}
+
+// Options says how an agent is reached. URL, Client and Quote are required.
+type Options struct {
+	// URL is the agent's base URL, or that of its card.
+	URL    string
+	Client Doer
+	// Headers are sent with each request.
+	Headers map[string]string
+	// Hosts are those beside URL's that the card may name, each as host or host:port.
+	Hosts []string
+	// Keys, if there are any, are those of which one must have signed the card.
+	Keys []Key
+	// Quote returns the agent's text as it may appear in an error: short, and without credentials.
+	Quote func(text []byte) string
+}
+
+// do makes a request with the credentials, and reads at most limit bytes of the response.
+func (o *Options) do(request *http.Request, limit int64) (*http.Response, []byte, error) {
+	var sent sending.Trace
+	request = request.Clone(sent.Watch(request.Context()))
+	request.GetBody = nil // so neither the transport nor a redirect sends a message again
+	request.Header.Set("User-Agent", "agentos-a2a")
+	for name, value := range o.Headers {
+		request.Header.Set(name, value)
+	}
+	var body []byte
+	host := request.URL.Host
+	response, err := o.Client.Do(request)
+	if err == nil {
+		defer response.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(response.Body, limit+1))
+	}
+	coded, isCoded := errors.AsType[*fault.Error](err)
+	switch {
+	case int64(len(body)) > limit:
+		return nil, nil, fault.New(fault.Unavailable, "The response of %.200s is larger than %d bytes.", host, limit).
+			With("service", host).Because(errTooLarge)
+	case err == nil:
+		return response, body, nil
+	case !isCoded:
+		coded = fault.New(fault.Unavailable, "%.200s could not be reached%s.", host, safehttp.CertificateTrouble(err)).
+			With("service", host).Because(err)
+	}
+	if sent.Unsent() {
+		return nil, nil, fmt.Errorf("%w: %w", ErrUnsent, coded)
+	}
+	return nil, nil, coded
+}
+
+// statusError returns the error for a response that isn't one of the protocol.
+func (o *Options) statusError(host string, response *http.Response, body []byte) error {
+	var err *fault.Error
+	switch status := response.StatusCode; {
+	case status == http.StatusTooManyRequests:
+		err = fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(response.Header))
+	case status == http.StatusRequestTimeout || status >= 500:
+		err = fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host)
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		err = fault.New(fault.InvalidRequest, "%.200s refused the credentials with status %d; "+
+			"see config.headers (--header-file).", host, status)
+	default:
+		err = fault.New(fault.InvalidRequest, "%.200s refused the request with status %d. %s", host, status, o.Quote(body))
+	}
+	return err.With("status", response.StatusCode)
+}
+
+// roundTripper gives the SDK bounded responses. It passes on only results and errors of the protocol.
+type roundTripper struct{ o *Options }
+
+// RoundTrip implements http.RoundTripper.
+func (t roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, body, err := t.o.do(request, maxResponse)
+	if err != nil {
+		return nil, err
+	}
+	if status := response.StatusCode; status != http.StatusOK {
+		var failure struct {
+			JSONRPC string
+			Error   *struct{ Details []json.RawMessage }
+		}
+		_ = json.Unmarshal(body, &failure) // any other body leaves it empty
+		switch {
+		case failure.Error == nil, status < 400, status == http.StatusUnauthorized, status == http.StatusForbidden,
+			status == http.StatusTooManyRequests, failure.JSONRPC == "" && len(failure.Error.Details) == 0:
+			return nil, t.o.statusError(request.URL.Host, response, body)
+		case failure.JSONRPC != "": // the SDK reads such an error only with this status
+			response.StatusCode = http.StatusOK
+		}
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
+}

@@ -1,0 +1,122 @@
+package a2a
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"strings"
+	"unicode/utf8"
+
+	sdk "github.com/a2aproject/a2a-go/v2/a2a"
+)
+
+// maxID limits the id of a task or a context, in bytes.
+const maxID = 1024
+
+// State is the state of a task, as version 0.3 spells it.
+type State string
+
+// The states that callers tell apart. In any other, the agent is at work.
+const (
+	Completed     State = "completed"
+	Failed        State = "failed"
+	Canceled      State = "canceled"
+	Rejected      State = "rejected"
+	InputRequired State = "input-required"
+	AuthRequired  State = "auth-required"
+)
+
+// Final reports whether a task in this state has ended.
+func (s State) Final() bool { return s == Completed || s == Failed || s == Canceled || s == Rejected }
+
+// Task is what an agent reports of a task.
+type Task struct {
+	ID, ContextID string
+	State         State
+	// Status is the agent's message about the state, such as its question. StatusID is a digest of it.
+	Status   Content
+	StatusID string
+	// Result has the artifacts or, if there are none, the agent's last message.
+	Result Content
+}
+
+// Content is the parts of messages or artifacts, by type.
+type Content struct {
+	Text  string            `json:"text"`
+	Data  []json.RawMessage `json:"data,omitempty"`
+	Files []File            `json:"files,omitempty"`
+}
+
+// File describes a file part. It has a URL, which is not fetched, or else the size of its inline
+// content, and that content if it is text.
+type File struct {
+	Name      string `json:"name,omitempty"`
+	MediaType string `json:"media_type,omitempty"`
+	URL       string `json:"url,omitempty"`
+	Bytes     int    `json:"bytes,omitempty"`
+	Text      string `json:"text,omitempty"`
+}
+
+func taskOf(result sdk.SendMessageResult) *Task {
+	if m, ok := result.(*sdk.Message); ok {
+		return &Task{ContextID: m.ContextID, State: Completed, Result: contentOf(m.Parts)}
+	}
+	from := result.(*sdk.Task)
+	state := strings.ToLower(strings.TrimPrefix(from.Status.State.String(), "TASK_STATE_"))
+	t := &Task{ID: string(from.ID), ContextID: from.ContextID, State: State(strings.ReplaceAll(state, "_", "-"))}
+	said := from.Status.Message
+	if n := len(from.History); said == nil && n > 0 && from.History[n-1] != nil && from.History[n-1].Role == sdk.MessageRoleAgent {
+		said = from.History[n-1]
+	}
+	if said != nil {
+		t.Status = contentOf(said.Parts)
+		sum := sha256.Sum256([]byte(said.ID + "\n" + t.Status.Text))
+		t.StatusID = hex.EncodeToString(sum[:16])
+	}
+	var artifacts []sdk.ContentParts
+	for _, a := range from.Artifacts {
+		if a != nil {
+			artifacts = append(artifacts, a.Parts)
+		}
+	}
+	if t.Result = t.Status; len(artifacts) > 0 {
+		t.Result = contentOf(artifacts...)
+	}
+	return t
+}
+
+// contentOf joins the texts of each list directly, since a streamed artifact has a part for each
+// fragment, and the lists by a blank line.
+func contentOf(lists ...sdk.ContentParts) (c Content) {
+	var texts []string
+	for _, parts := range lists {
+		var text strings.Builder
+		for _, p := range parts {
+			if p == nil {
+				continue
+			}
+			file := File{Name: p.Filename, MediaType: p.MediaType}
+			switch content := p.Content.(type) {
+			case sdk.Text:
+				text.WriteString(string(content))
+			case sdk.Data:
+				if raw, err := json.Marshal(content.Value); err == nil {
+					c.Data = append(c.Data, raw)
+				}
+			case sdk.URL:
+				file.URL = string(content)
+				c.Files = append(c.Files, file)
+			case sdk.Raw:
+				if file.Bytes = len(content); strings.HasPrefix(p.MediaType, "text/") && utf8.Valid(content) {
+					file.Text = string(content)
+				}
+				c.Files = append(c.Files, file)
+			}
+		}
+		if text.Len() > 0 {
+			texts = append(texts, text.String())
+		}
+	}
+	c.Text = strings.Join(texts, "\n\n")
+	return c
+}
