@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -68,13 +67,7 @@ func (t *Targets) putDeleted(ctx context.Context, v *Target, list []byte) error 
 		return err
 	}
 	defer done()
-	same := func(stored io.Reader) error {
-		if got, err := io.ReadAll(stored); err != nil || !bytes.Equal(got, list) {
-			return errors.Join(errors.New("what was written is read differently"), err)
-		}
-		return nil
-	}
-	return at.put(ctx, "agentos-"+t.o.ClusterID+deletedSuffix, bytes.NewReader(list), int64(len(list)), same)
+	return putBytes(ctx, at, "agentos-"+t.o.ClusterID+deletedSuffix, list)
 }
 
 // deletedBeside returns the tenants that the list beside a backup with this note names as deleted in its cluster. elsewhere are those that only other

@@ -40,6 +40,8 @@ type Options struct {
 	// Seal encrypts the keys of S3; without it, this node can neither store nor use one. SealKey is its fingerprint.
 	Seal    Sealer
 	SealKey string
+	// Archive, unless nil, is called after each backup.
+	Archive Archiver
 	// Outbound names the proxy and the trusted authorities.
 	Outbound safehttp.Policy
 	Logger   *zap.Logger

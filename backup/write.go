@@ -121,6 +121,10 @@ func (t *Targets) attempt(ctx context.Context, v *Target, began time.Time) (writ
 		written.ExpiryFailure = t.reason(v, err)
 		t.o.Logger.Warn("old backups can't be deleted", zap.String("target", v.Name), zap.String("reason", written.ExpiryFailure))
 	}
+	if err := t.archive(ctx, at); err != nil {
+		t.o.Logger.Warn("pages of ledgers can't be copied; the next backup tries again",
+			zap.String("target", v.Name), zap.String("reason", t.reason(v, err)))
+	}
 	written.DurationMS = time.Since(began).Milliseconds()
 	return written, nil
 }

@@ -149,6 +149,7 @@ func define() commands {
 	c.reports = registry.DefineReports(reg)
 	c.forward = forward.Define(reg, c.run)
 	c.ledger = defineLedger(reg, c.forward)
+	c.peerings.OnReattach(ledger.Reattach)
 	return c
 }
 

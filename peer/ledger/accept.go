@@ -161,8 +161,8 @@ func (c *comparison) compareLines(r storage.Reader, runs Runs, l *Ledger, lines 
 			reason = c.match(l, own, line, i, sums)
 		}
 		state := receipt.Agreed
-		if reason != "" {
-			state, c.disputes = receipt.Disputed, append(c.disputes, receipt.Dispute{Position: i, Reason: reason})
+		if reason = l.afterRestore(reason); reason != "" {
+			state, c.disputes = receipt.StateOf(reason), append(c.disputes, receipt.Dispute{Position: i, Reason: reason})
 		}
 		if line != nil {
 			sums.settle(l, line, state)
@@ -248,7 +248,7 @@ func evalAccept(tx storage.Tx, l *Ledger, a acceptArgs) error {
 		l.place(tx, a.Placed),
 		l.apply(tx, a.Sums, l.Head),
 		storeSigners(tx, l.PeeringID, a.Signers...),
-		l.noteDisputes(tx, l.Head, len(a.Page.Countersignature.Disputes), a.Disputed, a.Now),
+		l.noteDisputes(tx, l.Head, l.countDisputes(a.Page.Countersignature.Disputes), a.Disputed, a.Now),
 	)
 }
 

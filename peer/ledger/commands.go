@@ -54,6 +54,10 @@ type Commands struct {
 	note    storage.Call[noteArgs, struct{}]
 	stop    storage.Call[stopArgs, struct{}]
 	review  storage.Call[reviewArgs, struct{}]
+	close   storage.Call[closeArgs, struct{}]
+	recover storage.Call[recoverArgs, struct{}]
+	settle  storage.Call[settleArgs, struct{}]
+	expire  storage.Call[target, struct{}]
 }
 
 // Define adds the commands to reg.
@@ -70,6 +74,10 @@ func Define(reg *storage.Registry, runs Runs) *Commands {
 	c.note = define(reg, "ledger.note", evalNote)
 	c.stop = define(reg, "ledger.stop", evalStop)
 	c.review = define(reg, "ledger.review", evalReview)
+	c.close = define(reg, "ledger.close", evalClose)
+	c.recover = define(reg, "ledger.recover", evalRecover)
+	c.settle = define(reg, "ledger.settle", evalSettle)
+	c.expire = define(reg, "ledger.expire", evalExpire)
 	return c
 }
 

@@ -82,6 +82,8 @@ type Ledger struct {
 	StatedPage int64         `json:"stated_page,omitempty"`
 	// Asked is the last month whose statement the origin has asked for. Its missing lines are final.
 	Asked receipt.Month `json:"asked,omitempty"`
+	// Expired is the last page that has expired. Statements among those pages stay.
+	Expired int64 `json:"expired,omitempty"`
 	// Revision rises whenever the origin changes its open lines, other than by adding one. A page is
 	// compared outside the writer, and stored only if the revision is still the same.
 	Revision int64 `json:"revision,omitempty"`

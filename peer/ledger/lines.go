@@ -194,6 +194,13 @@ func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 			continue
 		}
 		ref := l.ref(own.Line)
+		if l.settles() { // its page may have come back from the peer
+			if old, err := l.entry(tx, ref); err != nil {
+				return err
+			} else if old != nil {
+				continue
+			}
+		}
 		own.OpenMS = ms
 		tx.Set(openIndex(l.ID).Key(ms, ref.TenantID, ref.RunID), nil)
 		l.OpenLines++

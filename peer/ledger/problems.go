@@ -40,7 +40,7 @@ func (l *Ledger) Problems(now time.Time) (all []Problem) {
 	if l.MissingLines > 0 && now.Sub(l.MissingAt) < recent {
 		all = append(all, Problem{"missing", fmt.Sprintf("has new missing lines (%d in all)", l.MissingLines), false})
 	}
-	if l.State == Open && l.Rejected != "" {
+	if l.State != Stopped && l.Rejected != "" {
 		all = append(all, Problem{"rejected", "gets invalid responses (" + l.Rejected + ")", true})
 	}
 	if l.State == Open && l.Overdue {

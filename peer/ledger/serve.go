@@ -21,6 +21,9 @@ func (s *Service) Serve(ctx context.Context, p *registry.Peering, q *SyncRequest
 	if err := q.Validate(); err != nil {
 		return nil, err
 	}
+	if err := s.takeReturned(ctx, p, q); err != nil {
+		return nil, err
+	}
 	var l *Ledger
 	var diverged bool
 	// A head that is only outdated would look like a gap to the origin.
@@ -50,6 +53,12 @@ func (s *Service) Serve(ctx context.Context, p *registry.Peering, q *SyncRequest
 		if l, err = s.requested(r, p, q.Ledger); err == nil && q.Stopped == "" {
 			a.Pages, err = s.signedPages(r, l, after, maxPages, &certs)
 		}
+		if err == nil && l.settles() && len(a.Pages) > 0 {
+			var all *receipt.Certificates
+			if all, err = authorities(r, p.ID); err == nil {
+				a.Authorities = all.Authorities
+			}
+		}
 		return err
 	})
 	if err != nil {
@@ -68,6 +77,13 @@ func (s *Service) requested(r storage.Reader, p *registry.Peering, name Name) (*
 	l, err := Get(r, p.ID, name.LedgerID())
 	if fault.Is(err, fault.NotFound) && name == (Name{p.ID, p.ClusterID, s.o.ClusterID, 0}) {
 		l, err = newLedger(r, name, Executor, s.now())
+	} else if fault.Is(err, fault.NotFound) && name.PeeringID == p.ID && name.ExecutorClusterID != s.o.ClusterID {
+		// The backup may be older than the ledger. It is stored only with a page that this side has signed.
+		if l, err = newLedger(r, name, Executor, s.now()); err == nil {
+			l.State, l.Reason = Closed, closedRestored
+		}
+	} else if fault.Is(err, fault.NotFound) && name.PeeringID == p.ID && p.Replaced(name.OriginClusterID) {
+		l, err = &Ledger{ID: name.LedgerID(), Name: name, Role: Executor, State: Closed}, nil // it has had no line
 	}
 	if fault.Is(err, fault.NotFound) || err == nil && l.Role != Executor {
 		return nil, fault.New(fault.NotFound,
@@ -186,7 +202,7 @@ func evalConfirm(tx storage.Tx, l *Ledger, a confirmArgs) error {
 	return errors.Join(
 		l.setSignatures(tx, a.Countersigned, a.Signers...),
 		l.apply(tx, a.Sums, a.Number),
-		l.noteDisputes(tx, a.Number, len(a.Countersignature.Disputes), a.Disputed, a.Now),
+		l.noteDisputes(tx, a.Number, l.countDisputes(a.Countersignature.Disputes), a.Disputed, a.Now),
 		l.updateOverdue(tx, a.Now),
 	)
 }
@@ -210,8 +226,8 @@ func (s *Service) writeStatement(ctx context.Context, p *registry.Peering, q *Sy
 		if l, err = s.requested(r, p, q.Ledger); err != nil {
 			return err
 		}
-		if l.State != Open || !l.joins(s.o.ClusterID, p) || l.Countersigned < l.Head ||
-			month <= l.Stated || s.now().Before(statementDue(month)) {
+		current := l.State == Open && l.joins(s.o.ClusterID, p) || l.settles() && l.Head > 0
+		if !current || l.Countersigned < l.Head || month <= l.Stated || s.now().Before(statementDue(month)) {
 			return nil
 		}
 		first, err := l.unstated(r)

@@ -69,6 +69,8 @@ type Service struct {
 	syncs *leader.Task
 	// Only passes of syncs use this map.
 	timings map[string]*timing
+
+	upkeep *leader.Task
 }
 
 // New returns a Service, and registers its leader tasks with the store, which must not have been
@@ -91,6 +93,7 @@ func New(o Options) *Service {
 	})
 	s.known.Subscribe(s.syncs.Wake)
 	o.Peerings.Subscribe(s.syncs.Wake)
+	s.upkeep = s.startUpkeep()
 	return s
 }
 
@@ -98,6 +101,7 @@ func New(o Options) *Service {
 func (s *Service) Close() {
 	s.lines.Close()
 	s.syncs.Close()
+	s.upkeep.Close()
 	s.known.Close()
 }
 

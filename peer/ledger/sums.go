@@ -91,7 +91,7 @@ func (l *Ledger) apply(tx storage.Tx, all []change, page int64) error {
 		} else {
 			s.Add(c.Total)
 		}
-		if c.State == receipt.Agreed || c.State == receipt.Disputed {
+		if c.In != unsettledSums && c.State != receipt.Missing {
 			s.FirstPage = cmp.Or(s.FirstPage, page)
 		}
 		if s.Runs <= 0 {
@@ -173,7 +173,7 @@ func (l *Ledger) provisional(r storage.Reader, month receipt.Month) (*receipt.St
 		return nil, err
 	}
 	for _, s := range unsettled {
-		if after(l.Stated, s.Month) == month {
+		if after(l.Stated, s.Month) == month && (l.State != Closed || s.Month == month) {
 			others = append(others, s.Row)
 		}
 	}

@@ -47,6 +47,10 @@ type SyncRequest struct {
 	Statement *StatementRequest `json:"statement,omitempty"`
 	// Stopped is the reason for which the origin has stopped the ledger.
 	Stopped string `json:"stopped,omitempty"`
+	// Returned are countersigned pages of a ledger that a restore has closed. They take the place of
+	// Countersignatures. Authorities are those of receipt.Certificates for them.
+	Returned    []*receipt.Page `json:"returned,omitempty"`
+	Authorities [][]byte        `json:"authorities,omitempty"`
 }
 
 // Countersigned is the origin's answer to one page. It returns the executor's signature, so that
@@ -72,6 +76,8 @@ type SyncResponse struct {
 	Pages   []*receipt.Page  `json:"pages"`
 	Signers []receipt.Signer `json:"signers"`
 	Stopped bool             `json:"stopped,omitempty"`
+	// Authorities come with the pages of a ledger that a restore has closed.
+	Authorities [][]byte `json:"authorities,omitempty"`
 }
 
 // Validate returns an error that names the field if q is malformed or beyond its limits.
@@ -84,6 +90,8 @@ func (q *SyncRequest) Validate() error {
 		return fault.Invalid("after", "after must not be negative.")
 	case len(q.Countersignatures) > maxPages || slices.ContainsFunc(q.Countersignatures, incomplete):
 		return fault.Invalid("countersignatures", "Send at most %d, each with both signatures.", maxPages)
+	case len(q.Returned) > maxPages || slices.Contains(q.Returned, nil) || len(q.Authorities) > receipt.MaxAuthorities:
+		return fault.Invalid("returned", "Return at most %d pages, with at most %d authorities.", maxPages, receipt.MaxAuthorities)
 	case len(q.Signers) > 2*maxPages:
 		return fault.Invalid("signers", "Send at most %d signers.", 2*maxPages)
 	case q.Stopped != "" && !id.Valid(q.Stopped):

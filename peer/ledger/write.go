@@ -77,7 +77,7 @@ func (c *Commands) evalWrite(tx storage.Tx, l *Ledger, a writeArgs) error {
 	if err != nil {
 		return err
 	}
-	if l.State != Open || head.Prev != l.HeadHash {
+	if l.State != Open && (!l.settles() || a.Month == "") || head.Prev != l.HeadHash {
 		return errStale()
 	}
 	for _, m := range a.Markers {

@@ -40,6 +40,8 @@ type Options struct {
 	Carrier *carrier.Dialer
 	// Detachment says why the two sides of a peering don't accept each other's cluster; it may be nil.
 	Detachment func(peeringID string) registry.Detachment
+	// BeforeRevoke may be nil. It must return within a few seconds.
+	BeforeRevoke func(ctx context.Context, peeringID string)
 	// Now is the clock; nil means time.Now.
 	Now    func() time.Time
 	Logger *zap.Logger
@@ -225,6 +227,9 @@ func (s *Service) SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle
 // SetState suspends, resumes or revokes a peering. If the peering is then no longer active, the holders of its open connections
 // close them; see registry.PeeringCache.
 func (s *Service) SetState(ctx context.Context, by tenancy.Actor, peeringID string, state registry.PeeringState) (p *registry.Peering, replayed bool, index uint64, err error) {
+	if state == registry.PeeringRevoked && s.o.BeforeRevoke != nil {
+		s.o.BeforeRevoke(ctx, peeringID)
+	}
 	c := registry.PeeringStateChange{ID: id.New(id.Command), PeeringID: peeringID, State: state, By: by.ForPlatform(), Request: registry.NewRequest(by, peeringID, state)}
 	done, index, err := s.o.Commands.SetState.Do(ctx, s.o.Store, "", c)
 	if err != nil {

@@ -118,6 +118,7 @@ const (
 	ReasonUnknown    = "unknown"    // the origin sent no such run
 	ReasonRepeated   = "repeated"   // the run already has a line
 	ReasonSuperseded = "superseded" // the origin had given the run up
+	ReasonRestored   = "restored"   // a restore has lost the origin's record; the line is Unsettled
 	ReasonStatement  = "statement"  // the statement's sums are not the origin's
 )
 
@@ -172,9 +173,17 @@ func (c *Countersignature) State(position int) (state State, reason string) {
 	}
 	i, found := slices.BinarySearchFunc(c.Disputes, position, func(d Dispute, at int) int { return d.Position - at })
 	if found {
-		return Disputed, c.Disputes[i].Reason
+		return StateOf(c.Disputes[i].Reason), c.Disputes[i].Reason
 	}
 	return Agreed, ""
+}
+
+// StateOf returns the state of a line that the origin doesn't accept for a reason.
+func StateOf(reason string) State {
+	if reason == ReasonRestored {
+		return Unsettled
+	}
+	return Disputed
 }
 
 // node returns the identity in the signer's certificate, unverified, or the zero ID.

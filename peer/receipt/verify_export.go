@@ -152,8 +152,9 @@ func (x *exportCheck) pages(ctx context.Context, s Standing) error {
 		prev = p.Hash()
 		for i, l := range c.Lines {
 			if l != nil && number <= s.Countersigned && s.Covers(number, l) {
-				state, _ := p.Countersignature.State(i)
-				tally.Add(l.Group(state), l.Total())
+				if state, _ := p.Countersignature.State(i); state != Unsettled {
+					tally.Add(l.Group(state), l.Total())
+				}
 			}
 		}
 	}

@@ -18,8 +18,10 @@ type Cluster struct {
 	// StoreEpoch changes when a cluster is restored from a backup, so that others can see that its history was rewound.
 	StoreEpoch string    `json:"store_epoch"`
 	CreatedAt  time.Time `json:"created_at"`
-	// RestoredAt is when the cluster got its present id by a restore, if it did.
+	// RestoredAt is when the cluster got its present id by a restore, if it did, and FormerID
+	// the id in the backup.
 	RestoredAt time.Time `json:"restored_at,omitzero"`
+	FormerID   string    `json:"former_cluster_id,omitempty"`
 	// CA is the certificate in PEM of the organisation's CA, which signs the nodes' certificates. CAKey is its private key, encrypted with the sealing key, which is kept
 	// outside the store.
 	CA    []byte `json:"ca"`
@@ -96,7 +98,7 @@ func resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 		return Cluster{}, err
 	}
 	if c.ID != r.ClusterID {
-		c.RestoredAt = tx.Now()
+		c.RestoredAt, c.FormerID = tx.Now(), c.ID
 	}
 	c.ID, c.StoreEpoch = r.ClusterID, r.StoreEpoch
 	return c, putAudited(tx, clusterKey, c, r.By, "cluster."+r.Why, "cluster/"+c.ID, map[string]any{"store_epoch": c.StoreEpoch, "stack_id": self.StackID})

@@ -11,6 +11,8 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
+const onlyDialsOut = "--federation-advertise=none"
+
 // savedCluster is a backup, with what a restore needs beside it.
 type savedCluster struct{ file, sealKey string }
 
@@ -137,23 +139,33 @@ func (m *market) nothingReserved(t *testing.T) {
 	}
 }
 
-// TestReattach restores either side, or both, from a backup with open priced runs.
+// TestReattach restores either side, or both, from a backup with open priced runs, and lets
+// partners break their ledgers.
 //
-// Requirements: N7, P1.
+// Requirements: N7, P1, P8.
 func TestReattach(t *testing.T) {
 	t.Parallel()
-	t.Run("seller", func(t *testing.T) { t.Parallel(); restoredSeller(t) })
-	t.Run("buyer that only dials out", func(t *testing.T) { t.Parallel(); restoredBuyer(t) })
-	t.Run("both with earlier CAs", func(t *testing.T) { t.Parallel(); restoredBoth(t) })
+	binary := harness.LedgerClockBinary(t)
+	run := func(name string, test func(*testing.T, *market), args ...string) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, pricedMarket(t, pairOf(t, binary, binary, 1, args...)))
+		})
+	}
+	run("seller", restoredSeller)
+	run("buyer that only dials out", restoredBuyer, onlyDialsOut)
+	run("both with earlier CAs", restoredBoth)
+	run("hostile executors", hostileExecutors)
 }
 
-// restoredSeller restores the seller at another address, after a drill.
-func restoredSeller(t *testing.T) {
-	m := pricedMarket(t, pairUp(t, 1))
-	m.buy(t)
+// restoredSeller restores the seller at another address.
+func restoredSeller(t *testing.T, m *market) {
+	expect := m.fingerprints(t)
+	first := m.buy(t)
 	open := m.begin(t)
 	saved, former := backUp(t, m.globex), clusterOf(t, m.globex)
-	m.buy(t)
+	lost := m.buy(t)
+	m.agreed(t, first, lost)
 	later := m.begin(t)
 
 	old := m.globex.Nodes[0]
@@ -184,7 +196,10 @@ func restoredSeller(t *testing.T) {
 	failsRestored(t, m.buyer.Client, open, later, held)
 	awaitPeer(t, m.acme, m.globex)
 	awaitPeer(t, m.globex, m.acme)
-	m.buy(t)
+	m.billedOnce(t, expect, first, lost, m.buy(t))
+	if a := m.buyer.Want(t, 404, "GET", "/v1/runs/"+open+"/receipt", nil); a.Str("error.details.reason") != "unsettled" {
+		t.Errorf("the receipt of an open run: %s", a.Body)
+	}
 	if there := runsOf(t, m.seller.Client); there[later]+there[held] != 0 {
 		t.Errorf("runs were sent to the restored cluster: %v", there)
 	}
@@ -196,26 +211,25 @@ func restoredSeller(t *testing.T) {
 }
 
 // restoredBuyer restores a buyer whose backup has a run as unsent that was executed afterwards.
-func restoredBuyer(t *testing.T) {
-	const dialsOut = "--federation-advertise=none"
-	m := pricedMarket(t, pairUp(t, 1, dialsOut))
-	m.buy(t)
+func restoredBuyer(t *testing.T, m *market) {
+	expect := m.fingerprints(t)
+	first := m.buy(t)
 	open := m.begin(t)
 	m.proxy.Cut()
 	unsent := m.buyer.Ask(t, "agt_x", "/say once")
 	saved := backUp(t, m.acme)
 	m.proxy.Heal()
-	await(t, m.buyer.Client, unsent, status("completed"))
+	m.agreed(t, first, unsent)
 	awaitPeer(t, m.globex, m.acme)
 
-	drill, _ := saved.restoreTo(t, m.acme, dialsOut)
+	drill, _ := saved.restoreTo(t, m.acme, onlyDialsOut)
 	failsRestored(t, drill.Client(m.buyer.Key), open, unsent)
 	mentions(t, operate(t, drill, m.acme.AdminKey(t), 1, "peers", "check", "globex"), "unless this cluster is a drill")
 	says(t, m.globex, "peering list", " active acme")
 	later := m.begin(t)
 	drill.Kill(t)
 
-	saved.replace(t, m.acme, []*harness.Tenant{m.buyer}, dialsOut)
+	saved.replace(t, m.acme, []*harness.Tenant{m.buyer}, onlyDialsOut)
 	failsRestored(t, m.buyer.Client, open, unsent)
 	command := "acme --cluster " + clusterOf(t, m.acme)
 	says(t, m.globex, "peers check acme", command)
@@ -227,11 +241,11 @@ func restoredBuyer(t *testing.T) {
 	await(t, m.buyer.Client, waiting, status("completed"))
 	awaitPeer(t, m.globex, m.acme) // through a new tunnel
 	m.nothingReserved(t)
+	m.billedOnce(t, expect, first, unsent, waiting)
 }
 
 // restoredBoth restores both sides. The seller's backup is older than the CAs of both.
-func restoredBoth(t *testing.T) {
-	m := pricedMarket(t, pairUp(t, 1))
+func restoredBoth(t *testing.T, m *market) {
 	rotate := func(c *harness.Cluster) {
 		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:rotate-ca", nil)
 		retired := func() bool { return c.Describe(t, 0).Str("cluster.ca.former.0.retired_at") != "" }
@@ -239,11 +253,14 @@ func restoredBoth(t *testing.T) {
 			t.Fatalf("the former CA stays: %s", c.Describe(t, 0).Body)
 		}
 	}
+	expect := m.fingerprints(t)
 	open := m.begin(t)
 	seller := backUp(t, m.globex)
 	rotate(m.globex)
 	says(t, m.acme, "peering show globex", m.globex.Describe(t, 0).Str("cluster.ca.fingerprint"))
 	rotate(m.acme)
+	lost := m.buy(t) // signed under a CA that the seller's backup doesn't know
+	m.agreed(t, lost)
 	buyer := backUp(t, m.acme)
 
 	printed := seller.replace(t, m.globex, []*harness.Tenant{m.seller}, "--federation-advertise="+m.proxy.Addr())
@@ -263,7 +280,7 @@ func restoredBoth(t *testing.T) {
 	reattach(t, m.globex, m.acme)
 	awaitPeer(t, m.acme, m.globex)
 	awaitPeer(t, m.globex, m.acme)
-	m.buy(t)
+	m.billedOnce(t, expect, lost, m.buy(t))
 }
 
 // restoredBesideReleased restores today's side of a peering with a released peer, and then that
@@ -278,4 +295,13 @@ func restoredBesideReleased(t *testing.T, c *couple) {
 	c.proxy.To(c.globex.Nodes[0].FederationAddr())
 	says(t, c.acme, "peers check globex", "can't be reattached", "pair again")
 	says(t, c.acme, "peering reattach globex --cluster "+clusterOf(t, c.globex), "lacked the feature reattach", "pair again")
+}
+
+// noReceiptWithReleased checks that today's side says why a run with a released peer has no receipt.
+func noReceiptWithReleased(t *testing.T, c *couple, today *harness.Tenant) {
+	runID := c.create(t, 0, "/say hello")
+	await(t, c.at(0), runID, status("completed"))
+	if a := today.Want(t, 404, "GET", "/v1/runs/"+runID+"/receipt", nil); a.Str("error.details.reason") != "peer_without_receipts" {
+		t.Errorf("the receipt of a released peer's run: %s", a.Body)
+	}
 }

@@ -28,6 +28,7 @@ func TestReleased(t *testing.T) {
 					chatsWithReleased(t, c)
 				}
 				endsLate(t, c)
+				noReceiptWithReleased(t, c, c.here)
 				restoredBesideReleased(t, c)
 			})
 			t.Run("it forwards", func(t *testing.T) {
@@ -35,6 +36,7 @@ func TestReleased(t *testing.T) {
 				c := pairOf(t, released, today, 1)
 				releasedOrigin(t, c)
 				endsLate(t, c)
+				noReceiptWithReleased(t, c, c.there)
 				releasedBuyer(t, c)
 			})
 			t.Run("its peer only dials out", func(t *testing.T) { t.Parallel(); dialsOut(t, today, released) })

@@ -3234,6 +3234,13 @@ components:
             month: {$ref: "#/components/schemas/StatementMonth"}
             missing: {type: array, maxItems: 1001, items: {$ref: "#/components/schemas/StatementRow"}, description: Rows with the state missing.}
         stopped: {type: string, description: Why the origin has stopped the ledger.}
+        returned: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
+        authorities: {$ref: "#/components/schemas/SyncAuthorities"}
+    SyncAuthorities:
+      type: array
+      maxItems: 128
+      items: {type: string}
+      description: Only for a ledger that a restore has closed. Former CAs and their endorsements, as DER in base64.
     LedgerSyncAnswer:
       type: object
       required: [head, countersigned, pages, signers, correlation_id]
@@ -3243,6 +3250,7 @@ components:
         pages: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
         signers: {type: array, maxItems: 32, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
         stopped: {type: boolean, description: The ledger takes no more pages.}
+        authorities: {$ref: "#/components/schemas/SyncAuthorities"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     NotifyAnswer:

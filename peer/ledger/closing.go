@@ -1,0 +1,143 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+)
+
+// The reasons for which a ledger is closed. One that had stopped keeps the reason for that.
+const (
+	closedRestored = "restored"
+	closedRevoked  = "revoked"
+)
+
+// lastSyncTime is how long a revocation waits for its ledgers.
+const lastSyncTime = 3 * time.Second
+
+// settles reports whether a restore has closed the ledger. It gets no new lines, but the two sides
+// still exchange its pages and sign its statements.
+func (l *Ledger) settles() bool { return l.State == Closed && l.Reason == closedRestored }
+
+// closeReason returns why the ledger has to be closed at a cluster, or "". p is zero if it was deleted.
+func (l *Ledger) closeReason(clusterID string, p *registry.Peering) string {
+	switch {
+	case !p.Live() && (l.State != Closed || l.settles()):
+		return closedRevoked
+	case l.State != Closed && !l.joins(clusterID, p):
+		return closedRestored
+	}
+	return ""
+}
+
+// close ends the ledger, which lifts its hold on priced runs. What is pending stays unsettled.
+func (l *Ledger) close(tx storage.Tx, reason string) error {
+	if l.State != Stopped {
+		l.Reason = reason
+	}
+	l.State, l.Overdue, l.Rejected, l.SyncedAt = Closed, false, "", time.Time{}
+	if l.Head == 0 && l.OpenLines == 0 {
+		return nil
+	}
+	return l.audit(tx, "ledger.close", map[string]any{"reason": l.Reason, "head": l.Head, "open_lines": l.OpenLines})
+}
+
+// closeArgs carry this cluster's id, because a restored node leads before the store has its new one.
+type closeArgs struct {
+	target
+	ClusterID string `json:"cluster_id"`
+}
+
+func evalClose(tx storage.Tx, l *Ledger, a closeArgs) error {
+	var p registry.Peering
+	if _, err := jsonkv.Get(tx, registry.PeeringKeys+l.PeeringID, &p); err != nil {
+		return err
+	}
+	if reason := l.closeReason(a.ClusterID, &p); reason != "" {
+		return l.close(tx, reason)
+	}
+	return nil
+}
+
+// Reattach is the ledgers' part of a reattachment of p. It closes the ledgers with a former cluster,
+// and begins a new generation for each stopped one. It reports whether anything has changed.
+func Reattach(tx storage.Tx, p *registry.Peering) (changed bool, err error) {
+	own, err := registry.GetCluster(tx)
+	if err != nil {
+		return false, err
+	}
+	all, err := List(tx, p.ID)
+	for i := 0; i < len(all) && err == nil; i++ {
+		switch l := &all[i]; {
+		case l.closeReason(own.ID, p) != "":
+			err = l.close(tx, closedRestored)
+		case !l.joins(own.ID, p):
+			continue
+		case l.settles(): // a mistaken reattachment is undone
+			l.State, l.Reason = Open, ""
+		case l.State == Stopped:
+			err = l.succeed(tx)
+		default:
+			continue
+		}
+		changed, err = true, errors.Join(err, all[i].put(tx))
+	}
+	return changed, err
+}
+
+// succeed closes a stopped ledger, and stores the next generation.
+func (l *Ledger) succeed(tx storage.Tx) error {
+	if !l.StopShared { // it would go on writing this one
+		return fault.New(fault.Conflict, "%s doesn't know yet that the ledger has stopped. "+
+			"Try again when 'agentos peers check %[1]s' reaches it.", l.Organization)
+	}
+	name := l.Name
+	name.Generation++
+	next, err := newLedger(tx, name, l.Role, tx.Now())
+	if err != nil {
+		return err
+	}
+	return errors.Join(l.close(tx, ""), next.put(tx))
+}
+
+// LastSync lets the ledgers of an active peering settle before it is revoked, for at most
+// lastSyncTime. An executor can only wait for its origin's call.
+func (s *Service) LastSync(ctx context.Context, peeringID string) {
+	if p, _ := s.o.Peerings.ByID(peeringID); p.State != registry.PeeringActive {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastSyncTime)
+	defer cancel()
+	began := time.Now()
+	_ = retry.Poll(ctx, lastSyncTime/12, func() bool {
+		var pending []Ledger
+		marked := false
+		err := s.view(ctx, func(r storage.Snapshot) (err error) {
+			if pending, err = List(r, peeringID); err != nil {
+				return err
+			}
+			return r.Scan(storage.Prefix(run.MarkerKeys), func(string, []byte) bool {
+				marked = true
+				return false
+			})
+		})
+		pending = slices.DeleteFunc(pending, func(l Ledger) bool {
+			return l.State != Open || l.OpenLines == 0 && l.Head == l.Countersigned
+		})
+		for i := range pending {
+			if pending[i].Role == Origin {
+				_, _ = s.syncOnce(ctx, &pending[i]) // what fails stays unsettled
+			}
+		}
+		// The markers may be another peering's, so they get one pass and no more.
+		return err != nil || len(pending) == 0 && (!marked || time.Since(began) > gather*3/2)
+	})
+}

@@ -1,0 +1,154 @@
+package ledger
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/storage"
+)
+
+const (
+	// retention is how long pages and lines are kept. Sums and statements stay.
+	retention = 400 * 24 * time.Hour
+	// archiveBatches limits one file of an archive, in multiples of enoughBytes of lines.
+	archiveBatches = 16
+	archiveSuffix  = ".json.gz"
+)
+
+// expire deletes what is older than retention, and updates l.
+func (s *Service) expire(ctx context.Context, l *Ledger) error {
+	for {
+		due := false
+		err := s.view(ctx, func(r storage.Snapshot) error {
+			if err := l.reload(r); err != nil {
+				return err
+			}
+			page, lines, err := l.expired(r, s.now())
+			due = page || len(lines) > 0
+			return err
+		})
+		if err != nil || !due {
+			return err
+		}
+		if err := commit(ctx, s, s.o.Commands.expire, s.target(l)); err != nil {
+			return err
+		}
+	}
+}
+
+// expired reports whether the oldest page has expired, and returns some expired lines that never got
+// on a page. An open ledger keeps whatever is still to be signed.
+func (l *Ledger) expired(r storage.Reader, now time.Time) (page bool, lines []ownLine, err error) {
+	last := l.Countersigned
+	if l.State != Open {
+		last = l.Head
+		lines, err = l.oldLines(r, now.Add(-retention), maxMissing)
+	}
+	if err != nil || l.Expired >= last {
+		return false, lines, err
+	}
+	h, err := loadHead(r, l.ID, l.Expired+1)
+	if err != nil {
+		return false, nil, err
+	}
+	head, err := receipt.DecodeHead(h.Head)
+	return err == nil && now.Sub(head.Time) > retention, lines, err
+}
+
+func evalExpire(tx storage.Tx, l *Ledger, a target) error {
+	due, lines, err := l.expired(tx, a.Now)
+	for _, own := range lines {
+		ref := l.ref(own.Line)
+		l.leaveOpen(tx, ref, own.OpenMS)
+		tx.Delete(entryKey(ref.TenantID, ref.RunID, l.ID))
+	}
+	if err != nil || !due {
+		return err
+	}
+	l.Expired++
+	page, err := loadPage(tx, l.ID, l.Expired)
+	if err != nil {
+		return err
+	}
+	c, err := page.Open()
+	if err != nil || c.Statement != nil {
+		return err
+	}
+	for _, line := range c.Lines {
+		if line == nil {
+			continue
+		}
+		ref := l.ref(line)
+		if e, err := l.entry(tx, ref); err != nil {
+			return err
+		} else if e != nil && e.Page == l.Expired {
+			tx.Delete(entryKey(ref.TenantID, ref.RunID, l.ID))
+		}
+	}
+	tx.Delete(headKey(l.ID, l.Expired))
+	tx.Delete(bodyKey(l.ID, l.Expired))
+	return nil
+}
+
+// archived is the content of one file of an archive.
+type archived struct {
+	Pages []*receipt.Page `json:"pages"`
+	*receipt.Certificates
+}
+
+// Archive copies the countersigned pages that a backup target doesn't have yet. names are the files
+// there, which say how far each ledger has been copied.
+func (s *Service) Archive(ctx context.Context, names []string, put func(name string, content []byte) error) (failed error) {
+	copied := map[string]int64{} // by the beginning of the name
+	for _, name := range names {
+		if parts := strings.Split(strings.TrimSuffix(name, archiveSuffix), "."); len(parts) == 3 {
+			last, _ := strconv.ParseInt(parts[2], 10, 64)
+			copied[parts[0]] = max(copied[parts[0]], last)
+		}
+	}
+	for _, l := range s.Known() {
+		prefix := fmt.Sprintf("agentos-%s-%s", l.ID, l.Role)
+		for after := max(copied[prefix], l.Expired); after < l.Countersigned; {
+			content, last, err := s.archiveFile(ctx, l, after)
+			if err != nil {
+				failed = errors.Join(failed, fmt.Errorf("%s: %w", l.ID, err))
+				break
+			}
+			if err := put(fmt.Sprintf("%s.%012d.%012d%s", prefix, after+1, last, archiveSuffix), content); err != nil {
+				return err
+			}
+			after = last
+		}
+	}
+	return failed
+}
+
+// archiveFile returns a file with some countersigned pages after a number, and its last page.
+func (s *Service) archiveFile(ctx context.Context, l *Ledger, after int64) (content []byte, last int64, err error) {
+	var file archived
+	last = after
+	err = s.view(ctx, func(r storage.Snapshot) (err error) {
+		file.Certificates, err = authorities(r, l.PeeringID)
+		for i := 0; i < archiveBatches && last < l.Countersigned && err == nil; i++ {
+			var pages []*receipt.Page
+			pages, err = s.signedPages(r, l, last, int(l.Countersigned-last), file.Certificates)
+			file.Pages, last = append(file.Pages, pages...), last+int64(len(pages))
+		}
+		return err
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	err = errors.Join(json.NewEncoder(w).Encode(file), w.Close())
+	return packed.Bytes(), last, err
+}

@@ -1,0 +1,312 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/carrier"
+	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+)
+
+// After a restore, one side of the closed ledger lacks its last pages. The other hands them over
+// with both signatures, so the restored side only takes what it has once signed itself. The origin
+// makes the call in either case.
+
+// errPending says that the two sides of a closed ledger don't have the same pages and statements yet.
+var errPending = errors.New("the closed ledger has not settled yet")
+
+// syncClosed makes one call for a ledger that a restore has closed, and updates l. more says that
+// the next one should follow at once.
+func (s *Service) syncClosed(ctx context.Context, l *Ledger) (more bool, err error) {
+	q, err := s.closedRequest(ctx, l)
+	if err != nil {
+		return false, err
+	}
+	before := *l
+	a, err := s.call(ctx, l, q)
+	for i := 0; err == nil && i < len(a.Pages); i++ {
+		certs := &receipt.Certificates{Signers: a.Signers, Authorities: a.Authorities}
+		if p := a.Pages[i]; p.Countersignature == nil {
+			err = s.acceptPage(ctx, l, p, certs, 0)
+		} else {
+			err = s.recoverPage(ctx, l, p, certs)
+		}
+	}
+	if r, ok := errors.AsType[rejection](err); ok {
+		return false, peerError{errors.Join(err, s.note(ctx, l, noteArgs{Rejected: carrier.Printable(r.Error())}))}
+	}
+	if err == nil {
+		err = update(ctx, s, l, s.o.Commands.settle, settleArgs{s.target(l), a.Head, a.Countersigned})
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case l.Head > before.Head || l.Countersigned > before.Countersigned || l.Asked > before.Asked:
+		return true, nil
+	case a.Head != l.Head || l.Countersigned < l.Head || l.Asked > l.Stated:
+		return false, errPending
+	}
+	return false, nil
+}
+
+// closedRequest returns a request with whole pages in place of their countersignatures, because the
+// executor may have lost them.
+func (s *Service) closedRequest(ctx context.Context, l *Ledger) (*SyncRequest, error) {
+	q := &SyncRequest{Ledger: l.Name, After: l.Head, HeadHash: l.HeadHash}
+	return q, s.view(ctx, func(r storage.Snapshot) error {
+		certs, err := authorities(r, l.PeeringID)
+		if err != nil {
+			return err
+		}
+		if q.Returned, err = s.signedPages(r, l, max(l.Countersigned, l.Expired), maxPages, certs); err != nil {
+			return err
+		}
+		if n := len(q.Returned); n > 1 { // the last one may exceed enoughBytes, and MaxRequest with it
+			q.Returned = q.Returned[:n-1]
+		}
+		if len(q.Returned) > 0 {
+			q.Signers, q.Authorities = certs.Signers, certs.Authorities
+		}
+		asking := *l
+		asking.State = Open
+		q.Statement, err = asking.statementRequest(r)
+		return err
+	})
+}
+
+// settleArgs record what the executor has of a closed ledger, which is less after its restore.
+type settleArgs struct {
+	target
+	Head          int64 `json:"head"`
+	Countersigned int64 `json:"countersigned"`
+}
+
+func evalSettle(tx storage.Tx, l *Ledger, a settleArgs) error {
+	if !l.settles() {
+		return errStale()
+	}
+	l.Countersigned, l.SyncedAt, l.Rejected = min(a.Countersigned, l.Head), a.Now, ""
+	month, err := l.toAsk(tx, reviewArgs{a.target, a.Head == l.Head})
+	l.Asked = max(l.Asked, month)
+	return err
+}
+
+// takeReturned stores the pages that the origin returns to the executor of a closed ledger.
+func (s *Service) takeReturned(ctx context.Context, p *registry.Peering, q *SyncRequest) error {
+	if len(q.Returned) == 0 {
+		return nil
+	}
+	var l *Ledger
+	err := s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
+		l, err = s.requested(r, p, q.Ledger)
+		return err
+	})
+	certs := &receipt.Certificates{Signers: q.Signers, Authorities: q.Authorities}
+	for i := 0; i < len(q.Returned) && err == nil && l.settles(); i++ {
+		err = s.recoverPage(ctx, l, q.Returned[i], certs)
+	}
+	if _, ok := errors.AsType[rejection](err); ok {
+		return fault.Invalid("returned", "A page is refused: %.300v.", err)
+	} else if stale(err) {
+		return nil
+	}
+	return err
+}
+
+// recoverArgs store a page of a closed ledger that has both signatures.
+type recoverArgs struct {
+	closeArgs
+	Page packedPage `json:"page"`
+	receipt.Certificates
+}
+
+// recoverPage verifies and stores a countersigned page if it is the next that l lacks, and updates l.
+func (s *Service) recoverPage(ctx context.Context, l *Ledger, p *receipt.Page, certs *receipt.Certificates) error {
+	c, err := p.Open()
+	if err != nil {
+		return rejection{err}
+	}
+	var origin, executor []string
+	diverged := false
+	err = s.view(ctx, func(r storage.Snapshot) (err error) {
+		if origin, executor, err = l.knownAuthorities(r); err == nil && c.Number <= l.Head {
+			diverged, err = l.diverges(r, c.Number, p.Hash())
+		}
+		return err
+	})
+	switch next := l.nextToRecover(); {
+	case err != nil:
+		return err
+	case c.Parties != l.Parties() || diverged || c.Number == l.Head+1 && c.Prev != l.HeadHash:
+		return rejection{fmt.Errorf("page %d is not of this ledger", c.Number)}
+	case c.Number != next:
+		return nil
+	}
+	signers, err := p.VerifyBoth(certs, origin, executor)
+	if err != nil {
+		return rejection{fmt.Errorf("page %d: %w", c.Number, err)}
+	}
+	if err := s.pages.Wait(ctx); err != nil {
+		return err
+	}
+	return update(ctx, s, l, s.o.Commands.recover, recoverArgs{
+		closeArgs{s.target(l), s.o.ClusterID}, pack(p, c.Number), receipt.Certificates{Signers: signers, Authorities: certs.Authorities},
+	})
+}
+
+// nextToRecover returns the first page that this side doesn't have with both signatures.
+func (l *Ledger) nextToRecover() int64 {
+	if l.Role == Executor {
+		return l.Countersigned + 1
+	}
+	return l.Head + 1
+}
+
+// knownAuthorities returns the fingerprints of the present and former CAs of the two sides. What
+// the peer has sent counts only for the peer.
+func (l *Ledger) knownAuthorities(r storage.Reader) (origin, executor []string, err error) {
+	c, err := registry.GetCluster(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := registry.GetPeering(r, l.PeeringID)
+	if err != nil {
+		return nil, nil, err
+	}
+	var ours, theirs receipt.Certificates
+	if _, err := jsonkv.Get(r, authorityKeys+l.PeeringID, &theirs); err != nil {
+		return nil, nil, err
+	}
+	ours.AddAuthorities(c.CA)
+	for _, former := range c.FormerCAs {
+		ours.AddAuthorities(former.Certificate)
+	}
+	origin, executor = fingerprints(ours), fingerprints(theirs)
+	if present, _, err := trust.ParseBundle(p.Bundle); err == nil {
+		for _, ca := range present {
+			executor = append(executor, trust.Fingerprint(ca))
+		}
+	}
+	if l.Role == Executor {
+		return executor, origin, nil
+	}
+	return origin, executor, nil
+}
+
+func fingerprints(c receipt.Certificates) (all []string) {
+	for _, der := range c.Authorities {
+		all = append(all, authorityOf(receipt.Signer{CA: der}))
+	}
+	return all
+}
+
+func evalRecover(tx storage.Tx, l *Ledger, a recoverArgs) error {
+	if err := evalClose(tx, l, a.closeArgs); err != nil { // the backup may have lacked the whole ledger
+		return err
+	}
+	if !l.settles() || a.Page.Number != l.nextToRecover() {
+		return errStale()
+	}
+	known := a.Page.Number <= l.Head
+	if err := storePage(tx, l.ID, &a.Page); err != nil {
+		return err
+	}
+	page, err := loadPage(tx, l.ID, a.Page.Number)
+	if err != nil {
+		return err
+	}
+	c, err := page.Open()
+	if err != nil {
+		return err
+	}
+	if !known {
+		var month receipt.Month
+		if c.Statement != nil {
+			month = c.Statement.Month
+		}
+		if c.Prev != l.HeadHash {
+			return errStale()
+		}
+		if err := l.append(tx, &a.Page, month); err != nil {
+			return err
+		}
+	}
+	if l.Revision++; l.Role == Executor {
+		l.Countersigned = a.Page.Number
+	} else {
+		l.Asked = max(l.Asked, l.Stated)
+	}
+	l.DisputedLines += int64(l.countDisputes(page.Countersignature.Disputes))
+	return errors.Join(l.recoverLines(tx, c, page.Countersignature, known), keepCertificates(tx, l.PeeringID, a.Certificates))
+}
+
+// recoverLines counts a page's lines as its countersignature says, in place of this side's own.
+// known says that the executor had the page, so that its lines are placed and unsettled.
+func (l *Ledger) recoverLines(tx storage.Tx, c *receipt.Contents, verdict *receipt.Countersignature, known bool) error {
+	var found comparison
+	sums, seen := changes{}, map[runRef]bool{}
+	for i, line := range c.Lines {
+		if line == nil {
+			continue
+		}
+		state, reason := verdict.State(i)
+		sums.settle(l, line, state)
+		ref := l.ref(line)
+		own, err := l.entry(tx, ref)
+		switch {
+		case err != nil:
+			return err
+		case known:
+			sums.removeUnsettled(line)
+		case seen[ref], l.Role == Origin && slices.Contains([]string{receipt.ReasonUnknown, receipt.ReasonRepeated}, reason):
+		case own == nil:
+			found.Placed = append(found.Placed, placement{runRef: ref, Position: i})
+		case own.Line != nil:
+			found.match(l, own, line, i, sums)
+		}
+		seen[ref] = true
+	}
+	l.MissingLines -= found.Found
+	return errors.Join(l.place(tx, found.Placed), l.apply(tx, sums.list(), c.Number))
+}
+
+// keepCertificates stores the signers of a recovered page, and the endorsements that lead to CAs
+// which the backup doesn't know.
+func keepCertificates(tx storage.Tx, peeringID string, certs receipt.Certificates) error {
+	var kept receipt.Certificates
+	_, err := jsonkv.Get(tx, authorityKeys+peeringID, &kept)
+	added := false
+	for _, der := range certs.Authorities {
+		added = kept.AddAuthority(der) || added
+	}
+	if err == nil && added {
+		err = jsonkv.Set(tx, authorityKeys+peeringID, kept)
+	}
+	return errors.Join(err, storeSigners(tx, peeringID, certs.Signers...))
+}
+
+// afterRestore returns the origin's reason for not accepting a line. In a ledger that a restore has
+// closed, a run that it doesn't know or has ended itself is nobody's fault, and stays unsettled.
+func (l *Ledger) afterRestore(reason string) string {
+	if l.settles() && (reason == receipt.ReasonUnknown || reason == receipt.ReasonSuperseded) {
+		return receipt.ReasonRestored
+	}
+	return reason
+}
+
+// countDisputes returns how many of a page's disputes need an operator.
+func (l *Ledger) countDisputes(disputes []receipt.Dispute) (n int) {
+	for _, d := range disputes {
+		if d.Reason != receipt.ReasonRestored || !l.settles() {
+			n++
+		}
+	}
+	return n
+}

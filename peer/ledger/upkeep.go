@@ -1,0 +1,132 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
+)
+
+// upkeep is the leader's task that closes ledgers, syncs those that a restore has closed, and
+// deletes expired pages.
+type upkeep struct {
+	s    *Service
+	task *leader.Task
+	// Only passes use these.
+	rounds   map[string]*round
+	searched bool // for ledgers that the backup lacks
+}
+
+// round is what the leader remembers of a ledger. A pass uses it only while no turn is running.
+type round struct {
+	// day is when the last daily turn was complete, by the ledger's clock.
+	day time.Time
+	// waitingSince is when a closed ledger last made progress, and retry when it is synced again.
+	waitingSince, retry time.Time
+}
+
+func (s *Service) startUpkeep() *leader.Task {
+	u := &upkeep{s: s}
+	u.task = leader.Start(leader.Options{
+		Store: s.o.Store, Name: "ledger_upkeep", Pass: u.pass, Logger: s.log,
+		Begin: func() { u.rounds, u.searched = map[string]*round{}, false },
+	})
+	s.known.Subscribe(u.task.Wake)
+	s.o.Peerings.Subscribe(u.task.Wake)
+	return u.task
+}
+
+func (u *upkeep) pass(ctx context.Context) (wait time.Duration, err error) {
+	s, now := u.s, u.s.now()
+	today := now.Truncate(syncEvery) // statements are due at the beginning of a day
+	wait = min(today.Add(syncEvery).Sub(now), s.o.MaxSleep)
+	if !u.searched {
+		if u.searched, err = s.addLost(ctx); !u.searched {
+			wait = min(wait, minPause)
+		}
+	}
+	for _, l := range s.Known() {
+		if !u.task.Ready(l.ID) {
+			continue
+		}
+		r := u.rounds[l.ID]
+		if r == nil {
+			r = &round{}
+			u.rounds[l.ID] = r
+		}
+		p, _ := s.o.Peerings.ByID(l.PeeringID)
+		calls := l.Role == Origin && l.settles() && p.State == registry.PeeringActive && (l.Head == 0 || l.Head > l.Expired)
+		switch {
+		case time.Now().Before(r.retry):
+			wait = min(wait, time.Until(r.retry))
+		case l.closeReason(s.o.ClusterID, &p) != "":
+			r.retry = time.Now().Add(minPause) // the command does nothing if the peering here is outdated
+			u.task.Go(l.ID, func() error { return commit(ctx, s, s.o.Commands.close, closeArgs{s.target(l), s.o.ClusterID}) })
+		case r.day.Before(today) || calls && (l.SyncedAt.IsZero() || !r.waitingSince.IsZero()):
+			u.task.Go(l.ID, func() error { return u.turn(ctx, *l, r, calls) })
+		}
+	}
+	return wait, err
+}
+
+// turn does a ledger's daily work, and syncs it until it has settled if calls is set.
+func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error {
+	s, began := u.s, u.s.now()
+	if err := s.expire(ctx, &l); err != nil {
+		return err
+	}
+	if r.day = began; !calls {
+		return nil
+	}
+	more, err := s.syncClosed(ctx, &l)
+	if more || r.waitingSince.IsZero() {
+		r.waitingSince = time.Now()
+	}
+	if more {
+		return nil
+	}
+	r.retry = time.Now().Add(min(max(time.Since(r.waitingSince)/10, minPause), maxPause))
+	if err == nil {
+		r.waitingSince = time.Time{}
+	}
+	if _, theirs := errors.AsType[peerError](err); theirs || errors.Is(err, errPending) || errors.Is(err, errEarly) || stale(err) {
+		s.log.Debug("closed ledger not synced", zap.String("organization", l.Organization), zap.Error(err))
+		return nil
+	}
+	return err
+}
+
+// addLost adds an empty, closed ledger for each peering to which the backup had sent no run, since
+// the first may have been sent afterwards. It reports whether the store knows the node's cluster yet.
+func (s *Service) addLost(ctx context.Context) (done bool, err error) {
+	var lost []Name
+	err = s.view(ctx, func(r storage.Snapshot) error {
+		c, err := registry.GetCluster(r)
+		if done = err == nil && c.ID == s.o.ClusterID; !done || c.FormerID == "" || !feature.Receipts.Enabled(r) {
+			return nil // a new cluster has no record at first
+		}
+		peerings, err := registry.ListPeerings(r)
+		for i := 0; i < len(peerings) && err == nil; i++ {
+			p, known := &peerings[i], false
+			var all []Ledger
+			all, err = List(r, p.ID)
+			for j := range all {
+				known = known || all[j].OriginClusterID == c.FormerID
+			}
+			if !known && p.Live() && p.CreatedAt.Before(c.RestoredAt) {
+				lost = append(lost, Name{PeeringID: p.ID, OriginClusterID: c.FormerID, ExecutorClusterID: p.ClusterID})
+			}
+		}
+		return err
+	})
+	for i := 0; i < len(lost) && err == nil; i++ {
+		err = commit(ctx, s, s.o.Commands.close, closeArgs{target{lost[i], Origin, s.now()}, s.o.ClusterID})
+	}
+	return done && err == nil, err
+}
