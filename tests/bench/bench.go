@@ -70,6 +70,7 @@ func (b *bench) measures() []measure {
 		{"distant", b.distant, false},
 		{"forward", b.forward, false},
 		{"tunnel", b.tunnel, false},
+		{"receipts", b.receipts, false},
 		{"watch2", b.watchTwo, false},
 		{"raft", b.raft, false},
 		{"gossip", b.gossip, false},

@@ -22,9 +22,7 @@ func (b *bench) tunnel() {
 	rates := make([][]float64, len(pairs))
 	for round := range b.rounds + 1 {
 		for i, t := range pairs {
-			o := t.order(b, "runs", threeSteps, 64)
-			o.Path = o.Other
-			if r := b.load(o); round > 0 {
+			if r := b.load(t.routed(b)); round > 0 {
 				rates[i] = append(rates[i], rate(r))
 			}
 		}

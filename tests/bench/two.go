@@ -35,6 +35,11 @@ func (b *bench) newTwo(acme, globex []string, url string) *two {
 
 // startTwo starts two organisations that are not paired yet.
 func (b *bench) startTwo(acme, globex []string) *two {
+	return b.startTwoOf(b.build.Binary(b.stage), acme, globex)
+}
+
+// startTwoOf is startTwo with another binary.
+func (b *bench) startTwoOf(binary string, acme, globex []string) *two {
 	t, starter := &two{}, &harness.Starter{}
 	for _, o := range []struct {
 		name    string
@@ -42,7 +47,7 @@ func (b *bench) startTwo(acme, globex []string) *two {
 		cluster **harness.Cluster
 		tenant  **harness.Tenant
 	}{{"acme", acme, &t.acme, &t.tenant}, {"globex", globex, &t.globex, &t.theirs}} {
-		c := harness.NewOrganization(b.stage, b.build.Binary(b.stage), starter, o.name)
+		c := harness.NewOrganization(b.stage, binary, starter, o.name)
 		c.AddNode(b.stage, "stk_"+o.name, o.args...)
 		*o.cluster = c
 		var err error

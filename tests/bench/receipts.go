@@ -1,0 +1,97 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// receipts measures forwarded runs per second with 64 callers, alternating between two organisations
+// with receipts and two that run the same code at the store version before them. The first round of
+// each opens the connections, and is discarded.
+func (b *bench) receipts() {
+	root, err := harness.Root()
+	b.check(err)
+	var pairs [2]*two
+	for i, version := range []feature.Feature{feature.Receipts - 1, feature.Receipts} {
+		binary := harness.Compile(b.stage, root, "./cmd/agentos", "agentos", fmt.Sprint("-X main.storeVersion=", int(version)))
+		pairs[i] = b.startTwoOf(binary, nil, nil)
+		pairs[i].pair(b, "")
+	}
+	var rates, costs [2][]float64
+	for round := range b.rounds + 1 {
+		for turn := range pairs {
+			i := (turn + round) % 2 // neither always follows the other
+			if perSecond, cost := pairs[i].withLines(b); round > 0 {
+				rates[i], costs[i] = append(rates[i], perSecond), append(costs[i], cost)
+			}
+		}
+	}
+	b.table.add("without receipts: routed three-step runs, c=64", "1/s", rates[0], nil, "")
+	b.table.add("with receipts", "1/s", rates[1], rates[0], "without")
+	b.table.add("without receipts: processor time per run, both nodes", "ms", costs[0], nil, "")
+	b.table.add("with receipts, until the last countersignature", "ms", costs[1], costs[0], "without")
+	with := pairs[1]
+	for _, c := range []*harness.Cluster{with.acme, with.globex} {
+		b.table.add("stored per receipt at "+c.Organization, "bytes", []float64{b.bytesPerReceipt(c)}, nil, "")
+		if b.profile != "" {
+			b.writeProfile("."+c.Organization, c.Nodes[0].AdminURL(), with.routed(b))
+		}
+	}
+}
+
+func (t *two) routed(b *bench) order {
+	o := t.order(b, "runs", threeSteps, 64)
+	o.Path = o.Other
+	return o
+}
+
+// withLines returns the rate of forwarded runs, and their CPU time in ms. That includes the work on
+// their receipts after the load has ended, which must not fall into the other pair's round.
+func (t *two) withLines(b *bench) (perSecond, cost float64) {
+	used := func() (sum time.Duration) {
+		for _, c := range []*harness.Cluster{t.acme, t.globex} {
+			d, err := harness.CPU(c.Nodes[0].Pid())
+			b.check(err)
+			sum += d
+		}
+		return sum
+	}
+	before := used()
+	r := b.load(t.routed(b))
+	time.Sleep(receiptsSettle)
+	return rate(r), ms(used()-before) / float64(r.Count)
+}
+
+// receiptsSettle covers a second each for the last lines, their page and its countersignature.
+const receiptsSettle = 4 * time.Second
+
+// bytesPerReceipt returns the size of the keys and values of a cluster's ledgers, for each line. It
+// reads them from a backup. The storage engine compresses them further.
+func (b *bench) bytesPerReceipt(c *harness.Cluster) float64 {
+	backup := c.Admin(b.stage, 0).Want(b.stage, 200, "POST", "/v1/admin/backup", nil).Body
+	o := replica.Options{Dir: filepath.Join(b.stage.TempDir(), "store"), ServerID: "bench", ClusterID: "bench", Registry: storage.NewRegistry()}
+	_, err := replica.Restore(o, bytes.NewReader(backup))
+	b.check(err)
+	store, err := replica.Open(o)
+	b.check(err)
+	var size, lines int
+	err = store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
+		return errors.Join(
+			s.Scan(storage.Prefix("ledger/"), func(key string, value []byte) bool { size += len(key) + len(value); return true }),
+			s.Scan(storage.Prefix("ledger/lines/"), func(string, []byte) bool { lines++; return true }),
+		)
+	})
+	if b.check(errors.Join(err, store.Close())); lines == 0 {
+		b.stage.Fatalf("%s has no receipts", c.Organization)
+	}
+	return float64(size) / float64(lines)
+}
