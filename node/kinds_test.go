@@ -133,6 +133,7 @@ func (o *organisation) delete() {
 		"cmd/",                              // saved responses, which expire
 		"feed/",                             // removed by the receivers of traces
 		"peerings/records/", "peers/heard/", // grants
+		"ledger/", // the bill between two organisations
 	}
 	o.until(func() (left string) {
 		o.scan(func(key string, value []byte) {
