@@ -29,7 +29,7 @@ func (p *partners) statements(t *testing.T, c *console) {
 	if !strings.HasPrefix(csv, "BilledCost,") || !strings.Contains(csv, "agt_estimate") {
 		t.Errorf("the CSV is %.300s", csv)
 	}
-	c.visit([]view{{"statements", "/console/peerings/globex/statements", false}})
+	c.visit([]view{{"statements", "/console/peerings/globex/statements", true}})
 	c.open("peerings/globex/statements?month=2020-01")
 	c.shows("No runs with this partner")
 	c.open("peerings/globex")

@@ -38,8 +38,7 @@ func TestSettling(t *testing.T) {
 	putAgent(t, s.seller, "agt_x", offeredAgent{Instructions: "Answer."})
 	s.add(t, true, "agt_x", "--per-run", "0.02")
 	s.offers(t, true, "use", "globex/agt_x")
-	s.buy(t)
-	s.buy(t)
+	s.buy(t, 2) // they usually share a page
 	commandAs(t, s.globex, s.globex.AdminKey(t), true, "cluster", "rotate-ca")
 	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
 		now := s.acme.Admin(t, 0).Want(t, 200, "GET", "/v1/federation/peerings/globex", nil)
@@ -47,24 +46,27 @@ func TestSettling(t *testing.T) {
 	}) {
 		t.Fatal("acme doesn't learn of globex's new CA")
 	}
-	s.buy(t)
-	for _, step := range []func(*testing.T){s.receiptFile, s.isolation, s.provisional, s.final, s.tampered, s.afterRevocation} {
+	s.buy(t, 1)
+	for _, step := range []func(*testing.T){s.receiptFile, s.isolation, s.provisional, s.afterExpiry, s.final, s.tampered, s.afterRevocation} {
 		step(t)
 	}
 }
 
-// buy makes a run, and waits until both sides have its receipt with both signatures.
-func (s *settlement) buy(t *testing.T) {
+// buy makes runs, and waits until both sides have their receipts with both signatures.
+func (s *settlement) buy(t *testing.T, count int) {
 	t.Helper()
-	runID := s.ask(t, "agt_x", "/say Grüße <b>").Str("run.run_id")
-	s.runs = append(s.runs, runID)
-	for _, side := range []*harness.Tenant{s.buyer, s.seller} {
-		var last harness.Answer
-		if !harness.Poll(bound, 50*time.Millisecond, func() bool {
-			last = side.Do(t, "GET", "/v1/runs/"+runID+"/receipt", nil)
-			return last.Str("receipt.state") == "agreed"
-		}) {
-			t.Fatalf("no agreed receipt: %s", last.Body)
+	for range count {
+		s.runs = append(s.runs, s.buyer.Ask(t, "agt_x", "/say Grüße <b>"))
+	}
+	for _, runID := range s.runs {
+		for _, side := range []*harness.Tenant{s.buyer, s.seller} {
+			var last harness.Answer
+			if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+				last = side.Do(t, "GET", "/v1/runs/"+runID+"/receipt", nil)
+				return last.Str("receipt.state") == "agreed"
+			}) {
+				t.Fatalf("no agreed receipt: %s", last.Body)
+			}
 		}
 	}
 }
@@ -151,6 +153,21 @@ func (s *settlement) isolation(t *testing.T) {
 	}
 }
 
+// afterExpiry checks that a receipt outlasts its run, and the content doesn't.
+func (s *settlement) afterExpiry(t *testing.T) {
+	run := "/v1/runs/" + s.runs[0]
+	s.buyer.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+s.buyer.ID, harness.JSON(`{"tenant_update":{"run_retention_ms":1000}}`))
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return s.buyer.Do(t, "GET", run, nil).Status == 404 }) {
+		t.Fatal("the run doesn't expire")
+	}
+	commandAs(t, s.acme, s.buyer.Key, true, "receipts", "get", s.runs[0], "--out", s.path("expired.json"))
+	mentions(t, s.verify(t, 0, "expired.json"), s.runs[0], "agreed")
+	mentions(t, commandAs(t, s.acme, s.buyer.Key, true, "receipts", "list"), s.runs...)
+	if a := s.buyer.Want(t, 404, "GET", run+"/receipt?content=true", nil); a.Str("error.details.reason") != "content_deleted" {
+		t.Errorf("the content of an expired run: %s", a.Body)
+	}
+}
+
 func (s *settlement) export(t *testing.T, at *harness.Cluster, partner, name string) string {
 	t.Helper()
 	return commandAs(t, at, at.AdminKey(t), true,
@@ -225,12 +242,16 @@ func (s *settlement) tampered(t *testing.T) {
 	for i, name := range pages {
 		refuses(name, nil)
 		refuses(name, s.read(t, pages[(i+1)%len(pages)]))
-		for _, change := range []func(*exportedPage){
+		changes := []func(*exportedPage){
 			func(p *exportedPage) { p.Lines[0] = strings.Replace(p.Lines[0], `"amount":"`, `"amount":"1`, 1) },
 			func(p *exportedPage) { p.Lines = p.Lines[1:] },
 			func(p *exportedPage) { p.Lines = append(p.Lines, p.Lines[0]) },
 			func(p *exportedPage) { p.Countersignature = nil },
-		} {
+		}
+		if bytes.Count(s.read(t, name), []byte("run_id")) > 1 {
+			changes = append(changes, func(p *exportedPage) { slices.Reverse(p.Lines) })
+		}
+		for _, change := range changes {
 			var p exportedPage
 			if err := json.Unmarshal(s.read(t, name), &p); err != nil {
 				t.Fatal(err)
