@@ -32,14 +32,19 @@ var _ = register(feature{
 		case e.Type == event.RunCreated && e.AgentID == scheduledAgent:
 			q.nextFiring = e.time.Truncate(time.Minute).Add(time.Minute)
 		case e.Type == event.RunCompleted:
-			put(&q.unannounced, r, true)
+			if !q.announced[r] {
+				put(&q.unannounced, r, true)
+			}
 		case e.Type.Final():
 			w.violate(progress, "%v ended with %s: %v", r, e.Type, e.Payload.Error)
 		}
 	},
 	onReceived: func(w *world, r received) {
 		if r.url.Path == "/quiet" {
-			delete(stateOf[quietTenants](w)[r.org.index].unannounced, w.notifiedOf(r))
+			// A commit can be read before its watchers are called, so the delivery may be observed first.
+			q, run := &stateOf[quietTenants](w)[r.org.index], w.notifiedOf(r)
+			put(&q.announced, run, true)
+			delete(q.unannounced, run)
 		}
 	},
 	check:    checkProgress,
@@ -57,6 +62,7 @@ const (
 type quietTenants [3]struct {
 	client              *client.Client
 	nextRun, nextFiring time.Time
+	announced           map[*modelRun]bool
 	unannounced         map[*modelRun]bool
 	stopped             bool
 }

@@ -47,10 +47,20 @@ func checkRestored(w *world, r received) {
 	case r.url.Path == "/page" && has:
 		w.violate("nothing is restored into tool.http.fetch", "%s has sent %s", r.org.name, r.body)
 	case r.url.Path == "/tool" && bytes.Contains(r.body, []byte(`"customer":`)):
-		if w.tally["restored values"]++; !has {
+		if w.tally["restored values"]++; !has && !w.belowRedactingRoute(r) {
 			w.violate("tools get the values of placeholders", "a tool at %s got %.300s", r.org.name, r.body)
 		}
 	}
+}
+
+// belowRedactingRoute reports whether a tool is called by a child run that may have passed a route
+// that redacts. Nothing is restored into the input of such a run.
+func (w *world) belowRedactingRoute(r received) bool {
+	var call struct {
+		RunID string `json:"run_id"`
+	}
+	w.must(json.Unmarshal(r.body, &call))
+	return slices.Contains(w.plan.features, "privacy") && w.byID[runKey{r.org, call.RunID}].parent != nil
 }
 
 // checkConcealed relies on the built-in model repeating its directives: an address that it has read
