@@ -285,6 +285,9 @@ func (c *Cluster) AwaitVoters(tb testing.TB, count int) {
 		}
 		return true
 	}) {
+		for _, n := range c.Nodes {
+			tb.Logf("the log of %s (running: %t) ends:\n%s", n.Name, n.Running(), tail(n.Output(), 4000))
+		}
 		tb.Fatalf("there are not %d living voters: %s", count, last.Body)
 	}
 }
