@@ -113,7 +113,7 @@ func TestDiscovery_Failover(t *testing.T) {
 	globex.runsAs(buyer.Key, 4, "peering", "request", "initech", "--via", "acme")
 
 	mentions(t, globex.runs(0, "peering request initech --via acme"), "state invited", "not verified yet", globex.fingerprint())
-	mentions(t, initech.runs(0, "peering list"), "globex acme globex.", "peering accept --request globex")
+	mentions(t, initech.runs(0, "peering list"), "globex acme globex.", "--request globex --expect-fingerprint FINGERPRINT")
 	mentions(t, initech.runs(2, "peering accept --request globex"), "needs --expect-fingerprint")
 	mentions(t, initech.runs(4, "peering accept --request globex --expect-fingerprint %s", acme.fingerprint()), "another fingerprint")
 	mentions(t, initech.runs(0, "peering accept --request globex --expect-fingerprint %s", globex.fingerprint()), "state active")
