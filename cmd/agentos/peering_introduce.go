@@ -72,7 +72,8 @@ organisation itself, and tell it yours: it needs that to accept. "peering revoke
 				return hintAtIntroduction(err)
 			}
 			if i := p.Introduction; i != nil && !i.Verified {
-				a.say("the fingerprint is not verified yet: compare %s with %s's own; if it differs: agentos peering revoke %s --yes-really",
+				a.say("the fingerprint is not verified yet: compare %s with %s's own; "+
+					"if it differs: agentos peering revoke %s --yes-really",
 					plain(i.Fingerprint), plain(i.Organization), quoted(p.ID))
 			}
 			a.say("tell %s your fingerprint, %s, but not through %s; it then finds the request in its list of peerings",
@@ -90,15 +91,16 @@ organisation itself, and tell it yours: it needs that to accept. "peering revoke
 // acceptRequest is "peering accept --request".
 func (a *app) acceptRequest(cmd *cobra.Command, organization string, r client.RequestAcceptance) error {
 	if r.ExpectFingerprint == "" {
-		return usage("--request needs --expect-fingerprint: ask %s itself for it, because the introducer could have invented the request",
-			plain(organization))
+		return usage("--request needs --expect-fingerprint: ask %s itself for it, "+
+			"because the introducer could have invented the request", plain(organization))
 	}
 	return a.with(rolePlatformAdmin, func(c *conn) error {
 		p, err := c.AcceptPeeringRequest(cmd.Context(), organization, r)
 		if err != nil {
 			return hintAtIntroduction(err)
 		}
-		a.say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares", plain(p.Organization))
+		a.say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares",
+			plain(p.Organization))
 		return a.showPeering(cmd.Context(), c, p)
 	})
 }
@@ -119,9 +121,10 @@ func hintAtIntroduction(err error) error {
 func (a *app) peeringDeclineCommand() *cobra.Command {
 	var via string
 	cmd := a.effect(&cobra.Command{
-		Use:     "decline ORGANISATION",
-		Short:   "Decline an organisation's request for a peering",
-		Long:    `Decline an organisation's request for a peering. It isn't notified, and can't repeat the request until that has expired.`,
+		Use:   "decline ORGANISATION",
+		Short: "Decline an organisation's request for a peering",
+		Long: `Decline an organisation's request for a peering. It isn't notified, and can't repeat the request
+until that has expired.`,
 		Example: "  agentos peering decline globex",
 	}, rolePlatformAdmin, "one organisation", "declined", func(c *client.Client, ctx context.Context, name string) error {
 		return c.DeclinePeeringRequest(ctx, name, via)

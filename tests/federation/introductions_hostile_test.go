@@ -58,7 +58,8 @@ func (s *stub) card(name, address string, life time.Duration, titles ...string) 
 	offers, _ := json.Marshal(titles)
 	issued := time.Now().Add(-10 * time.Second).UTC()
 	return s.signText("agentos card 1", fmt.Sprintf(
-		`{"organization":%q,"trust_domain":%q,"cluster_id":"clu_x","fingerprint":%q,"addresses":[%q],"offers":%s,"issued_at":%q,"expires_at":%q}`,
+		`{"organization":%q,"trust_domain":%q,"cluster_id":"clu_x","fingerprint":%q,"addresses":[%q],`+
+			`"offers":%s,"issued_at":%q,"expires_at":%q}`,
 		name, s.domain, s.caFingerprint(), address, offers, issued.Format(time.RFC3339), issued.Add(life).Format(time.RFC3339)))
 }
 
@@ -70,8 +71,10 @@ func (s *stub) message(kind, name, peeringID, url string, to *firm) signedText {
 	}
 	text := fmt.Appendf(nil, `{"v":%d,"p":%q,"o":%q,"d":%q,"c":"clu_x","a":[%q],"f":%q,"e":%d,"u":%q,"s":%q}`,
 		form, peeringID, name, s.domain, s.addr, s.caFingerprint(), time.Now().Add(time.Hour).Unix(), url, strings.Repeat("A", 43))
-	return s.signText("agentos introduction 1", fmt.Sprintf(`{"type":%q,"to":%q,"to_fingerprint":%q,"invitation":%q,"issued_at":%q}`,
-		kind, to.Organization, to.fingerprint(), "aiv_"+base64.RawURLEncoding.EncodeToString(text), time.Now().Format(time.RFC3339Nano)))
+	return s.signText("agentos introduction 1", fmt.Sprintf(
+		`{"type":%q,"to":%q,"to_fingerprint":%q,"invitation":%q,"issued_at":%q}`,
+		kind, to.Organization, to.fingerprint(), "aiv_"+base64.RawURLEncoding.EncodeToString(text),
+		time.Now().Format(time.RFC3339Nano)))
 }
 
 // calls makes a request to a federation listener with the stub's certificate.
@@ -117,11 +120,14 @@ func (s *stub) redeems(at *firm, m, card signedText, sign func(proof string) *no
 	secret, _ := base64.RawURLEncoding.DecodeString(inv.Str("s"))
 	key := tag(secret, "agentos invitation key 1", strings.Replace(string(raw), `,"s":"`+inv.Str("s")+`"`, "", 1))
 	name, domain, cluster, ca := who.Str("organization"), who.Str("trust_domain"), who.Str("cluster_id"), who.Str("fingerprint")
-	proof := hex.EncodeToString(tag(key, "agentos invitation proof 1", inv.Str("p"), inv.Str("f"), inv.Str("c"), name, domain, cluster, ca, "n", s.addr))
+	proof := hex.EncodeToString(tag(key, "agentos invitation proof 1", inv.Str("p"), inv.Str("f"), inv.Str("c"),
+		name, domain, cluster, ca, "n", s.addr))
 	signature, _ := json.Marshal(sign(proof))
 	return s.calls(at, "POST", "/v1/federation/peerings:join", json.RawMessage(fmt.Sprintf(
-		`{"peering_id":%q,"organization":%q,"trust_domain":%q,"cluster_id":%q,"fingerprint":%q,"bundle":%q,"addresses":[%q],"nonce":"n","proof":%q,"signature":%s}`,
-		inv.Str("p"), name, domain, cluster, ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: card.Signature.CA}), s.addr, proof, signature,
+		`{"peering_id":%q,"organization":%q,"trust_domain":%q,"cluster_id":%q,"fingerprint":%q,"bundle":%q,`+
+			`"addresses":[%q],"nonce":"n","proof":%q,"signature":%s}`,
+		inv.Str("p"), name, domain, cluster, ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: card.Signature.CA}),
+		s.addr, proof, signature,
 	))).Status
 }
 
@@ -219,7 +225,8 @@ func (h *hostileIntroducer) badCards(t *testing.T) {
 		h.forger.card("invented", h.bait, time.Hour, "\x1b[2Jred\nline\u202e"),
 		h.forger.card("expired", h.bait, time.Second), h.forger.card("eternal", h.bait, 8*24*time.Hour),
 		h.forger.card("oversized", h.bait, time.Hour, slices.Repeat([]string{strings.Repeat("x", 80)}, 40)...),
-		h.forger.card("$(reboot)", h.bait, time.Hour), h.forger.card("--url", h.bait, time.Hour), h.forger.card("url", "http://"+h.bait, time.Hour),
+		h.forger.card("$(reboot)", h.bait, time.Hour), h.forger.card("--url", h.bait, time.Hour),
+		h.forger.card("url", "http://"+h.bait, time.Hour),
 	)
 	h.globex.sees("invented", h.forger.caFingerprint())
 	if got, want := introducedAt(t, h.globex), []string{"Globex", "initech", "initech", "invented"}; !slices.Equal(got, want) {
@@ -232,7 +239,8 @@ func (h *hostileIntroducer) badCards(t *testing.T) {
 	mentions(t, h.globex.runs(5, "peering request initech --via hub"), "different fingerprints", "--expect-fingerprint")
 
 	// The answer to a request for an invented card can't send globex to a URL.
-	asked := h.globex.admin.Want(t, 201, "POST", "/v1/federation/peering-requests", harness.JSON(`{"organization":"invented","via":"hub"}`))
+	asked := h.globex.admin.Want(t, 201, "POST", "/v1/federation/peering-requests",
+		harness.JSON(`{"organization":"invented","via":"hub"}`))
 	for peeringID, want := range map[string]int{asked.Str("peering.peering_id"): 409, "prg_unasked": 404} {
 		a := h.calls(h.globex, "POST", introductionsPath, h.forger.message("answer", "invented", peeringID, "http://"+h.bait, h.globex))
 		if a.Status != want {

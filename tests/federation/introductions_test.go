@@ -129,7 +129,8 @@ func TestDiscovery_Failover(t *testing.T) {
 	globex.runsAs(buyer.Key, 0, "offers", "use", "initech/agt_translator", "--also")
 	globex.runsAs(buyer.Key, 0, strings.Fields(
 		"routes put rte_acme_agt_translator --agent agt_translator --to acme --to initech=0 --lost-after 2s --on-lost replace")...)
-	made := globex.runsAs(buyer.Key, 0, "runs", "create", "--agent", "agt_translator", "--text", "/wait 3s\n/say translated", "--output", "json")
+	made := globex.runsAs(buyer.Key, 0, "runs", "create", "--agent", "agt_translator",
+		"--text", "/wait 3s\n/say translated", "--output", "json")
 	lost := harness.Answer{Body: []byte(made)}.Str("run.run_id")
 	stream, _ := watch(t, buyer.Client, lost, "model.requested")
 	stream.Close()
