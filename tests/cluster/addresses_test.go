@@ -170,7 +170,10 @@ func TestAddresses_Names(t *testing.T) {
 	delete(hosts.At, late.Name+".acme.test")
 	hosts.Save(t)
 	late.Launch(t)
-	late.AwaitReady(t)
+	// It starts all the same, but the leader may not reach it until the name is back.
+	if !harness.Poll(time.Minute, 100*time.Millisecond, func() bool { return strings.Contains(late.Output(), `"msg":"ready"`) }) {
+		t.Fatalf("the node doesn't start without its name:\n%s", late.Output())
+	}
 	for _, host := range []string{"127.0.3.1", "127.0.3.2"} {
 		call(late, host)
 		if !harness.Poll(bound, 100*time.Millisecond, func() bool { return strings.Contains(late.Output(), `"address":"`+host+":") }) {
@@ -178,6 +181,7 @@ func TestAddresses_Names(t *testing.T) {
 		}
 		gossipers(t, c, 3)
 	}
+	late.AwaitReady(t)
 	c.AwaitVoters(t, 3)
 	c.Equal(t)
 }
