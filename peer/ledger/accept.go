@@ -59,6 +59,9 @@ func (s *Service) acceptPage(
 	if err != nil {
 		return rejection{fmt.Errorf("page %d: %w", l.Head+1, err)}
 	}
+	if err := s.carryOver(ctx, l, contents.Lines); err != nil {
+		return err
+	}
 	c := comparison{acceptArgs: acceptArgs{target: s.target(l), Revision: l.Revision, Countersigned: acknowledged}}
 	err = s.view(ctx, func(r storage.Snapshot) error { return c.compare(r, s.o.Commands.runs, l, p, contents) })
 	if err != nil || c.known {

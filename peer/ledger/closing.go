@@ -85,12 +85,21 @@ func Reattach(tx storage.Tx, p *registry.Peering) (changed bool, err error) {
 			l.State, l.Reason = Open, ""
 		case l.State == Stopped:
 			err = l.succeed(tx)
+		case l.State == Closed && !slices.ContainsFunc(all, l.precedes): // the mistake has closed a stopped one
+			l.State = Stopped
 		default:
 			continue
 		}
 		changed, err = true, errors.Join(err, all[i].put(tx))
 	}
 	return changed, err
+}
+
+// precedes reports whether other is the next generation of l.
+func (l *Ledger) precedes(other Ledger) bool {
+	next := l.Name
+	next.Generation++
+	return other.Name == next
 }
 
 // succeed closes a stopped ledger, and stores the next generation.

@@ -49,6 +49,7 @@ type Commands struct {
 	write   storage.Call[writeArgs, struct{}]
 	confirm storage.Call[confirmArgs, struct{}]
 	accept  storage.Call[acceptArgs, struct{}]
+	carry   storage.Call[carryArgs, struct{}]
 	correct storage.Call[correctArgs, struct{}]
 	resign  storage.Call[resignArgs, struct{}]
 	note    storage.Call[noteArgs, struct{}]
@@ -69,6 +70,7 @@ func Define(reg *storage.Registry, runs Runs) *Commands {
 	c.write = define(reg, "ledger.write", c.evalWrite)
 	c.confirm = define(reg, "ledger.confirm", evalConfirm)
 	c.accept = define(reg, "ledger.accept", evalAccept)
+	c.carry = define(reg, "ledger.carry", evalCarry)
 	c.correct = define(reg, "ledger.correct", c.evalCorrect)
 	c.resign = define(reg, "ledger.resign", evalResign)
 	c.note = define(reg, "ledger.note", evalNote)

@@ -52,6 +52,16 @@ func (l *Ledger) putEntry(tx storage.Tx, ref runRef, e *entry) error {
 	return jsonkv.Set(tx, entryKey(ref.TenantID, ref.RunID, l.ID), e)
 }
 
+// open stores an own line that waits for a page, and adds it to sums.
+func (l *Ledger) open(tx storage.Tx, e *entry, now time.Time, sums changes) error {
+	ref := l.ref(e.Line)
+	e.OpenMS = now.UnixMilli()
+	tx.Set(openIndex(l.ID).Key(e.OpenMS, ref.TenantID, ref.RunID), nil)
+	l.OpenLines++
+	sums.addUnsettled(e.Line)
+	return l.putEntry(tx, ref, e)
+}
+
 // leaveOpen takes a run out of the index of open lines.
 func (l *Ledger) leaveOpen(tx storage.Tx, ref runRef, openMS int64) {
 	if openMS != 0 {

@@ -186,26 +186,22 @@ type holdArgs struct {
 
 // evalHold clears markers, and stores their lines as open.
 func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
-	sums, ms := changes{}, a.Now.UnixMilli()
+	sums := changes{}
 	for _, own := range a.Lines {
 		if cleared, err := c.runs.ClearMarker(tx, *own.Marker); err != nil {
 			return fmt.Errorf("clear the marker of %s: %w", own.Marker.RunID, err)
 		} else if !cleared || own.Line == nil {
 			continue
 		}
-		ref := l.ref(own.Line)
-		if l.settles() { // its page may have come back from the peer
-			if old, err := l.entry(tx, ref); err != nil {
+		// Its page may have come back from the peer, or the origin has used the run's id again.
+		if l.State != Open {
+			if old, err := l.entry(tx, l.ref(own.Line)); err != nil {
 				return err
 			} else if old != nil {
 				continue
 			}
 		}
-		own.OpenMS = ms
-		tx.Set(openIndex(l.ID).Key(ms, ref.TenantID, ref.RunID), nil)
-		l.OpenLines++
-		sums.addUnsettled(own.Line)
-		if err := l.putEntry(tx, ref, &own.entry); err != nil {
+		if err := l.open(tx, &own.entry, a.Now, sums); err != nil {
 			return err
 		}
 	}

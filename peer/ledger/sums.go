@@ -173,7 +173,7 @@ func (l *Ledger) provisional(r storage.Reader, month receipt.Month) (*receipt.St
 		return nil, err
 	}
 	for _, s := range unsettled {
-		if after(l.Stated, s.Month) == month && (l.State != Closed || s.Month == month) {
+		if after(l.Stated, s.Month) == month && (!l.settles() || s.Month == month) {
 			others = append(others, s.Row)
 		}
 	}

@@ -103,13 +103,16 @@ func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error
 }
 
 // addLost adds an empty, closed ledger for each peering to which the backup had sent no run, since
-// the first may have been sent afterwards. It reports whether the store knows the node's cluster yet.
+// the first may have been sent afterwards. It reports whether the store was ready for that.
 func (s *Service) addLost(ctx context.Context) (done bool, err error) {
 	var lost []Name
 	err = s.view(ctx, func(r storage.Snapshot) error {
 		c, err := registry.GetCluster(r)
-		if done = err == nil && c.ID == s.o.ClusterID; !done || c.FormerID == "" || !feature.Receipts.Enabled(r) {
+		if done = err == nil && c.ID == s.o.ClusterID; !done || c.FormerID == "" {
 			return nil // a new cluster has no record at first
+		}
+		if done = feature.Receipts.Enabled(r); !done {
+			return nil // the backup is older than the upgrade
 		}
 		peerings, err := registry.ListPeerings(r)
 		for i := 0; i < len(peerings) && err == nil; i++ {

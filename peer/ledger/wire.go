@@ -94,8 +94,8 @@ func (q *SyncRequest) Validate() error {
 		return fault.Invalid("returned", "Return at most %d pages, with at most %d authorities.", maxPages, receipt.MaxAuthorities)
 	case len(q.Signers) > 2*maxPages:
 		return fault.Invalid("signers", "Send at most %d signers.", 2*maxPages)
-	case q.Stopped != "" && !id.Valid(q.Stopped):
-		return fault.Invalid("stopped", "The reason must be one word.")
+	case q.Stopped != "" && !id.Valid(q.Stopped), q.Stopped == closedRestored, q.Stopped == closedRevoked:
+		return fault.Invalid("stopped", "The reason must be one word, and not one for which a ledger is closed.")
 	case q.Statement != nil && !q.Statement.valid():
 		return fault.Invalid("statement", "Name a month, and at most %d rows of missing lines up to it.", receipt.MaxRows+1)
 	}
