@@ -90,3 +90,16 @@ func (m *market) billedOnce(t *testing.T, expect []string, runIDs ...string) {
 		awaitProblems(t, at.Nodes[0])
 	}
 }
+
+// archives checks that a backup target of the seller gets the pages of both ledgers, once.
+func (m *market) archives(t *testing.T) {
+	t.Helper()
+	dir, n, admin := t.TempDir(), m.globex.Nodes[0], m.globex.AdminKey(t)
+	operate(t, n, admin, 0, "backup", "targets", "put", "nightly", "--dir", dir, "--at", "02:30", "--keep-last", "1")
+	for range 2 {
+		operate(t, n, admin, 0, "backup", "targets", "run", "nightly")
+		if files, _ := filepath.Glob(filepath.Join(dir, "agentos-ldg_*-executor.*.json.gz")); len(files) != 2 {
+			t.Errorf("the target has the archives %q", files)
+		}
+	}
+}

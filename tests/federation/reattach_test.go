@@ -204,6 +204,8 @@ func restoredSeller(t *testing.T, m *market) {
 		t.Errorf("runs were sent to the restored cluster: %v", there)
 	}
 
+	m.archives(t)
+
 	old.Launch(t)
 	old.AwaitReady(t)
 	mentions(t, operate(t, old, m.globex.AdminKey(t), 1, "peers", "check", "acme"), "which replaces this one")
