@@ -60,6 +60,9 @@ func (w *world) belowRedactingRoute(r received) bool {
 		RunID string `json:"run_id"`
 	}
 	w.must(json.Unmarshal(r.body, &call))
+	if replaced := stateOf[replacements](w).records[runKey{r.org, call.RunID}].Replaces; replaced != "" {
+		call.RunID = replaced // only that one is named by the parent's call
+	}
 	return slices.Contains(w.plan.features, "privacy") && w.byID[runKey{r.org, call.RunID}].parent != nil
 }
 
