@@ -40,7 +40,6 @@ type obstacle string
 
 const (
 	notOrigin      obstacle = "not_origin"
-	peerRestored   obstacle = "peer_restored"
 	callEnded      obstacle = "call_ended"
 	neededApproval obstacle = "approval"
 	gotAnswer      obstacle = "answer"
@@ -56,7 +55,6 @@ const (
 func (o obstacle) Error() string {
 	return map[obstacle]string{
 		notOrigin:      "only the organisation that created a run replaces it",
-		peerRestored:   "the peer was restored from a backup",
 		callEnded:      "the run that called it no longer waits for it",
 		neededApproval: "it has asked for an approval, which may have been given",
 		gotAnswer:      "one of its questions was answered",
@@ -78,10 +76,8 @@ func (st *state) endLost(tx storage.Tx, f *Forwarding, eventID string, why *faul
 	if err := st.abandonAccount(tx); err != nil { // what it has spent is not left for the replacement
 		return err
 	}
-	runID, err := id.Derive(id.Run, eventID, 0), error(peerRestored)
-	if why.Details["reason"] != string(peerRestored) {
-		err = storage.Attempt(tx, func() error { return st.replace(tx, f, runID) })
-	}
+	runID := id.Derive(id.Run, eventID, 0)
+	err := storage.Attempt(tx, func() error { return st.replace(tx, f, runID) })
 	if unreadable(err) { // the run has to end all the same
 		err = notAdmitted
 	}

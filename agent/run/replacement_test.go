@@ -102,7 +102,6 @@ func TestReplacement_Obstacles(t *testing.T) {
 		"silence":         {},
 		"revoked peering": {failure: lostFor("peering_revoked")},
 		"a limit of zero": {options: run.RunOptions{MaxCostUSD: new(0.0)}},
-		"restored peer":   {failure: lostFor("peer_restored"), want: "peer_restored"},
 		"all tokens sent": {options: run.RunOptions{MaxTokens: new(int64(1000))}, want: "no_money"},
 		"time is over":    {before: func(f *failover) { f.ahead.Store(int64(time.Hour)) }, want: "no_time"},
 		"mark taken back": {want: "not_repeatable", before: func(f *failover) {
@@ -163,6 +162,14 @@ func TestReplacement_NotAfterCancel(t *testing.T) {
 	f.must(err)
 	if lost := f.lose(nil); lost.Status != run.Canceled || lost.ReplacedBy != "" {
 		t.Errorf("the run is %+v", lost)
+	}
+}
+
+func TestReplacement_NotAfterRestore(t *testing.T) {
+	f := mustFailover(t, text("hi"), globex, initech)
+	f.must(f.runs.EndRestored(t.Context()))
+	if r := f.get(t.Context(), t, f.lease.RunID); r.Status != run.Failed || r.ReplacedBy != "" {
+		t.Errorf("the run is %+v", r)
 	}
 }
 

@@ -24,13 +24,15 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // runs records what is created. A run lasts as long as lasts says.
 type runs struct {
-	mu      sync.Mutex
-	at      []time.Time
-	ends    map[string]time.Time
-	lasts   time.Duration
-	refuse  error
-	allowed error
-	options []run.RunOptions // of each create
+	mu     sync.Mutex
+	at     []time.Time
+	ends   map[string]time.Time
+	lasts  time.Duration
+	refuse error
+	// replaced makes each run fail at once, and be replaced by one that lasts as long.
+	replaced bool
+	allowed  error
+	options  []run.RunOptions // of each create
 	// setVersion sets the store's version.
 	setVersion func(version string)
 }
@@ -56,6 +58,10 @@ func (*runs) DryRun(context.Context, tenancy.Actor, string, run.Request) (*run.D
 func (r *runs) Get(_ context.Context, _ storage.Read, _, runID string) (*run.Run, uint64, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	runID, isReplacement := strings.CutSuffix(runID, ".2")
+	if r.replaced && !isReplacement {
+		return &run.Run{ID: runID, Status: run.Failed, ReplacedBy: runID + ".2"}, 0, nil
+	}
 	status := run.Running
 	if !time.Now().Before(r.ends[runID]) {
 		status = run.Completed
@@ -145,6 +151,16 @@ func TestSchedule_Overlap(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSchedule_OverlapWithReplacement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		get := begin(t, &runs{lasts: 90 * time.Minute, replaced: true}, schedule.Schedule{})
+		<-time.After(90 * time.Minute)
+		if v := get(); len(v.Skips) != 1 {
+			t.Errorf("the second hour wasn't skipped while the replacement worked: %+v", v)
+		}
+	})
 }
 
 // Limits that an earlier release has stored and ignored apply once the upgrade is final. Before that, a
