@@ -82,7 +82,8 @@ func New(o Options) *Client {
 			if len(via) > o.MaxRedirects {
 				return fault.New(fault.Unavailable, "The address redirects more than %d times.", o.MaxRedirects)
 			}
-			if req.URL.Host != via[0].URL.Host { // any header may hold a credential for the first host
+			// Any header may hold a credential, which is for the first host and must stay encrypted.
+			if first := via[0].URL; req.URL.Host != first.Host || first.Scheme == "https" && req.URL.Scheme != "https" {
 				maps.DeleteFunc(req.Header, func(name string, _ []string) bool { return !slices.Contains(harmless, name) })
 			}
 			return scheme(req)
