@@ -233,6 +233,16 @@ func (s *Service) screenOutcome(ctx context.Context, k keys, needs Needs, r *Res
 	return r.validate(needs) // replacements can be longer than the originals
 }
 
+// ScreenMessage returns fault.PolicyBlocked if the rules deny a message that a run of the agent is
+// about to send to an outside agent.
+func (s *Service) ScreenMessage(ctx context.Context, tenantID, agentID, text string) error {
+	o, err := s.outboundRules(ctx, tenantID, agentID, "")
+	if err != nil {
+		return err
+	}
+	return o.check("the message", []string{text})
+}
+
 // dryRunOutbound returns what the policy would do to a run that goes to another organisation.
 func (s *Service) dryRunOutbound(ctx context.Context, a *createArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error) {
 	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, placed.Redact)

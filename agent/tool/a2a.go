@@ -24,6 +24,8 @@ type A2A struct {
 	Client Doer
 	// Usable, if set, returns why the cluster can't store such tools yet, or nil.
 	Usable func() error
+	// Screen, if set, returns why the tenant's policy doesn't let an agent's run send text, or nil.
+	Screen func(ctx context.Context, tenantID, agentID, text string) error
 }
 
 var _ Kind = (*A2A)(nil)
@@ -98,6 +100,11 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 	c, m, err := prepare(ctx, in)
 	if err != nil {
 		return nil, err
+	}
+	if k.Screen != nil {
+		if err := k.Screen(ctx, in.Auth.TenantID, in.AgentID, m.Text); err != nil {
+			return nil, fmt.Errorf("%w: %w", errUnsent, err)
+		}
 	}
 	task, err := c.send(ctx, m, in.Tool.Idempotent, exchange)
 	if err != nil && !exchange.Delivered && in.Answer == nil {
