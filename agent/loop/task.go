@@ -102,9 +102,10 @@ func (s *State) registerTask(now time.Time, c *toolCall, ends bool) Action {
 // awaitsTask reports whether the leader follows the call's task.
 func (c *toolCall) awaitsTask() bool { return c.outside != nil && c.outside.Task }
 
-// awaitsCancels reports whether a canceled run still waits for the leader to cancel its tasks.
+// awaitsCancels reports whether a canceled run still waits for the leader to cancel its tasks. It
+// doesn't if it has children or calls for tool workers, which only its end stops.
 func (s *State) awaitsCancels(now time.Time) bool {
-	if s.leaving || s.find((*toolCall).awaitsTask) == nil {
+	if s.leaving || s.find((*toolCall).awaitsTask) == nil || s.find((*toolCall).soon) != nil {
 		return false
 	}
 	if s.tasks.cancelUntil.IsZero() {

@@ -3,6 +3,7 @@ package run
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -110,16 +111,18 @@ func (st *state) endingSince(now time.Time) (ms int64) {
 	return st.CancelMS
 }
 
-// cancelTasks has the leader cancel the run's open tasks, and reports whether there are any.
-func (st *state) cancelTasks(tx storage.Tx) (found bool, err error) {
+// cancelTasks has the leader cancel the run's open tasks, and reports whether the run's end is to wait
+// for that. It isn't if the run has children or calls for tool workers, which only its end stops.
+func (st *state) cancelTasks(tx storage.Tx) (waits bool, err error) {
 	calls, err := st.openCalls(tx)
 	for _, c := range calls {
 		if err == nil && c.Task != nil && c.Task.Confirmed == nil {
 			c.pollAt(tx, st.tenantID, pollFirst)
-			found, err = true, st.saveCall(tx, c)
+			waits, err = true, st.saveCall(tx, c)
 		}
 	}
-	return found, err
+	atWork := func(c *storedCall) bool { return c.Needs == NeedsResult || c.ChildRunID != "" }
+	return waits && !slices.ContainsFunc(calls, atWork), err
 }
 
 // awaitTasks delays the end of a parked run until its tasks are canceled, and reports whether it does.
