@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/a2aserver"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -212,7 +213,8 @@ func approve(t *testing.T, c *harness.Client, runID string) {
 	}
 }
 
-// receiver is the server at fixtureServer. It accepts webhook deliveries, and lists a model.
+// receiver is the server at fixtureServer. It accepts webhook deliveries, lists a model, and serves
+// an agent card.
 type receiver struct{ deliveries chan delivery }
 
 type delivery struct {
@@ -238,6 +240,8 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		r.deliveries <- delivery{req.Header, string(body)}
 	case "/v1/models":
 		fmt.Fprint(w, `{"object":"list","data":[{"id":"small","object":"model"}]}`)
+	case "/.well-known/agent-card.json":
+		fmt.Fprint(w, a2aserver.Card("Books trips.", "http://"+fixtureServer+"/a2a"))
 	default:
 		http.NotFound(w, req)
 	}

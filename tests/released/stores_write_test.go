@@ -46,7 +46,9 @@ func writeFixture(t *testing.T, versionText string) {
 	n := c.AddNode(t, fixtureNode, args...)
 	w := &fixtureWriter{t: t, admin: c.Admin(t, 0), server: startFixtureServer(t)}
 	w.Journals = map[string][]string{}
-	fills := []func(){w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8}
+	fills := []func(){
+		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
+	}
 	for _, fill := range fills[:version] {
 		fill()
 	}
@@ -77,6 +79,7 @@ func extendLifetimes(t *testing.T, source string, version int) {
 		{3, "agent/webhook/commands.go", "kept", duration},
 		{4, "agent/file/file.go", "Kept", duration},
 		{8, "model/responsestore/commands.go", "Kept", duration},
+		{9, "peer/ledger/expiry.go", "retention", duration},
 	} {
 		if version < c.since {
 			continue
@@ -270,6 +273,35 @@ func (w *fixtureWriter) version8() {
 		"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"hello"}],
 		"tools":[{"type":"function","function":{"name":"look_up","parameters":{"type":"object"}}}]}`))
 	w.finish(chat.Header.Get("X-AgentOS-Run-Id"))
+}
+
+// version9 has a countersigned receipt of a repeatable offer, consent to introductions, a route that
+// replaces lost runs, an outside agent and a canary.
+func (w *fixtureWriter) version9() {
+	hooli := harness.NewOrganization(w.t, suite.Binary(w.t), &starter, "hooli")
+	peer := hooli.AddNode(w.t, "stk_hooli")
+	partner := hooli.Admin(w.t, 0)
+	invited := w.send(w.admin, "POST", "/v1/federation/peerings", `{"ttl_seconds":600}`)
+	w.send(partner, "POST", "/v1/federation/peerings", harness.JSON(`{"token":%q}`, invited.Str("token")))
+	peering := "/v1/federation/peerings/" + invited.Str("peering.peering_id")
+	w.send(w.admin, "POST", peering+":introduce", `{"me":true}`)
+	w.send(partner, "POST", "/v1/federation/offers", `{"offer":{"tenant_id":"tnt_demo","agent_id":"agt_settled",
+		"model_ref":"tier:fast","organization":"acme","partner_tenant_id":"tnt_fixture",
+		"terms":{"per_run_usd":0.25,"repeatable":true}}}`)
+	w.send(w.tenant, "POST", "/v1/federation/catalog/hooli/agt_settled:use", `{"use":{}}`)
+	bought := w.send(w.tenant, "POST", "/v1/agents/agt_settled/runs", harness.Question("hello")).Str("run.run_id")
+	receipt := "/v1/runs/" + w.finish(bought) + "/receipt"
+	await(w.t, w.tenant, "GET", receipt, nil, func(a harness.Answer) bool { return a.At("signatures.1") != nil })
+	peer.Stop(w.t)
+	w.expect(w.tenant, receipt)
+	w.expect(w.admin, peering)
+
+	w.put(w.tenant, "/v1/federation/routes/rte_failover", `{"route":{"match":{"labels":{"team":"green"}},
+		"targets":[{"organization":"hooli"},{"organization":"initech"}],"lost_after_ms":30000,"on_lost":"replace"}}`)
+	w.put(w.tenant, "/v1/tools/tool.travel", `{"tool":{"kind":"a2a","config":{"url":"http://`+fixtureServer+`",
+		"headers":{"Authorization":"Bearer not-a-real-key"},"max_data_classification":"internal","per_call_usd":0.02}}}`)
+	w.send(w.admin, "PUT", "/v1/admin/tiers/quality",
+		`{"tier":{"models":["builtin/echo-1"],"canary":{"model":"local/small","percent":10}}}`)
 }
 
 func (w *fixtureWriter) recordReads() {
