@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"encoding/json"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -36,14 +35,11 @@ type TaskPoller struct {
 	commands *Commands
 	agents   OutsideAgents
 	task     *leader.Task
-
-	mu       sync.Mutex
-	inFlight map[string]int // by tenant
 }
 
 // NewTaskPoller registers the task with store, which must not have been started. It must be closed.
 func NewTaskPoller(store storage.Store, commands *Commands, agents OutsideAgents, log *zap.Logger) *TaskPoller {
-	p := &TaskPoller{store: store, commands: commands, agents: agents, inFlight: map[string]int{}}
+	p := &TaskPoller{store: store, commands: commands, agents: agents}
 	p.task = leader.Start(leader.Options{Store: store, Name: "a2a_tasks", Queue: taskPolls, Pass: p.pass, Logger: log})
 	return p
 }
@@ -52,29 +48,11 @@ func NewTaskPoller(store storage.Store, commands *Commands, agents OutsideAgents
 func (p *TaskPoller) Close() { p.task.Close() }
 
 func (p *TaskPoller) pass(ctx context.Context) (time.Duration, error) {
-	taken := map[string]int{}
-	entries, err := p.task.Due(ctx, pollsAtOnce-p.task.Running(), func(e leader.Entry) bool {
-		taken[e.TenantID]++
-		return p.count(e.TenantID, 0)+taken[e.TenantID] <= pollsPerTenant
-	})
-	for _, e := range entries { // they are ready, so each one starts
-		p.count(e.TenantID, 1)
-		p.task.Go(e.Key, func() error {
-			defer p.count(e.TenantID, -1)
-			return p.handle(ctx, e)
-		})
+	entries, err := p.task.DueFairly(ctx, pollsAtOnce, pollsPerTenant, nil)
+	for _, e := range entries {
+		p.task.Go(e.Key, func() error { return p.handle(ctx, e) })
 	}
 	return leader.Idle, err
-}
-
-// count adds n to a tenant's requests in flight, and returns the sum.
-func (p *TaskPoller) count(tenantID string, n int) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.inFlight[tenantID] += n; p.inFlight[tenantID] == 0 {
-		delete(p.inFlight, tenantID)
-	}
-	return p.inFlight[tenantID]
 }
 
 // taskRequest is what an entry of taskPolls asks for. Without a state, it is nothing.

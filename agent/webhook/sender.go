@@ -22,8 +22,7 @@ const (
 	// answerIn is how long a receiver may take.
 	answerIn = 15 * time.Second
 	// atOnce limits the requests at a time, perTenant those of one tenant, and perWebhook those to one
-	// webhook. The second half of atOnce is reserved for tenants without a request, so that even many
-	// tenants with slow receivers don't delay another.
+	// webhook.
 	atOnce, perTenant, perWebhook = 256, 32, 4
 )
 
@@ -35,27 +34,18 @@ func lane(e leader.Entry) string {
 
 // pass starts the deliveries that are due, as far as the limits allow.
 func (s *Service) pass(ctx context.Context) (time.Duration, error) {
-	total, tenants, webhooks := 0, map[string]int{}, map[string]int{}
-	add := func(e leader.Entry) {
-		total++
-		tenants[e.TenantID]++
+	webhooks := map[string]int{}
+	for _, e := range s.task.Started() {
 		webhooks[lane(e)]++
 	}
-	for _, e := range s.task.Started() {
-		add(e)
-	}
 	wait := leader.Idle
-	due, err := s.task.Due(ctx, atOnce-total, func(e leader.Entry) bool {
+	due, err := s.task.DueFairly(ctx, atOnce, perTenant, func(e leader.Entry) bool {
 		if left := s.held.left(lane(e)); left > 0 {
 			wait = min(wait, left)
 			return false
 		}
-		busy := tenants[e.TenantID]
-		if busy > 0 && (total >= atOnce/2 || busy >= perTenant || webhooks[lane(e)] >= perWebhook) {
-			return false
-		}
-		add(e)
-		return true
+		webhooks[lane(e)]++
+		return webhooks[lane(e)] <= perWebhook
 	})
 	for _, e := range due {
 		webhookID, eventID, _ := strings.Cut(e.ID, "/")

@@ -86,6 +86,27 @@ func (t *Task) Due(ctx context.Context, limit int, admit func(Entry) bool) (due 
 	return due, nil
 }
 
+// DueFairly is Due for entries that are started by Go: it keeps those that run at a time within atOnce,
+// and those of one tenant within perTenant. The second half of atOnce is reserved for tenants that
+// have none running, so that even many tenants with slow items don't delay another. If admit is set,
+// it is asked last.
+func (t *Task) DueFairly(ctx context.Context, atOnce, perTenant int, admit func(Entry) bool) ([]Entry, error) {
+	started := t.Started()
+	total, tenants := len(started), map[string]int{}
+	for _, e := range started {
+		tenants[e.TenantID]++
+	}
+	return t.Due(ctx, atOnce-total, func(e Entry) bool {
+		busy := tenants[e.TenantID]
+		if busy > 0 && (total >= atOnce/2 || busy >= perTenant) || admit != nil && !admit(e) {
+			return false
+		}
+		total++
+		tenants[e.TenantID]++
+		return true
+	})
+}
+
 // Started returns the entries of Options.Queue that were started by Go and have not ended.
 func (t *Task) Started() []Entry {
 	t.mu.Lock()

@@ -300,7 +300,7 @@ func (w *fixtureWriter) version9() {
 		"targets":[{"organization":"hooli"},{"organization":"initech"}],"lost_after_ms":30000,"on_lost":"replace"}}`)
 	w.put(w.tenant, "/v1/tools/tool.travel", `{"tool":{"kind":"a2a","config":{"url":"http://`+fixtureServer+`",
 		"headers":{"Authorization":"Bearer not-a-real-key"},"max_data_classification":"internal","per_call_usd":0.02}}}`)
-	w.send(w.admin, "PUT", "/v1/admin/tiers/quality",
+	w.send(w.admin, "PUT", "/v1/admin/tiers/premium",
 		`{"tier":{"models":["builtin/echo-1"],"canary":{"model":"local/small","percent":10}}}`)
 }
 
