@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/receipt"
 )
 
@@ -71,6 +74,7 @@ func (a *app) statement(ctx context.Context, c *conn, peering, month string, csv
 	if len(standings) == 0 {
 		nothing := fmt.Errorf("no runs with %s are recorded for %s", plain(peering), plain(found.Month))
 		if dir != "" {
+			nothing = fmt.Errorf("%w, so there is nothing signed to export, and no file is written", nothing)
 			return &codedError{code: exitNotFound, err: nothing, hint: "--month chooses another month"}
 		}
 		a.say("%v", nothing)
@@ -91,16 +95,73 @@ func (a *app) statement(ctx context.Context, c *conn, peering, month string, csv
 	if a.output == "json" {
 		return a.json(body)
 	}
-	return a.printStatements(standings)
+	return a.printStatements(standings, formerLedgers(ctx, c, found.Statements))
 }
 
-func (a *app) printStatements(standings []receipt.Standing) error {
+// formerLedgers returns the ledgers of a revoked peering, or of a cluster that a restore has replaced.
+// It leaves out those about which the node can't be asked.
+func formerLedgers(ctx context.Context, c *conn, statements []client.Statement) map[string]bool {
+	former := map[string]bool{}
+	cluster, unknown := c.Cluster(ctx)
+	for _, s := range statements {
+		ours, theirs := s.Sums.Origin.ClusterID, s.Sums.Executor.ClusterID
+		if s.Role == "executor" {
+			ours, theirs = theirs, ours
+		}
+		p, err := c.GetPeering(ctx, s.PeeringID)
+		former[s.Sums.Ledger] = unknown == nil && cluster.ID != ours || fault.Is(err, fault.NotFound) ||
+			err == nil && (p.State == "revoked" || slices.Contains(p.FormerClusterIDs, theirs))
+	}
+	return former
+}
+
+// direction says whose runs a statement counts.
+func direction(s receipt.Standing) string {
+	return fmt.Sprintf("runs that %s sent to %s", s.Origin.Organization, s.Executor.Organization)
+}
+
+// printStatements prints statements by direction, former ledgers first, and the total of a direction
+// that has several.
+func (a *app) printStatements(standings []receipt.Standing, former map[string]bool) error {
+	groups := map[string][]receipt.Standing{}
+	for _, first := range []bool{true, false} {
+		for _, s := range standings {
+			if former[s.Ledger] == first {
+				groups[direction(s)] = append(groups[direction(s)], s)
+			}
+		}
+	}
+	for i, name := range slices.Sorted(maps.Keys(groups)) {
+		if i > 0 {
+			fmt.Fprintln(a.out)
+		}
+		group := groups[name]
+		if err := a.printLedgers(group, former); err != nil {
+			return err
+		}
+		if len(group) > 1 {
+			fmt.Fprintln(a.out)
+			t := newTable(a.out)
+			t.row("total", fmt.Sprintf("%s, %s, in %d ledgers", group[0].Month, name, len(group)))
+			totalRows(t, group...)
+			if err := t.flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (a *app) printLedgers(standings []receipt.Standing, former map[string]bool) error {
 	for i, s := range standings {
 		if i > 0 {
 			fmt.Fprintln(a.out)
 		}
 		t := newTable(a.out)
 		statementRows(t, s)
+		if former[s.Ledger] {
+			t.row("ledger", "former: from before a restore, or of a revoked peering")
+		}
 		if err := t.flush(); err != nil {
 			return err
 		}
@@ -128,7 +189,7 @@ func (a *app) printStatements(standings []receipt.Standing) error {
 // statementRows says whose statement it is, how far it is signed, and its totals.
 func statementRows(t *table, s receipt.Standing) {
 	origin, executor := s.Origin.Organization, s.Executor.Organization
-	t.row("statement", fmt.Sprintf("%s, runs that %s sent to %s (%s)", s.Month, origin, executor, s.Ledger))
+	t.row("statement", fmt.Sprintf("%s, %s (%s)", s.Month, direction(s), s.Ledger))
 	t.row("state", string(s.State)+": "+map[receipt.State]string{
 		receipt.Provisional: "the sums can still change, and are not signed by both",
 		receipt.Unsettled:   "only " + executor + " has signed the sums",
@@ -136,8 +197,17 @@ func statementRows(t *table, s receipt.Standing) {
 		receipt.Disputed:    origin + " has signed that these are not its sums",
 	}[s.State])
 	t.row("sha256", s.Hash())
+	totalRows(t, s)
+}
+
+// totalRows adds up the statements' rows by state.
+func totalRows(t *table, standings ...receipt.Standing) {
 	for _, state := range receipt.States() {
-		if total := s.Total(state); total.Runs > 0 || state == receipt.Agreed {
+		var total receipt.Total
+		for _, s := range standings {
+			total.Add(s.Total(state))
+		}
+		if total.Runs > 0 || state == receipt.Agreed {
 			t.row(state, fmt.Sprintf("%v for %s", total.Amount, counted(int(total.Runs), "run")))
 		}
 	}
