@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -202,14 +203,27 @@ func (x *exportCheck) csv(statements []Standing) error {
 	if err != nil {
 		return err
 	}
-	split := func(text []byte) []string {
-		return strings.Split(strings.ReplaceAll(string(textfile.Decode(text)), "\r\n", "\n"), "\n")
-	}
-	got, want := split(raw), split(CSV(statements))
-	for i := range max(len(got), len(want)) {
-		if i >= min(len(got), len(want)) || got[i] != want[i] {
-			return fmt.Errorf("line %d is not what the statements give", i+1)
+	// No cell has a line break, and the reader skips empty lines, so any line ends will do.
+	r := csv.NewReader(strings.NewReader(strings.ReplaceAll(string(textfile.Decode(raw)), "\r", "\n")))
+	r.FieldsPerRecord = -1
+	want, _ := csv.NewReader(bytes.NewReader(CSV(statements))).ReadAll()
+	for i, record := range want {
+		got, err := r.Read()
+		switch {
+		case errors.Is(err, io.EOF):
+			return fmt.Errorf("row %d is missing", i+1)
+		case err != nil || len(got) != len(record):
+			return fmt.Errorf("row %d is not %d cells with commas between them; a spreadsheet may have saved it in another form",
+				i+1, len(record))
 		}
+		for j := range record {
+			if got[j] != record[j] {
+				return fmt.Errorf("row %d has %.80q as %s, and the statements give %q", i+1, got[j], want[0][j], record[j])
+			}
+		}
+	}
+	if _, err := r.Read(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("it has more than the %d rows that the statements give", len(want))
 	}
 	return nil
 }

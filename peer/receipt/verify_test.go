@@ -280,6 +280,30 @@ func TestVerifyExport_asSaved(t *testing.T) {
 	}
 }
 
+// The records of the CSV file count, not its form. A difference is named.
+func TestVerifyExport_csv(t *testing.T) {
+	w := newWorld(t)
+	dir := w.export(w.december(t), receipt.Agreed)
+	text := string(dir[receipt.CSVFile].Data)
+	header, _, _ := strings.Cut(text, "\n")
+	for saved, want := range map[string]string{
+		"\ufeff" + text:                              "",
+		strings.ReplaceAll(text, "\n", "\r\n"):       "",
+		strings.TrimSpace(text):                      "",
+		strings.ReplaceAll(text, ",USD,", `,"USD",`): "",
+		strings.ReplaceAll(text, ",USD,", ",EUR,"):   `row 2 has "EUR" as BillingCurrency`,
+		strings.ReplaceAll(text, ",", ";"):           "with commas between them",
+		header:                                       "row 2 is missing",
+		text + header:                                "it has more than",
+	} {
+		dir[receipt.CSVFile].Data = []byte(saved)
+		_, err := receipt.VerifyExport(t.Context(), dir, w.expect)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q, for %q", err, want, saved)
+		}
+	}
+}
+
 // Exports are kept for years, so one that an earlier version has written must still verify.
 func TestVerifyExport_kept(t *testing.T) {
 	e, err := receipt.VerifyExport(t.Context(), os.DirFS("testdata/export"), nil)
