@@ -25,7 +25,11 @@ type Card struct {
 
 // summary returns the description of a tool that has none of its own.
 func (c *Card) summary() string {
-	text := strings.TrimSpace(strings.Join(append([]string{c.Description}, c.Skills...), "\n- "))
+	text := c.Description
+	if len(c.Skills) > 0 {
+		text += " Skills: " + strings.Join(c.Skills, " | ")
+	}
+	text = strings.Join(strings.Fields(text), " ") // tables show it on one line
 	return strings.ToValidUTF8(text[:min(len(text), maxDescription)], "")
 }
 

@@ -67,8 +67,11 @@ func (o *connectFlags) read(agentID string) (err error) {
 	switch {
 	case !id.Valid(agentID):
 		return usage("an agent's id is 1 to %d letters, digits, '.', '_' and '-'", id.MaxLen)
-	case o.config.URL == "" || o.config.MaxDataClassification == "":
-		return usage("give --a2a and --max-class")
+	case o.config.URL == "":
+		return usage("--a2a is missing: the agent's URL")
+	case o.config.MaxDataClassification == "":
+		return usage("--max-class is missing: the highest class of data that the agent may get " +
+			"(public, internal, confidential or restricted)")
 	case !(o.config.PerCallUSD >= 0 && o.config.PerCallUSD <= 1e6):
 		return usage("--per-call is 0 to 1000000 USD")
 	case o.maxWait < 0 || o.maxWait.Milliseconds() > agent.MaxWaitMS:

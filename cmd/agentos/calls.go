@@ -166,6 +166,8 @@ func need(c client.WaitingCall) string {
 		return "its time, " + cell(c.Until)
 	case "result":
 		return "its tool worker"
+	case "run": // a child run, or the task of an outside agent
+		return "another agent's result"
 	}
 	return "a " + plain(c.Needs)
 }

@@ -31,8 +31,14 @@ tier without it removes it.`,
 			if len(args) > 2 || len(args) == 0 && automatic || len(args) == 2 && automatic {
 				return usage("%s takes a tier, and its models with commas between them or --automatic", cmd.CommandPath())
 			}
-			if canary != (client.Canary{}) && (len(args) != 2 || canary.Model == "" || !cmd.Flags().Changed("percent")) {
-				return usage("a canary needs a tier, its models, --canary and --percent")
+			switch {
+			case canary == client.Canary{}:
+			case len(args) != 2:
+				return usage("a canary needs the tier and its usual models as arguments, such as: fast local/qwen3")
+			case canary.Model == "":
+				return usage("--canary is missing: the model to try")
+			case !cmd.Flags().Changed("percent"):
+				return usage("--percent is missing: the canary's share, 1 to 100")
 			}
 			return nil
 		},
@@ -67,7 +73,7 @@ tier without it removes it.`,
 	cmd.Flags().BoolVar(&automatic, "automatic", false, "let the node choose again")
 	cmd.Flags().StringVar(&canary.Model, "canary", "", "model to try first for a share of the chat calls")
 	cmd.Flags().IntVar(&canary.Percent, "percent", 0, "the canary's share, 1 to 100")
-	cmd.Flags().StringVar(&canary.By, "by", "", "what the share is of: tenant (the default) or agent")
+	cmd.Flags().StringVar(&canary.By, "by", "", "what the share is of: tenant or agent; by default as in the present canary, or tenant")
 	return cmd
 }
 
@@ -75,6 +81,17 @@ func (a *app) setTier(ctx context.Context, c *conn, tier, models string, canary 
 	var with *client.Canary
 	if canary.Model != "" {
 		with = &canary
+	}
+	if with != nil && with.By == "" {
+		all, err := c.Tiers().Page(ctx, "", 0)
+		if err != nil {
+			return err
+		}
+		for _, t := range all.Items {
+			if t.Tier == tier && t.Canary != nil {
+				with.By = t.Canary.By
+			}
+		}
 	}
 	t, err := c.PutTierWithCanary(ctx, tier, strings.Split(strings.ReplaceAll(models, " ", ""), ","), with)
 	if err != nil {

@@ -123,7 +123,8 @@ func FetchCard(ctx context.Context, o Options) (*Card, error) {
 		}
 		return DecodeCard(body, o)
 	}
-	return nil, refuseCard("card_missing", "There is no agent card at %.200s%.200s.", base.Host, places[0].EscapedPath())
+	path := strings.TrimPrefix(places[0].EscapedPath(), "/") // it has none if the URL has no path
+	return nil, refuseCard("card_missing", "There is no agent card at %.200s/%.200s.", base.Host, path)
 }
 
 // DecodeCard decodes a card, verifies it if o has keys, and chooses an interface on an allowed host.

@@ -95,6 +95,13 @@ func TestFetchCard_FormerPath(t *testing.T) {
 	}
 }
 
+func TestFetchCard_Missing(t *testing.T) {
+	_, err := a2a.FetchCard(t.Context(), optionsOf(func(string) (int, string) { return 404, "" }))
+	if _, host, _ := strings.Cut(home, "://"); !strings.Contains(fmt.Sprint(err), host+"/.well-known/agent-card.json") {
+		t.Error(err)
+	}
+}
+
 // FuzzResponse checks that any response ends in a usable task or an error with a code. A panic would
 // end the leader's process.
 func FuzzResponse(f *testing.F) {

@@ -50,6 +50,12 @@ func TestCanary(t *testing.T) {
 	if out := cli("models", "tier", "fast"); !strings.Contains(out, "canary "+canary+" for 100% by tenant") {
 		t.Errorf("listed as %s", out)
 	}
+	cli("models", "tier", "fast", "builtin/echo-1", "--canary", canary, "--percent", "50", "--by", "agent")
+	out := cli("models", "tier", "fast", "builtin/echo-1", "--canary", canary, "--percent", "60")
+	if !strings.Contains(out, "for 60% by agent") {
+		t.Errorf("without --by, it is set as %s", out)
+	}
+	cli("models", "tier", "fast", "builtin/echo-1", "--canary", canary, "--percent", "100", "--by", "tenant")
 	answers("hello", canary)
 	e := user.Want(t, 200, "POST", "/v1/models:explain", harness.JSON(
 		`{"request":{"operation":"chat","model_ref":"tier:fast","input":{"messages":[{"role":"user","content":"x"}]}}}`))
