@@ -23,8 +23,9 @@ import (
 var errPending = errors.New("the closed ledger has not settled yet")
 
 // syncClosed makes one call for a ledger that a restore has closed, and updates l. more says that
-// the next one should follow at once.
-func (s *Service) syncClosed(ctx context.Context, l *Ledger) (more bool, err error) {
+// the next one should follow at once. The executor can lower its count of countersigned pages, so
+// only one above reached is progress.
+func (s *Service) syncClosed(ctx context.Context, l *Ledger, reached int64) (more bool, err error) {
 	q, err := s.closedRequest(ctx, l)
 	if err != nil {
 		return false, err
@@ -48,7 +49,7 @@ func (s *Service) syncClosed(ctx context.Context, l *Ledger) (more bool, err err
 	switch {
 	case err != nil:
 		return false, err
-	case l.Head > before.Head || l.Countersigned > before.Countersigned || l.Asked > before.Asked:
+	case l.Head > before.Head || l.Countersigned > max(before.Countersigned, reached) || l.Asked > before.Asked:
 		return true, nil
 	case a.Head != l.Head || l.Countersigned < l.Head || l.Asked > l.Stated:
 		return false, errPending

@@ -162,6 +162,27 @@ func TestRestore_Unsettled(t *testing.T) {
 	})
 }
 
+// A seller that keeps changing its count of countersigned pages is asked less and less often.
+func TestRestore_ChangingCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		for range 3 {
+			p.end(p.facts(1))
+		}
+		p.restore(&p.seller, p.seller.backUp())
+		var count int64
+		p.use(network{response: func(a *ledger.SyncResponse) {
+			count++
+			a.Countersigned = count % 2
+		}})
+		before, _ := p.traffic()
+		pass(10 * time.Minute)
+		if calls, _ := p.traffic(); calls-before < 3 || calls-before > 100 {
+			t.Errorf("%d calls in 10 minutes", calls-before)
+		}
+	})
+}
+
 // A restored side takes no page that it has not signed itself.
 func TestRestore_ForgedPages(t *testing.T) {
 	// forge signs a page in the victim's name, under another CA for its trust domain.

@@ -29,6 +29,8 @@ type round struct {
 	day time.Time
 	// waitingSince is when a closed ledger last made progress, and retry when it is synced again.
 	waitingSince, retry time.Time
+	// reached is the most countersigned pages that the executor has reported while it was waited for.
+	reached int64
 }
 
 func (s *Service) startUpkeep() *leader.Task {
@@ -84,16 +86,17 @@ func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error
 	if r.day = began; !calls {
 		return nil
 	}
-	more, err := s.syncClosed(ctx, &l)
+	more, err := s.syncClosed(ctx, &l, r.reached)
 	if more || r.waitingSince.IsZero() {
 		r.waitingSince = time.Now()
 	}
 	if more {
+		r.reached = max(r.reached, l.Countersigned)
 		return nil
 	}
 	r.retry = time.Now().Add(min(max(time.Since(r.waitingSince)/10, minPause), maxPause))
 	if err == nil {
-		r.waitingSince = time.Time{}
+		r.waitingSince, r.reached = time.Time{}, 0
 	}
 	if _, theirs := errors.AsType[peerError](err); theirs || errors.Is(err, errPending) || errors.Is(err, errEarly) || stale(err) {
 		s.log.Debug("closed ledger not synced", zap.String("organization", l.Organization), zap.Error(err))
