@@ -16,11 +16,12 @@ func (c *call) reattachPeering() error {
 	}
 	var body struct {
 		ClusterID string `json:"cluster_id"`
+		Unseen    bool   `json:"unseen"`
 	}
 	if err := c.body(&body); err != nil {
 		return err
 	}
-	p, replayed, index, err := c.s.o.Peerings.Reattach(c.ctx(), c.actor(), peeringID, body.ClusterID)
+	p, replayed, index, err := c.s.o.Peerings.Reattach(c.ctx(), c.actor(), peeringID, body.ClusterID, body.Unseen)
 	c.replayed(replayed)
 	return c.result(index, err, http.StatusOK, member{"peering", p})
 }

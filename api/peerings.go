@@ -22,7 +22,7 @@ type Peerings interface {
 	SetAddresses(ctx context.Context, by tenancy.Actor, peeringID string, addresses []string) (*registry.Peering, uint64, error)
 	SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle string) (*registry.Peering, uint64, error)
 	SetState(ctx context.Context, by tenancy.Actor, peeringID string, state registry.PeeringState) (*registry.Peering, bool, uint64, error)
-	Reattach(ctx context.Context, by tenancy.Actor, peeringID, clusterID string) (*registry.Peering, bool, uint64, error)
+	Reattach(ctx context.Context, by tenancy.Actor, peeringID, clusterID string, unseen bool) (*registry.Peering, bool, uint64, error)
 	// Allow and Join handle requests of unauthenticated nodes on the federation listener. Join audits its refusals itself.
 	Allow(source string) error
 	Join(ctx context.Context, source, correlationID string, body []byte) (*pairing.JoinResponse, error)

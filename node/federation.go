@@ -230,7 +230,8 @@ func (n *Node) pairing() *pairing.Service {
 	return pairing.New(pairing.Options{
 		Store: n.w.store, Commands: n.w.commands.peerings, Cluster: func() registry.Cluster { return n.cluster.members.Load().Cluster() },
 		Addresses: n.federationAddresses, Denials: n.w.denials, Carrier: n.federation.carrier, Logger: n.log.Named("pairing"),
-		Detachment: n.federation.peers.Detachment, BeforeRevoke: n.w.ledger.LastSync,
+		Detachment: n.federation.peers.Detachment, SeenClusters: n.federation.peers.SeenClusters,
+		BeforeRevoke: n.w.ledger.LastSync,
 	})
 }
 

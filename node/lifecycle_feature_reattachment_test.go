@@ -1,6 +1,10 @@
 package node_test
 
-import "time"
+import (
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+)
 
 // An organisation reattaches its peering to another cluster, as after its partner's restore. The
 // partner is the lost cluster from then on, and the runs that came from it end in whatever phase.
@@ -16,7 +20,8 @@ func reattachElsewhere(d *draw) step {
 	executor := d.executor()
 	at := executor - d.below(2)
 	return newStep(func(w *world) {
-		_, err := w.orgs[at].operator.ReattachPeering(w.ctx(), peeringOf(executor), "clu_restored")
+		restored := client.Reattachment{ClusterID: "clu_restored", Unseen: true}
+		_, err := w.orgs[at].operator.ReattachPeering(w.ctx(), peeringOf(executor), restored)
 		if lost := stateOf[originLost](w); w.accepted(err) && at == executor && (*lost)[at].IsZero() {
 			put((*map[int]time.Time)(lost), at, time.Now())
 			w.tally["reattached executors"]++

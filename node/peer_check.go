@@ -22,7 +22,7 @@ func (n *Node) newChecker() *check.Checker {
 		Self: about.Info(), Links: n.federation.links, Members: checkedMembers{n}, Peering: n.latestPeering,
 		Nodes: n.federation.peers.ByPeering, Routes: n.w.routes.All, Offer: n.offer, LacksTenant: n.lacksTenant,
 		Ledgers:    n.w.ledger,
-		Detachment: n.federation.peers.Detachment,
+		Detachment: n.federation.peers.Detachment, RecordMismatch: n.federation.peers.RecordMismatch,
 	})
 	n.federation.checker.Store(checker)
 	return checker

@@ -125,6 +125,7 @@ func (st *state) endRestored(tx storage.Tx, eventID string, a *restoration) erro
 		return st.endCanceled(tx, eventID)
 	}
 	why := fault.New(fault.Unavailable, "The run was open with %s when the cluster of one side was restored from a backup. "+
-		"It may have had effects: check first, before you create it again.", peer)
+		"It may have had effects, or even have completed and be owed. "+
+		"Before you create it again, see: agentos receipts get %s", peer, st.runID)
 	return st.endFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", PeerRestored).Unknown())
 }

@@ -3,13 +3,14 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
 func (a *app) peeringReattachCommand() *cobra.Command {
-	var clusterID string
+	var r client.Reattachment
 	cmd := &cobra.Command{
 		Use:   "reattach PEERING --cluster ID",
 		Short: "Confirm the other organisation's cluster after its restore",
@@ -17,12 +18,15 @@ func (a *app) peeringReattachCommand() *cobra.Command {
 operator, not from the network: a drill has the same CA. Grants, offers and routes stay. Open runs between the two
 organisations fail with peer_restored, the former cluster is refused, and new ledgers begin.
 
+An id that no node of that organisation has shown in the last 10 minutes is refused. Add --unseen if its cluster can't be
+in touch yet, as while the peering is suspended. A wrong id then cuts off the right cluster.
+
 With the id that the peering has already, it only begins a new ledger in place of one that has stopped. Both sides do that.`,
 		Example: "  agentos peering reattach globex --cluster clu_01M88ES9KKSZH2BFJ05704HH47",
 		Args:    exactly(1, "one organisation or peering id"),
 		PreRunE: needs("cluster"),
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
-			p, err := c.ReattachPeering(cmd.Context(), args[0], clusterID)
+			p, err := c.ReattachPeering(cmd.Context(), args[0], r)
 			if err != nil {
 				return err
 			}
@@ -30,7 +34,8 @@ With the id that the peering has already, it only begins a new ledger in place o
 			return a.showPeering(cmd.Context(), c, p)
 		}),
 	}
-	cmd.Flags().StringVar(&clusterID, "cluster", "", `id of its cluster, as "agentos restore" or "agentos cluster status" prints it there`)
+	cmd.Flags().StringVar(&r.ClusterID, "cluster", "", `id of its cluster, as "agentos restore" or "agentos cluster status" prints it there`)
+	cmd.Flags().BoolVar(&r.Unseen, "unseen", false, "accept an id that the other organisation hasn't shown to this node")
 	return cmd
 }
 

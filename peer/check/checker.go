@@ -65,6 +65,8 @@ type Options struct {
 	Ledgers Ledgers
 	// Detachment says what this node has seen of a restore of either side; it may be nil.
 	Detachment func(peeringID string) registry.Detachment
+	// RecordMismatch is told when a probe finds other cluster ids than the peering's; it may be nil.
+	RecordMismatch func(peeringID string, v registry.PeerView, addresses []string)
 }
 
 // Checker checks peerings, and takes part in the checks of peers. It is safe for concurrent use.
@@ -141,6 +143,7 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 	result.add(pathGroup, path...)
 	reached := slices.IndexFunc(path, func(s Step) bool { return s.Member == k.o.Self.StackID && s.reached() })
 	if reached < 0 {
+		k.markDetached(result)
 		result.add(pathGroup, k.detachment(path)...)
 		skipRest(k.o.Self.StackID + " has no path to " + k.peering.Organization)
 		return
@@ -151,6 +154,7 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 		return
 	}
 	if detached := k.detachment(path); detached != nil && !k.caps.Supports[registry.ReattachFeature] {
+		k.markDetached(result)
 		result.add(pathGroup, detached...) // such a peer answers any cluster, and refuses only its runs
 		skipRest("the peering is detached")
 		return

@@ -12,7 +12,22 @@ func (k *check) otherCluster(v registry.PeerView) Step {
 	if d.Reason == "" {
 		return failed(clusterStep, k.askPeer(), "it names no valid cluster")
 	}
+	if k.o.RecordMismatch != nil { // the remedy must be accepted before the next poll
+		k.o.RecordMismatch(k.peering.ID, v, nil)
+	}
 	return failed(clusterStep, d.Remedy, "%s", d.Reason)
+}
+
+// markDetached corrects the first step, which has found the peering active, if it is detached.
+func (k *check) markDetached(result *Result) {
+	if k.o.Detachment == nil {
+		return
+	}
+	if d := k.o.Detachment(k.peering.ID); d.Reason != "" {
+		state := failed(result.Steps[0].Name, d.Remedy, "%s is detached", k.peering.ID)
+		state.Group = pathGroup
+		result.Steps[0], result.Passed, result.Failed = state, result.Passed-1, result.Failed+1
+	}
 }
 
 // detachment returns a failed step for what this node has otherwise seen of a restore, unless the

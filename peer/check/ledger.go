@@ -33,8 +33,15 @@ func (k *check) ledgers(ctx context.Context) []Step {
 	defer cancel()
 	var failures []Step
 	var heads []string
+	none := "no run has a line yet"
 	for _, l := range k.o.Ledgers.Known() {
-		if l.PeeringID != k.peering.ID || l.State == ledger.Closed {
+		if l.PeeringID != k.peering.ID {
+			continue
+		}
+		if l.State == ledger.Closed {
+			if l.Head > 0 || l.OpenLines > 0 {
+				none = "all lines so far are in closed ledgers: agentos peering statement " + k.peering.Organization
+			}
 			continue
 		}
 		for _, p := range l.Problems(k.o.Ledgers.Now()) {
@@ -53,7 +60,7 @@ func (k *check) ledgers(ctx context.Context) []Step {
 		heads = append(heads, fmt.Sprintf("%s, %d disputed, %d missing", head, l.DisputedLines, l.MissingLines))
 	}
 	if heads == nil {
-		heads = []string{"no run has a line yet"}
+		heads = []string{none}
 	}
 	slices.Sort(heads)
 	return summarize(failures, passed(ledgerStep, "%s", strings.Join(heads, "; ")))

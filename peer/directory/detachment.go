@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -18,6 +19,15 @@ const detachedFor = 10 * time.Minute
 type detachment struct {
 	registry.Detachment
 	at time.Time
+}
+
+// maxSightings limits the cluster ids that are remembered of one peer.
+const maxSightings = 4
+
+// sighting is when a peer last showed another cluster id than the peering's.
+type sighting struct {
+	clusterID string
+	at        time.Time
 }
 
 // candidate is another cluster of the peer's organisation that has called. Its addresses are
@@ -38,14 +48,41 @@ func (d *Directory) RecordMismatch(peeringID string, v registry.PeerView, addres
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := d.relations[peeringID]
-	if r == nil || r.peering == nil || r.peering.Replaced(v.ClusterID) {
+	if r == nil || r.peering == nil {
 		return
 	}
-	if len(addresses) <= maxNamed && trust.ValidAddresses(addresses) == nil {
+	if r.see(v.ClusterID); r.peering.Replaced(v.ClusterID) {
+		return
+	}
+	if len(addresses) > 0 && len(addresses) <= maxNamed && trust.ValidAddresses(addresses) == nil {
 		r.candidate = candidate{v.ClusterID, slices.Compact(slices.Sorted(slices.Values(addresses)))}
 	}
 	r.detachment = detachment{r.peering.Diagnose(&d.o.Self, v, r.peers), time.Now()}
 	d.refresh(r)
+}
+
+// see remembers a cluster id that an authenticated node of the peer has shown.
+func (r *relation) see(clusterID string) {
+	if r.peering == nil || clusterID == r.peering.ClusterID || !id.Valid(clusterID) {
+		return
+	}
+	others := slices.DeleteFunc(r.sightings, func(s sighting) bool { return s.clusterID == clusterID })
+	r.sightings = slices.Insert(others[:min(len(others), maxSightings-1)], 0, sighting{clusterID, time.Now()})
+}
+
+// SeenClusters returns the ids, other than the peering's, that the peer has recently shown to this
+// node, the latest first.
+func (d *Directory) SeenClusters(peeringID string) (ids []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := d.relations[peeringID]; r != nil {
+		for _, s := range r.sightings {
+			if time.Since(s.at) <= detachedFor {
+				ids = append(ids, s.clusterID)
+			}
+		}
+	}
+	return ids
 }
 
 // Detachment says why this cluster and the peer's don't accept each other, as far as this node knows.
@@ -88,7 +125,7 @@ func (r *relation) explain(peers []registry.Peer, unreachable []Unreachable) {
 // reattach forgets what is known of the peering's former cluster. The caller must hold d.mu, and
 // call poll afterwards.
 func (d *Directory) reattach(r *relation, clusterID string) {
-	r.peering = nil
+	r.peering, r.sightings = nil, nil
 	d.poll(r)
 	r.named, r.namedAt, r.reached, r.detachment = nil, time.Time{}, nil, detachment{}
 	if r.candidate.clusterID == clusterID {
@@ -111,6 +148,7 @@ func (p *poller) diagnose(err error) error {
 	path, unconnected := errors.AsType[*carrier.Error](err)
 	switch {
 	case mismatch:
+		p.r.see(other.view.ClusterID)
 		found = peering.Diagnose(&p.d.o.Self, other.view, p.r.peers)
 	case err == nil && restored && !p.caps.Supports[registry.ReattachFeature]:
 		found = peering.Stranded() // such a peer answers polls of any cluster

@@ -31,6 +31,7 @@ type relation struct {
 	// detachment and candidate are what has been seen of a restore of either side.
 	detachment detachment
 	candidate  candidate
+	sightings  []sighting
 	// peers and unreachable are published: they are replaced, but never modified.
 	peers       []registry.Peer
 	unreachable []Unreachable

@@ -40,6 +40,8 @@ type Options struct {
 	Carrier *carrier.Dialer
 	// Detachment says why the two sides of a peering don't accept each other's cluster; it may be nil.
 	Detachment func(peeringID string) registry.Detachment
+	// SeenClusters returns the other cluster ids that a peer has recently shown; it may be nil.
+	SeenClusters func(peeringID string) []string
 	// BeforeRevoke may be nil. It must return within a few seconds.
 	BeforeRevoke func(ctx context.Context, peeringID string)
 	// Now is the clock; nil means time.Now.

@@ -11,7 +11,8 @@ import (
 )
 
 // Reattach makes clusterID the other side's cluster, and keeps everything else of the peering.
-func (s *Service) Reattach(ctx context.Context, by tenancy.Actor, peeringID, clusterID string) (
+// Unless unseen is set, the other side must have shown that id to this node.
+func (s *Service) Reattach(ctx context.Context, by tenancy.Actor, peeringID, clusterID string, unseen bool) (
 	p *registry.Peering, replayed bool, index uint64, err error,
 ) {
 	if err := feature.Reattachment.Check(ctx, s.o.Store, storage.Read{}); err != nil { // an earlier leader lacks the command
@@ -19,7 +20,10 @@ func (s *Service) Reattach(ctx context.Context, by tenancy.Actor, peeringID, clu
 	}
 	a := registry.Reattachment{
 		ID: id.New(id.Command), PeeringID: peeringID, ClusterID: clusterID, By: by.ForPlatform(),
-		Request: registry.NewRequest(by, peeringID, " ", clusterID),
+		Request: registry.NewRequest(by, peeringID, " ", clusterID, " ", unseen), Unseen: unseen,
+	}
+	if s.o.SeenClusters != nil && s.o.Detachment != nil {
+		a.Seen, a.Detached = s.o.SeenClusters(peeringID), s.o.Detachment(peeringID).Reason != ""
 	}
 	done, index, err := s.o.Commands.Reattach.Do(ctx, s.o.Store, "", a)
 	if err != nil {

@@ -24,6 +24,12 @@ type Reattachment struct {
 	ClusterID string     `json:"cluster_id"`
 	By        tenancy.By `json:"by"`
 	Request   Request    `json:"asked"`
+	// Seen are the ids, other than the peering's, that the other side has recently shown to the node
+	// that was asked. Detached says that the peering's own cluster doesn't answer there.
+	Seen     []string `json:"seen,omitempty"`
+	Detached bool     `json:"detached,omitempty"`
+	// Unseen accepts ClusterID whatever was seen.
+	Unseen bool `json:"unseen,omitempty"`
 }
 
 // OnReattach sets a function that runs in every reattachment, with the peering as it will be, and
@@ -44,6 +50,9 @@ func (c *PeeringCommands) reattach(tx storage.Tx, a Reattachment) (PeeringResult
 			if err := p.replaceCluster(tx, a.ClusterID); err != nil {
 				return err
 			}
+			if err := a.checkSeen(p.Organization); err != nil {
+				return err
+			}
 		}
 		if c.reattached != nil {
 			more, err := c.reattached(tx, &p)
@@ -52,6 +61,9 @@ func (c *PeeringCommands) reattach(tx storage.Tx, a Reattachment) (PeeringResult
 			}
 		}
 		if !changed {
+			if a.Detached && slices.ContainsFunc(a.Seen, func(seen string) bool { return !p.Replaced(seen) }) {
+				return a.checkSeen(p.Organization) // the operator has the id from before the restore
+			}
 			return nil
 		}
 		return putPeering(tx, &p, a.By, "peering.reattach", map[string]any{"cluster_id": p.ClusterID, "former": former})
@@ -80,6 +92,21 @@ func (a *Reattachment) check(r storage.Reader) (Peering, error) {
 			own.ID, p.Organization, ReattachCommand(own.Organization, own.ID))
 	}
 	return p, a.By.Unchanged("peering", true, p.UpdatedAt)
+}
+
+// checkSeen refuses an id that the other side hasn't shown. A mistyped one would fail all open runs.
+func (a *Reattachment) checkSeen(organization string) error {
+	if a.Unseen || slices.Contains(a.Seen, a.ClusterID) {
+		return nil
+	}
+	seen := "no new cluster, so " + a.ClusterID + " may be mistyped"
+	if len(a.Seen) > 0 {
+		seen = fault.Enumerate(a.Seen) + ", not " + a.ClusterID
+	}
+	return fault.New(fault.Conflict, "Nothing was changed: %s has recently shown this node %s. "+
+		"Compare the id with its operator, and see 'agentos peers check %[1]s'. "+
+		"If the id is right and that cluster can't be in touch yet, add --unseen.", organization, seen).
+		With("reason", "cluster_not_seen").With("seen", append([]string{}, a.Seen...))
 }
 
 // replaceCluster makes clusterID the other side's cluster, and forgets the nodes of the former one.

@@ -68,7 +68,15 @@ func says(t *testing.T, c *harness.Cluster, command string, parts ...string) (pr
 	return printed
 }
 
-// reattach lets c confirm the present cluster of other.
+// refusesCluster checks that c doesn't reattach globex to a cluster, and what it says.
+func refusesCluster(t *testing.T, c *harness.Cluster, clusterID string, parts ...string) {
+	t.Helper()
+	body := harness.JSON(`{"cluster_id":%q}`, clusterID)
+	a := c.Admin(t, 0).Want(t, 409, "POST", "/v1/federation/peerings/globex:reattach", body)
+	mentions(t, string(a.Body), append(parts, "cluster_not_seen")...)
+}
+
+// reattach lets c confirm the present cluster of other, which it must have seen.
 func reattach(t *testing.T, c, other *harness.Cluster) {
 	t.Helper()
 	operate(t, c.Nodes[0], c.AdminKey(t), 0, "peering", "reattach", other.Organization, "--cluster", clusterOf(t, other))
@@ -90,9 +98,11 @@ func awaitPeer(t *testing.T, c, other *harness.Cluster) {
 func failsRestored(t *testing.T, c *harness.Client, runIDs ...string) {
 	t.Helper()
 	for _, runID := range runIDs {
-		if a := await(t, c, runID, final); a.Str("run.error.details.reason") != "peer_restored" {
+		a := await(t, c, runID, final)
+		if a.Str("run.error.details.reason") != "peer_restored" {
 			t.Errorf("at %s: %s", c.Base, a.Body)
 		}
+		mentions(t, a.Str("run.error.message"), "be owed", "agentos receipts get "+runID)
 		tell(t, c, runID)
 	}
 }
@@ -164,6 +174,7 @@ func restoredSeller(t *testing.T, m *market) {
 	first := m.buy(t)
 	open := m.begin(t)
 	saved, former := backUp(t, m.globex), clusterOf(t, m.globex)
+	refusesCluster(t, m.acme, "clu_typo", "no new cluster")
 	lost := m.buy(t)
 	m.agreed(t, first, lost)
 	later := m.begin(t)
@@ -181,6 +192,10 @@ func restoredSeller(t *testing.T, m *market) {
 		says(t, m.acme, asked, "in place of "+former, "no drill", "globex --cluster "+clusterOf(t, m.globex))
 	}
 	mentions(t, m.explain(t), "no drill: agentos "+command)
+	says(t, m.acme, "peers check globex", " is detached")
+	for _, wrong := range []string{"clu_typo", former} {
+		refusesCluster(t, m.acme, wrong, clusterOf(t, m.globex)+", not "+wrong)
+	}
 	held := m.buyer.Ask(t, "agt_x", "/say held")
 
 	admin, path := m.acme.Admin(t, 0), "/v1/federation/peerings/globex:reattach"
@@ -196,6 +211,8 @@ func restoredSeller(t *testing.T, m *market) {
 	failsRestored(t, m.buyer.Client, open, later, held)
 	awaitPeer(t, m.acme, m.globex)
 	awaitPeer(t, m.globex, m.acme)
+	refusesCluster(t, m.acme, former, "no new cluster")
+	says(t, m.acme, "peers check globex", "all lines so far are in closed ledgers")
 	m.billedOnce(t, expect, first, lost, m.buy(t))
 	if a := m.buyer.Want(t, 404, "GET", "/v1/runs/"+open+"/receipt", nil); a.Str("error.details.reason") != "unsettled" {
 		t.Errorf("the receipt of an open run: %s", a.Body)
@@ -210,6 +227,11 @@ func restoredSeller(t *testing.T, m *market) {
 	old.AwaitReady(t)
 	mentions(t, operate(t, old, m.globex.AdminKey(t), 1, "peers", "check", "acme"), "which replaces this one")
 	says(t, m.acme, "peering list", " active globex")
+
+	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "suspend", "globex")
+	refusesCluster(t, m.acme, "clu_next", "--unseen")
+	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "reattach", "globex", "--cluster", "clu_next", "--unseen")
+	says(t, m.acme, "peering show globex", "clu_next")
 }
 
 // restoredBuyer restores a buyer whose backup has a run as unsent that was executed afterwards.

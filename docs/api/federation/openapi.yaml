@@ -1382,6 +1382,7 @@ paths:
         Grants, offers and routes stay. Open runs between the two organisations fail with the reason `peer_restored`, the former cluster is
         refused, and new ledgers begin. With the present `cluster_id`, only stopped ledgers are replaced. 409 if the peering isn't active or
         suspended; 409 `unsupported_capability` below store version 9, or if the other side's cluster lacked the feature `reattach`.
+        409 `conflict` with the reason `cluster_not_seen` if the other side hasn't shown that id; `details.seen` has those that it has shown.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -3672,6 +3673,7 @@ components:
       required: [cluster_id]
       properties:
         cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        unseen: {type: boolean, description: "Accept an id that the other side hasn't shown, as while the peering is suspended."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
