@@ -76,8 +76,12 @@ func (p *poller) identify(ctx context.Context) (*answer, error) {
 	peering := p.peering.Load()
 	switch i := &who.Peer; {
 	case i.TrustDomain != peering.TrustDomain || i.ClusterID != peering.ClusterID || i.Organization != peering.Organization:
-		return nil, fault.New(fault.Unavailable, "At %s answers a node of the cluster %.64q of %.64q, not of %s of %s.", carrier.Describe(p.address), i.ClusterID, i.Organization, peering.ClusterID, peering.Organization).
-			Because(otherCluster{registry.PeerView{ClusterID: i.ClusterID}})
+		other := fault.New(fault.Unavailable, "At %s answers a node of the cluster %.64q of %.64q, not of %s of %s.",
+			carrier.Describe(p.address), i.ClusterID, i.Organization, peering.ClusterID, peering.Organization)
+		if i.TrustDomain != peering.TrustDomain || i.Organization != peering.Organization {
+			return nil, other // a restore changes neither
+		}
+		return nil, other.Because(otherCluster{registry.PeerView{ClusterID: i.ClusterID}})
 	case !id.Valid(i.StackID):
 		return nil, fault.New(fault.Unavailable, "At %s answers a node of %s without a proper name.", carrier.Describe(p.address), peering.Organization)
 	}
