@@ -218,7 +218,10 @@ func (n *Node) restore(seal *trust.SealKey, backup io.Reader, r *Restored) (err 
 	if err != nil {
 		return err
 	}
-	return n.dir.plan(renewal{ClusterID: n.dir.id.ClusterID, StoreEpoch: n.dir.id.StoreEpoch, Why: "restore", Deletions: n.o.Deletions, JoinSecret: secret})
+	return n.dir.plan(renewal{
+		ClusterID: n.dir.id.ClusterID, StoreEpoch: n.dir.id.StoreEpoch, Why: "restore",
+		Deletions: n.o.Deletions, JoinSecret: secret,
+	})
 }
 
 // peek reads from a store without starting it.

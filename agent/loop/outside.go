@@ -180,7 +180,9 @@ func (s *State) withdraw(now time.Time, c *toolCall) []Entry {
 		failure = run.TaskCanceled(fault.Conflict, false)
 	}
 	return []Entry{
-		s.entryOf(&c.step, now, event.ToolCallCompleted, &payload.ToolCallCompleted{CallID: c.CallID, ToolID: c.ToolID, Status: StatusError, Error: failure}),
+		s.entryOf(&c.step, now, event.ToolCallCompleted, &payload.ToolCallCompleted{
+			CallID: c.CallID, ToolID: c.ToolID, Status: StatusError, Error: failure,
+		}),
 		s.stepEnd(now, &c.step, StatusError),
 	}
 }

@@ -380,7 +380,8 @@ func (s *State) finish(now time.Time, t event.Type, body any) Action {
 // run's error says so: whoever repeats the run would repeat that call.
 func (s *State) fail(now time.Time, failure *payload.Error) Action {
 	uncertain := func(c *toolCall) bool {
-		return c.awaitsTask() || c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
+		return c.awaitsTask() ||
+			c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
 	}
 	if s.unreported || s.find(uncertain) != nil {
 		marked := *failure

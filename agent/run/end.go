@@ -44,7 +44,9 @@ func (st *state) closeCalls(tx storage.Tx, finalID string) error {
 			t    event.Type
 			body any
 		}{
-			{event.ToolCallCompleted, &payload.ToolCallCompleted{CallID: c.ID, ToolID: c.ToolID, Status: "error", DurationMS: took, Error: c.endedFirst()}},
+			{event.ToolCallCompleted, &payload.ToolCallCompleted{
+				CallID: c.ID, ToolID: c.ToolID, Status: "error", DurationMS: took, Error: c.endedFirst(),
+			}},
 			{event.StepCompleted, &payload.StepCompleted{Status: "error", DurationMS: took}},
 		} {
 			raw, err := payload.Encode(one.body)

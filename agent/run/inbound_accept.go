@@ -129,7 +129,10 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	for i, raw := range in.Prefix {
 		tx.Set(event.Key(st.tenantID, st.runID, uint64(i)+1), raw)
 	}
-	from := inboundRecord{Origin: in.Origin, Hash: a.Hash, Withheld: in.Withheld, Terms: limits.terms(in.Terms), Hops: in.Hops, Receipt: in.Receipt}
+	from := inboundRecord{
+		Origin: in.Origin, Hash: a.Hash, Withheld: in.Withheld, Terms: limits.terms(in.Terms), Hops: in.Hops,
+		Receipt: in.Receipt,
+	}
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.save(tx, st.keys); err != nil {
 		return err

@@ -54,7 +54,8 @@ func (a *app) peeringCommand() *cobra.Command {
 		heads:  []string{"peering", "state", "organisation", "trust domain", "exports", "imports", "made", "invitation expires"},
 		narrow: narrow{leave: []string{"trust domain", "made", "invitation expires"}},
 		row: func(t *table, v client.Peering) {
-			t.row(v.ID, peeringState(&v), peeringPartner(&v), v.TrustDomain, len(v.Exports), len(v.Imports), v.CreatedAt, v.InvitationExpiresAt)
+			t.row(v.ID, peeringState(&v), peeringPartner(&v), v.TrustDomain, len(v.Exports), len(v.Imports),
+				v.CreatedAt, v.InvitationExpiresAt)
 			if v.Detached != "" {
 				detached = append(detached, v)
 			}

@@ -201,7 +201,8 @@ func (d *Directory) takeChange() []func() {
 // same reports whether two versions of a peering are the same as far as the directory is concerned.
 func same(a, b *registry.Peering) bool {
 	return a.UpdatedAt.Equal(b.UpdatedAt) &&
-		a.State == b.State && a.Organization == b.Organization && a.TrustDomain == b.TrustDomain && a.ClusterID == b.ClusterID && slices.Equal(a.Addresses, b.Addresses)
+		a.State == b.State && a.Organization == b.Organization && a.TrustDomain == b.TrustDomain &&
+		a.ClusterID == b.ClusterID && slices.Equal(a.Addresses, b.Addresses)
 }
 
 // identical reports whether two lists of reports are the same one; the cache replaces the list of a peering when a report changes.

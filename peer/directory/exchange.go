@@ -237,7 +237,8 @@ func refusal(address, path string, status int, body []byte) error {
 		} `json:"error"`
 	}
 	_ = strictjson.Decode(body, &said)
-	err := fault.New(fault.Unavailable, "The listener at %s answers %d to GET %s: %.64s %.200s", carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
+	err := fault.New(fault.Unavailable, "The listener at %s answers %d to GET %s: %.64s %.200s",
+		carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
 	if details := &said.Error.Details; details.Reason == registry.OtherCluster {
 		return err.Because(otherCluster{details.PeerView})
 	}

@@ -81,7 +81,8 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	}
 	expires := n.ExpiresAt
 	p := Peering{
-		ID: n.PeeringID, State: PeeringInvited, Fingerprints: Fingerprints{Ours: ours}, Exports: exports, Imports: []Grant{}, Addresses: []string{},
+		ID: n.PeeringID, State: PeeringInvited, Fingerprints: Fingerprints{Ours: ours},
+		Exports: exports, Imports: []Grant{}, Addresses: []string{},
 		CreatedAt: tx.Now(), InvitationExpiresAt: &expires, Introduction: n.Introduction,
 	}
 	details := map[string]any{"expires_at": expires.UTC().Format(time.RFC3339)}
@@ -211,10 +212,12 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 	case other.ClusterID == c.ID:
 		return "", fault.New(fault.Conflict, "A cluster can't pair with itself (%s).", c.ID)
 	case other.TrustDomain == c.TrustDomain && other.CA != ours:
-		return "", fault.New(fault.Conflict, "The trust domain %s is this organisation's own, and the other side has another CA for it: a trust domain has one CA. %s",
+		return "", fault.New(fault.Conflict,
+			"The trust domain %s is this organisation's own, and the other side has another CA for it: a trust domain has one CA. %s",
 			c.TrustDomain, cellAdvice(c.Organization))
 	case other.TrustDomain != c.TrustDomain && other.Organization == c.Organization:
-		return "", fault.New(fault.Conflict, "The organisation %s is this cluster's own, and the other side gives it another trust domain (%s). %s",
+		return "", fault.New(fault.Conflict,
+			"The organisation %s is this cluster's own, and the other side gives it another trust domain (%s). %s",
 			c.Organization, other.TrustDomain, cellAdvice(c.Organization))
 	}
 	some, err := searchPeerings(r, other.TrustDomain, other.Organization)
@@ -223,7 +226,8 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 	}
 	for i := range some {
 		if q := &some[i]; q.ID != peeringID && q.Live() && (q.TrustDomain == other.TrustDomain || q.Organization == other.Organization) {
-			refusal := fault.New(fault.Conflict, "There is a peering with %s (%s) already, %s: revoke it first.", q.Organization, q.TrustDomain, q.ID)
+			refusal := fault.New(fault.Conflict, "There is a peering with %s (%s) already, %s: revoke it first.",
+				q.Organization, q.TrustDomain, q.ID)
 			if q.ClusterID != other.ClusterID {
 				refusal.Message += " " + cellAdvice(q.Organization)
 			}

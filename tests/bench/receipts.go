@@ -78,7 +78,9 @@ const receiptsSettle = 4 * time.Second
 // reads them from a backup. The storage engine compresses them further.
 func (b *bench) bytesPerReceipt(c *harness.Cluster) float64 {
 	backup := c.Admin(b.stage, 0).Want(b.stage, 200, "POST", "/v1/admin/backup", nil).Body
-	o := replica.Options{Dir: filepath.Join(b.stage.TempDir(), "store"), ServerID: "bench", ClusterID: "bench", Registry: storage.NewRegistry()}
+	o := replica.Options{
+		Dir: filepath.Join(b.stage.TempDir(), "store"), ServerID: "bench", ClusterID: "bench", Registry: storage.NewRegistry(),
+	}
 	_, err := replica.Restore(o, bytes.NewReader(backup))
 	b.check(err)
 	store, err := replica.Open(o)
