@@ -34,6 +34,8 @@ func careful() map[string]sample {
 	}
 	const exports = "PUT /v1/federation/peerings/{peering_id}/exports"
 	out[exports] = over(exports, samples()["DELETE /v1/federation/peerings/{peering_id}"])
+	const reattach = "POST /v1/federation/peerings/{peering_id}:reattach" // with unseen, any cluster id is taken
+	out[reattach] = expect(409, over(reattach, samples()["DELETE /v1/federation/peerings/{peering_id}"]))
 	const route = "PUT /v1/federation/routes/{route_id}"
 	out[route] = func(w *world) request { // a route affects all runs of its tenant
 		return request{as: harness.NewTenant(w.t, w.Root, nil).Client, params: map[string]string{"route_id": "rte_x"}, body: samples()[route](w).body}
