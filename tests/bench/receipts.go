@@ -1,18 +1,16 @@
 package main
 
 import (
-	"bytes"
-	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
+	"regexp"
+	"strconv"
 	"time"
 
-	"github.com/nexixai/agentos/feature"
-	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tests/harness"
 )
+
+// receiptsVersion is the first store version with receipts.
+const receiptsVersion = 9
 
 // receipts measures forwarded runs per second with 64 callers, alternating between two organisations
 // with receipts and two that run the same code at the store version before them. The first round of
@@ -21,8 +19,8 @@ func (b *bench) receipts() {
 	root, err := harness.Root()
 	b.check(err)
 	var pairs [2]*two
-	for i, version := range []feature.Feature{feature.Receipts - 1, feature.Receipts} {
-		binary := harness.Compile(b.stage, root, "./cmd/agentos", "agentos", fmt.Sprint("-X main.storeVersion=", int(version)))
+	for i, version := range []int{receiptsVersion - 1, receiptsVersion} {
+		binary := harness.Compile(b.stage, root, "./cmd/agentos", "agentos", fmt.Sprint("-X main.storeVersion=", version))
 		pairs[i] = b.startTwoOf(binary, nil, nil)
 		pairs[i].pair(b, "")
 	}
@@ -40,8 +38,9 @@ func (b *bench) receipts() {
 	b.table.add("without receipts: processor time per run, both nodes", "ms", costs[0], nil, "")
 	b.table.add("with receipts, until the last countersignature", "ms", costs[1], costs[0], "without")
 	with := pairs[1]
-	for _, c := range []*harness.Cluster{with.acme, with.globex} {
-		b.table.add("stored per receipt at "+c.Organization, "bytes", []float64{b.bytesPerReceipt(c)}, nil, "")
+	before, after := pairs[0].bytesPerRun(b), with.bytesPerRun(b)
+	for i, c := range []*harness.Cluster{with.acme, with.globex} {
+		b.table.add("stored per receipt at "+c.Organization, "bytes", []float64{after[i] - before[i]}, nil, "")
 		if b.profile != "" {
 			b.writeProfile("."+c.Organization, c.Nodes[0].AdminURL(), with.routed(b))
 		}
@@ -74,26 +73,20 @@ func (t *two) withLines(b *bench) (perSecond, cost float64) {
 // receiptsSettle covers a second each for the last lines, their page and its countersignature.
 const receiptsSettle = 4 * time.Second
 
-// bytesPerReceipt returns the size of the keys and values of a cluster's ledgers, for each line. It
-// reads them from a backup. The storage engine compresses them further.
-func (b *bench) bytesPerReceipt(c *harness.Cluster) float64 {
-	backup := c.Admin(b.stage, 0).Want(b.stage, 200, "POST", "/v1/admin/backup", nil).Body
-	o := replica.Options{
-		Dir: filepath.Join(b.stage.TempDir(), "store"), ServerID: "bench", ClusterID: "bench", Registry: storage.NewRegistry(),
+var completedRuns = regexp.MustCompile(`(?m)^agentos_runs_total\{status="completed"\} (\S+)$`)
+
+// bytesPerRun returns the size of the backups of the origin and the executor, for each run. A backup
+// is not compressed; the store is.
+func (t *two) bytesPerRun(b *bench) (sizes [2]float64) {
+	metrics := harness.NewClient(t.globex.Nodes[0].AdminURL(), "").Want(b.stage, 200, "GET", "/metrics", nil).Body
+	found := completedRuns.FindSubmatch(metrics)
+	if found == nil {
+		b.stage.Fatalf("the executor has completed no run")
 	}
-	_, err := replica.Restore(o, bytes.NewReader(backup))
+	runs, err := strconv.ParseFloat(string(found[1]), 64)
 	b.check(err)
-	store, err := replica.Open(o)
-	b.check(err)
-	var size, lines int
-	err = store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) error {
-		return errors.Join(
-			s.Scan(storage.Prefix("ledger/"), func(key string, value []byte) bool { size += len(key) + len(value); return true }),
-			s.Scan(storage.Prefix("ledger/lines/"), func(string, []byte) bool { lines++; return true }),
-		)
-	})
-	if b.check(errors.Join(err, store.Close())); lines == 0 {
-		b.stage.Fatalf("%s has no receipts", c.Organization)
+	for i, c := range []*harness.Cluster{t.acme, t.globex} {
+		sizes[i] = float64(len(c.Admin(b.stage, 0).Want(b.stage, 200, "POST", "/v1/admin/backup", nil).Body)) / runs
 	}
-	return float64(size) / float64(lines)
+	return sizes
 }

@@ -14,9 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/peer/ledger"
-	"github.com/nexixai/agentos/peer/receipt"
-	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -25,8 +22,8 @@ type bookkeeper struct {
 	*stub
 	buyer   *harness.Tenant
 	offers  map[string]saltedForward // by run
-	parties receipt.Parties          // of the ledger that was asked for last
-	pages   []*receipt.Page
+	parties ledgerParties            // of the ledger that was asked for last
+	pages   []*ledgerPage
 	// disputes has the reasons that the origin has signed, by page.
 	disputes map[int64][]string
 }
@@ -49,7 +46,7 @@ func newBookkeeper(t *testing.T, name string, c *couple) *bookkeeper {
 	b.set(func() {
 		supports := b.caps["supports"].(map[string]any)
 		supports["receipts"], supports["final_ack"] = true, true
-		b.instead[ledger.SyncPath] = b.sync
+		b.instead["/v1/federation/ledger:sync"] = b.sync
 		b.instead["/v1/federation/runs:forward"] = func(w http.ResponseWriter, r *http.Request) {
 			raw, _ := io.ReadAll(r.Body)
 			var body struct{ Forward saltedForward }
@@ -66,25 +63,18 @@ func newBookkeeper(t *testing.T, name string, c *couple) *bookkeeper {
 	return b
 }
 
-// Sign implements receipt.Key.
-func (b *bookkeeper) Sign(text []byte) (trust.Signature, error) {
-	sum := sha256.Sum256(text)
-	value, err := ecdsa.SignASN1(rand.Reader, b.listenerCert.PrivateKey.(*ecdsa.PrivateKey), sum[:])
-	return trust.Signature{Value: value, Certificate: b.listenerCert.Certificate[0], CA: b.listenerCert.Certificate[1]}, err
-}
-
 func (b *bookkeeper) sync(w http.ResponseWriter, r *http.Request) {
-	var q ledger.SyncRequest
+	var q syncRequest
 	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
 		b.complain(err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.parties.Ledger != q.Ledger.LedgerID() {
-		b.pages, b.disputes, b.parties = nil, map[int64][]string{}, receipt.Parties{
-			Ledger:   q.Ledger.LedgerID(),
-			Origin:   receipt.Party{Organization: "acme", TrustDomain: b.theirs.domain, ClusterID: q.Ledger.OriginClusterID},
-			Executor: receipt.Party{Organization: b.name, TrustDomain: b.domain, ClusterID: b.cluster},
+	if b.parties.Ledger != q.ledgerID() {
+		b.pages, b.disputes, b.parties = nil, map[int64][]string{}, ledgerParties{
+			Ledger:   q.ledgerID(),
+			Origin:   ledgerParty{Organization: "acme", TrustDomain: b.theirs.domain, ClusterID: q.Ledger.Origin},
+			Executor: ledgerParty{Organization: b.name, TrustDomain: b.domain, ClusterID: b.cluster},
 		}
 	}
 	for _, c := range q.Countersignatures {
@@ -93,16 +83,16 @@ func (b *bookkeeper) sync(w http.ResponseWriter, r *http.Request) {
 			b.disputes[c.Number] = append(b.disputes[c.Number], d.Reason)
 		}
 	}
-	a := ledger.SyncResponse{
-		Head: int64(len(b.pages)), Countersigned: int64(len(b.disputes)), Stopped: q.Stopped != "",
-		Pages:   append([]*receipt.Page{}, b.pages[min(int(q.After), len(b.pages)):]...),
-		Signers: []receipt.Signer{{Certificate: b.listenerCert.Certificate[0], CA: b.listenerCert.Certificate[1]}},
+	a := syncResponse{
+		Head: len(b.pages), Countersigned: len(b.disputes), Stopped: q.Stopped != "",
+		Pages:   append([]*ledgerPage{}, b.pages[min(q.After, len(b.pages)):]...),
+		Signers: []ledgerSigner{{Certificate: b.listenerCert.Certificate[0], CA: b.listenerCert.Certificate[1]}},
 	}
 	_ = json.NewEncoder(w).Encode(a)
 }
 
 // sell executes a run, waits until the origin asks for the ledger, and returns the run's true line.
-func (b *bookkeeper) sell(t *testing.T) receipt.Line {
+func (b *bookkeeper) sell(t *testing.T) ledgerLine {
 	t.Helper()
 	runID := b.buyer.Ask(t, agentOf(b.stub), "hello")
 	await(t, b.buyer.Client, runID, status("completed"))
@@ -110,10 +100,10 @@ func (b *bookkeeper) sell(t *testing.T) receipt.Line {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	offer, events := b.offers[runID], b.runs[runID].events
-	hash := func(label string, data []byte) receipt.Hash {
-		return sha256.Sum256(slices.Concat(offer.Origin.Salt, []byte(label+"\x00"), data))
+	hash := func(label string, data []byte) string {
+		return hexHash(offer.Origin.Salt, []byte(label+"\x00"), data)
 	}
-	line := receipt.Line{
+	line := ledgerLine{
 		RunID: runID, Attempt: 1, OriginTenant: b.buyer.ID, ExecutorTenant: stubTenant, AgentID: agentOf(b.stub),
 		Status: "completed", InputTokens: 3, OutputTokens: 4, Input: hash("input", offer.Run.Input),
 	}
@@ -140,30 +130,22 @@ func (b *bookkeeper) await(t *testing.T, what string, ok func() bool) {
 }
 
 // page signs the page that follows prev, which may be nil. The caller must hold b.mu.
-func (b *bookkeeper) page(prev *receipt.Page, lines ...receipt.Line) *receipt.Page {
-	head := receipt.Head{Parties: b.parties, Number: 1, Kind: receipt.KindLines, Time: time.Now().UTC()}
-	if prev != nil {
-		before, _ := receipt.DecodeHead(prev.Head)
-		head.Number, head.Prev = before.Number+1, prev.Hash()
-	}
-	var texts []string
-	for _, line := range lines {
-		texts = append(texts, line.Encode())
-	}
-	p, err := receipt.NewPage(head, texts, make([]byte, receipt.SaltSize))
-	if err == nil {
-		_, err = p.Sign(b)
-	}
+func (b *bookkeeper) page(prev *ledgerPage, lines ...ledgerLine) *ledgerPage {
+	const payloadType = "application/vnd.agentos.ledger-head.v1+json"
+	p, cert := unsignedPage(b.parties, prev, lines), b.listenerCert
+	sum := sha256.Sum256(fmt.Appendf(nil, "DSSEv1 %d %s %d %s", len(payloadType), payloadType, len(p.Head), p.Head))
+	value, err := ecdsa.SignASN1(rand.Reader, cert.PrivateKey.(*ecdsa.PrivateKey), sum[:])
 	if err != nil {
 		b.t.Error(err)
 	}
+	p.Signature.Signer, p.Signature.Value = hexHash(cert.Certificate[0], cert.Certificate[1]), value
 	return p
 }
 
 // bill publishes a first page, and returns the reasons of the origin's disputes.
-func (b *bookkeeper) bill(t *testing.T, lines ...receipt.Line) (reasons []string) {
+func (b *bookkeeper) bill(t *testing.T, lines ...ledgerLine) (reasons []string) {
 	t.Helper()
-	b.set(func() { b.pages = []*receipt.Page{b.page(nil, lines...)} })
+	b.set(func() { b.pages = []*ledgerPage{b.page(nil, lines...)} })
 	b.await(t, "a countersignature", func() bool {
 		reasons = b.disputes[1]
 		return reasons != nil
@@ -214,7 +196,7 @@ func hostileExecutors(t *testing.T, m *market) {
 	reorders.set(func() {
 		p := reorders.page(nil, first, second)
 		slices.Reverse(p.Lines)
-		reorders.pages = []*receipt.Page{p}
+		reorders.pages = []*ledgerPage{p}
 	})
 	withheld := withholds.sell(t)
 	first = forks.sell(t)
@@ -222,18 +204,18 @@ func hostileExecutors(t *testing.T, m *market) {
 	second = forks.sell(t)
 	forks.set(func() {
 		other := forks.page(nil, first, second)
-		forks.pages = []*receipt.Page{other, forks.page(other, second)}
+		forks.pages = []*ledgerPage{other, forks.page(other, second)}
 	})
 	awaitProblems(t, acme, "disputed 2", "rejected 1", "stopped 1")
 	reorders.set(func() { // in order now, but the second page comes first
 		p := reorders.page(nil, first)
-		reorders.pages = []*receipt.Page{reorders.page(p, second), p}
+		reorders.pages = []*ledgerPage{reorders.page(p, second), p}
 	})
 	awaitProblems(t, acme, "disputed 2", "stopped 2")
 	bought = append(bought, m.buy(t))
 
 	says(t, m.acme, "peering reattach forks --cluster "+forks.cluster, "state active")
-	forks.set(func() { forks.parties = receipt.Parties{} })
+	forks.set(func() { forks.parties = ledgerParties{} })
 	if got := forks.bill(t, forks.sell(t)); len(got) > 0 {
 		t.Errorf("the new ledger has the disputes %q", got)
 	}

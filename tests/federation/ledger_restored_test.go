@@ -3,11 +3,10 @@ package federation_test
 import (
 	"encoding/json"
 	"path/filepath"
-	"reflect"
+	"slices"
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -40,7 +39,7 @@ func (m *market) fingerprints(t *testing.T) []string {
 }
 
 // finalStatements waits until a side has two agreed statements for a month, and no others.
-func finalStatements(t *testing.T, at *harness.Cluster, partner, month string) (all []receipt.Statement) {
+func finalStatements(t *testing.T, at *harness.Cluster, partner, month string) (all []ledgerStatement, texts []string) {
 	t.Helper()
 	admin := at.Admin(t, 0)
 	var last harness.Answer
@@ -50,16 +49,13 @@ func finalStatements(t *testing.T, at *harness.Cluster, partner, month string) (
 	}) {
 		t.Fatalf("the statements at %s: %s", at.Organization, last.Body)
 	}
-	var body struct {
-		Statements []struct{ Statement receipt.Statement }
-	}
-	if err := json.Unmarshal(last.Body, &body); err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range body.Statements {
+	for _, s := range decoded[[]struct{ Statement ledgerStatement }](t, last, "statements") {
 		all = append(all, s.Statement)
 	}
-	return all
+	for _, s := range decoded[[]struct{ Statement json.RawMessage }](t, last, "statements") {
+		texts = append(texts, string(s.Statement))
+	}
+	return all, texts
 }
 
 // billedOnce ends the month, and checks that the statements of the former ledger and the new one
@@ -67,20 +63,20 @@ func finalStatements(t *testing.T, at *harness.Cluster, partner, month string) (
 func (m *market) billedOnce(t *testing.T, expect []string, runIDs ...string) {
 	t.Helper()
 	m.agreed(t, runIDs...)
-	month := string(receipt.MonthOf(time.Now()))
+	month := thisMonth()
 	for _, c := range []*harness.Cluster{m.acme, m.globex} {
 		c.Nodes[0].ShiftLedgerClock(t, harness.UntilStatement())
 	}
-	bought, sold := finalStatements(t, m.acme, "globex", month), finalStatements(t, m.globex, "acme", month)
-	if !reflect.DeepEqual(bought, sold) {
-		t.Errorf("the statements differ:\n%+v\n%+v", bought, sold)
+	bought, ours := finalStatements(t, m.acme, "globex", month)
+	if _, theirs := finalStatements(t, m.globex, "acme", month); !slices.Equal(ours, theirs) {
+		t.Errorf("the statements differ:\n%s\n%s", ours, theirs)
 	}
-	var owed, disputed receipt.Total
+	var owed, disputed ledgerTotal
 	for _, s := range bought {
-		owed.Add(s.Total(receipt.Agreed))
-		disputed.Add(s.Total(receipt.Disputed))
+		owed.add(s.total("agreed"))
+		disputed.add(s.total("disputed"))
 	}
-	if n := len(runIDs); owed.Runs != int64(n) || owed.Amount != receipt.Nanos(n*20_000_000) || disputed.Runs > 0 {
+	if n := int64(len(runIDs)); owed.Runs != n || owed.Amount != n*20_000_000 || disputed.Runs > 0 {
 		t.Errorf("%d runs were bought, and the statements are %+v", n, bought)
 	}
 	for at, partner := range map[*harness.Cluster]string{m.acme: "globex", m.globex: "acme"} {

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -45,7 +43,7 @@ func TestFaults_Receipts(t *testing.T) {
 		now := time.Now().UTC()
 		return now.Month() == now.Add(time.Duration(rounds(5, 30))*time.Minute).Month()
 	})
-	tr, month := newTrade(t, rounds(1, 3)), receipt.MonthOf(time.Now())
+	tr, month := newTrade(t, rounds(1, 3)), thisMonth()
 
 	ctx, stop := context.WithCancel(t.Context())
 	var callers sync.WaitGroup
@@ -73,17 +71,17 @@ func TestFaults_Receipts(t *testing.T) {
 	callers.Wait()
 
 	tr.awaitExpiry(t)
-	tr.awaitStatement(t, tr.acme, month, func(s receipt.Standing) bool { return s.Total(receipt.Unsettled).Runs == 0 })
+	tr.awaitStatement(t, tr.acme, month, func(s standing) bool { return s.Statement.total("unsettled").Runs == 0 })
 	for _, n := range slices.Concat(tr.acme.Nodes, tr.globex.Nodes) {
 		n.ShiftLedgerClock(t, harness.UntilStatement())
 	}
-	agreed := func(s receipt.Standing) bool { return s.State == receipt.Agreed }
+	agreed := func(s standing) bool { return s.State == "agreed" }
 	ours, statement := tr.awaitStatement(t, tr.acme, month, agreed)
 	theirs, _ := tr.awaitStatement(t, tr.globex, month, agreed)
 	lines := sameLedger(t, ours, theirs, statement)
 	tr.checkLines(t, lines)
 	tr.checkSums(t, statement)
-	t.Logf("%d lines on %d pages, for %v", len(lines), statement.LastPage, statement.Total(receipt.Agreed).Amount)
+	t.Logf("%d lines on %d pages, for %d nano-dollars", len(lines), statement.LastPage, statement.total("agreed").Amount)
 }
 
 func newTrade(t *testing.T, nodes int) *trade {
@@ -240,29 +238,36 @@ func (tr *trade) awaitExpiry(t *testing.T) {
 
 // awaitStatement waits until a cluster's statement is ready, and returns it and its verified export.
 func (tr *trade) awaitStatement(
-	t *testing.T, at *harness.Cluster, month receipt.Month, ready func(receipt.Standing) bool,
-) (dir string, s *receipt.Statement) {
+	t *testing.T, at *harness.Cluster, month string, ready func(standing) bool,
+) (dir string, s *ledgerStatement) {
 	t.Helper()
-	var shown string
-	if !harness.Poll(bound, 500*time.Millisecond, func() bool {
-		dir = filepath.Join(t.TempDir(), "export")
-		shown = commandAs(t, at, at.AdminKey(t), true, "peering", "statement", tr.peering, "--month", string(month), "--export", dir)
-		export, err := receipt.VerifyExport(t.Context(), os.DirFS(dir), nil)
-		if err != nil || len(export.Statements) != 1 {
-			t.Fatalf("the export of %s: %v\n%s", at.Organization, err, shown)
+	var last harness.Answer
+	if !harness.Poll(bound, 200*time.Millisecond, func() bool {
+		last = insist(t, at.Admin(t, 0), "GET", "/v1/federation/peerings/"+tr.peering+"/statements?month="+month)
+		all := decoded[[]standing](t, last, "statements")
+		if len(all) != 1 {
+			t.Fatalf("the statements of %s: %s", at.Organization, last.Body)
 		}
-		s = export.Statements[0].Statement
-		return ready(export.Statements[0])
+		s = &all[0].Statement
+		return ready(all[0])
 	}) {
-		t.Fatalf("the statement of %s isn't ready:\n%s", at.Organization, shown)
+		t.Fatalf("the statement of %s isn't ready:\n%s", at.Organization, last.Body)
 	}
+	dir = filepath.Join(t.TempDir(), "export")
+	commandAs(t, at, at.AdminKey(t), true, "peering", "statement", tr.peering, "--month", month, "--export", dir)
 	commandAs(t, at, "", true, append([]string{"receipts", "verify", dir}, tr.expect...)...)
 	return dir, s
 }
 
+// standing is a statement, and how far it is signed.
+type standing struct {
+	State     string
+	Statement ledgerStatement
+}
+
 // sameLedger checks that two exports have the same statement and signed pages, byte for byte, and
 // that no line is disputed. It returns how many lines each run has.
-func sameLedger(t *testing.T, ours, theirs string, s *receipt.Statement) map[string]int {
+func sameLedger(t *testing.T, ours, theirs string, s *ledgerStatement) map[string]int {
 	t.Helper()
 	read := func(name string) []byte {
 		a, err := os.ReadFile(filepath.Join(ours, name))
@@ -272,18 +277,22 @@ func sameLedger(t *testing.T, ours, theirs string, s *receipt.Statement) map[str
 		}
 		return a
 	}
-	read(receipt.StatementFile(s.Ledger))
-	read(receipt.PageFile(s.Ledger, s.LastPage+1))
+	pageFile := func(number int64) string { return fmt.Sprintf("%s/page-%012d.json", s.Ledger, number) }
+	read(s.Ledger + "/statement.json")
+	read(pageFile(s.LastPage + 1))
 	lines := map[string]int{}
 	for number := int64(1); number <= s.LastPage; number++ {
-		var page receipt.Page
-		if err := json.Unmarshal(read(receipt.PageFile(s.Ledger, number)), &page); err != nil {
+		var page ledgerPage
+		if err := json.Unmarshal(read(pageFile(number)), &page); err != nil {
 			t.Fatal(err)
 		}
-		for i, text := range page.Lines {
-			line, err := receipt.DecodeLine(text)
-			if state, reason := page.Countersignature.State(i); err != nil || state != receipt.Agreed {
-				t.Errorf("a line of page %d is %s (%s, %v): %s", number, state, reason, err, text)
+		if c := page.Countersignature; c == nil || len(c.Disputes) > 0 {
+			t.Errorf("page %d is not agreed: %+v", number, c)
+		}
+		for _, text := range page.Lines {
+			var line ledgerLine
+			if err := json.Unmarshal([]byte(text), &line); err != nil {
+				t.Fatal(err)
 			}
 			lines[line.RunID]++
 		}
@@ -310,15 +319,21 @@ func (tr *trade) checkLines(t *testing.T, lines map[string]int) {
 }
 
 // checkSums compares the statement with the usage of both sides.
-func (tr *trade) checkSums(t *testing.T, s *receipt.Statement) {
+func (tr *trade) checkSums(t *testing.T, s *ledgerStatement) {
 	t.Helper()
 	stated, sold := map[string]int64{}, map[string]int64{}
 	for _, row := range s.Rows {
-		if stated[row.OriginTenant] += int64(row.Amount); row.State != receipt.Agreed {
+		if stated[row.OriginTenant] += row.Amount; row.State != "agreed" {
 			t.Errorf("the statement has the row %+v", row)
 		}
 	}
-	for _, sale := range decoded[client.Usage](t, insist(t, tr.seller.Client, "GET", "/v1/usage?window=month"), "usage").Sales {
+	type usage struct {
+		Sales []struct {
+			PartnerTenantID string  `json:"partner_tenant_id"`
+			ChargedUSD      float64 `json:"charged_usd"`
+		}
+	}
+	for _, sale := range decoded[usage](t, insist(t, tr.seller.Client, "GET", "/v1/usage?window=month"), "usage").Sales {
 		sold[sale.PartnerTenantID] += nanoDollars(sale.ChargedUSD)
 	}
 	_, bought := spending(t, tr.buyer, "peer/globex")
