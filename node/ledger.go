@@ -76,10 +76,10 @@ func (n *Node) ledgerMetrics(set metric.Set) {
 
 // ledgerWarnings returns a warning for each problem of a ledger, if this node leads.
 func (n *Node) ledgerWarnings() (warnings []string) {
-	s := n.w.ledger
-	if n.w.store.Status().Role != storage.Leader {
+	if n.w.store.Status().Role != storage.Leader { // members may ask before the ledger is opened
 		return nil
 	}
+	s := n.w.ledger
 	now := s.Now()
 	for _, l := range s.Known() {
 		for _, p := range l.Problems(now) {
