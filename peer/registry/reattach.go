@@ -83,10 +83,10 @@ func (a *Reattachment) check(r storage.Reader) (Peering, error) {
 	switch {
 	case err != nil:
 		return p, err
-	case !p.Live():
-		return p, fault.New(fault.Conflict, "The peering %s is %s, so it can't be reattached.", p.ID, p.State)
 	case !id.Valid(a.ClusterID):
 		return p, fault.Invalid("cluster_id", "A cluster id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+	case !p.Live():
+		return p, fault.New(fault.Conflict, "The peering %s is %s, so it can't be reattached.", p.ID, p.State)
 	case a.ClusterID == own.ID:
 		return p, fault.Invalid("cluster_id", "%s is this cluster's own id. If this cluster was restored, %s runs: %s",
 			own.ID, p.Organization, ReattachCommand(own.Organization, own.ID))
