@@ -163,6 +163,7 @@ func TestVerifyExport_everyByte(t *testing.T) {
 			eachByte(f.Data, stride(101), func(what string, changed []byte) {
 				if path == receipt.ManifestFile && sameValue[receipt.Manifest](f.Data, changed) ||
 					path == receipt.SignersFile && sameValue[[]receipt.Signer](f.Data, changed) ||
+					strings.HasSuffix(path, ".csv") && sameLines(f.Data, changed) ||
 					strings.Contains(path, "page-") && sameValue[receipt.Page](f.Data, changed) {
 					return
 				}
@@ -170,6 +171,12 @@ func TestVerifyExport_everyByte(t *testing.T) {
 			})
 		}
 	})
+}
+
+// sameLines reports whether two texts differ only in their line ends, which may be CRLF, LF or CR.
+func sameLines(a, b []byte) bool {
+	ends := strings.NewReplacer("\r\n", "\n", "\r", "\n")
+	return ends.Replace(string(a)) == ends.Replace(string(b))
 }
 
 func pagePath(i int) string { return receipt.PageFile("ldg_1", int64(i+1)) }
