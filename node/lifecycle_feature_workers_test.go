@@ -11,16 +11,20 @@ import (
 // stockTool is served by tool workers, and its calls must not be repeated.
 const stockTool = "tool.stock"
 
-// Tool workers fetch calls, report their results, and get lost.
+// Tool workers fetch calls, report their results, and get lost. They get no call of a tool that has
+// moved to another queue.
 var _ = register(feature{
 	name: "workers",
 	setup: func(d *draw) step {
-		config := fmt.Sprintf(`{"queue":"stock","timeout_ms":%d}`, oneOf(d, 2000, 30_000))
+		definition := drawStockTool(d, "stock")
 		return newStep(func(w *world) {
-			w.addTool(stockTool, &client.Tool{Kind: "worker", Config: json.RawMessage(config)})
-		}, "%s has %s", stockTool, config)
+			w.addTool(stockTool, definition)
+			for i := range w.orgs {
+				stateOf[toolWorkers](w)[i].queue.change(w, "stock", func() error { return nil })
+			}
+		}, "%s has %s", stockTool, definition.Config)
 	},
-	actions:    []action{{4, serveCalls}, {1, loseToolWorker}},
+	actions:    []action{{4, serveCalls}, {1, loseToolWorker}, {1, moveStockTool}},
 	directives: []directive{{4, func(d *draw) string { return d.effectCall(stockTool) }}},
 })
 
@@ -28,6 +32,23 @@ var _ = register(feature{
 type toolWorkers [3]struct {
 	starts  int
 	holding []client.FetchedCall
+	queue   setting[string] // of stockTool
+}
+
+func drawStockTool(d *draw, queue string) *client.Tool {
+	config := fmt.Sprintf(`{"queue":%q,"timeout_ms":%d}`, queue, oneOf(d, 2000, 30_000))
+	return &client.Tool{Kind: "worker", Config: json.RawMessage(config)}
+}
+
+func moveStockTool(d *draw) step {
+	org, queue := d.org(), oneOf(d, "stock", "unserved")
+	definition := drawStockTool(d, queue)
+	return newStep(func(w *world) {
+		stateOf[toolWorkers](w)[org].queue.change(w, queue, func() error {
+			_, err := w.orgs[org].admin.PutTool(w.ctx(), stockTool, *definition)
+			return err
+		})
+	}, "%s gives %s %s", orgNames[org], stockTool, definition.Config)
 }
 
 // serveCalls reports the results of the calls that a worker holds, and fetches more.
@@ -47,9 +68,14 @@ func serveCalls(d *draw) step {
 		for _, call := range worker.holding {
 			fetch.Holding = append(fetch.Holding, call.ID)
 		}
+		began := w.tick()
 		fetched, err := o.admin.FetchCalls(w.ctx(), fetch)
 		if !w.accepted(err) {
 			return
+		}
+		served := worker.queue.ever(began, w.tick(), func(queue string) bool { return queue == fetch.Queue })
+		if !served && len(fetched.Calls) > 0 {
+			w.violate("no effect follows a revocation", "%s was fetched from a queue that its tool has left", fetched.Calls[0].ID)
 		}
 		w.catchUp()
 		for _, call := range fetched.Calls {

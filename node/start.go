@@ -308,6 +308,7 @@ func (n *Node) openAgents(context.Context) error {
 		InputValue:        w.tools.InputValue,
 		CheckAnswer:       w.tools.CheckAnswer,
 		CheckToolInput:    n.checkEditedInput,
+		StillServed:       n.stillServed,
 		CheckOutputSchema: n.checkOutputSchema,
 		Resumed:           w.running.Resumed,
 		Logger:            n.log.Named("run"),

@@ -2,6 +2,7 @@ package run
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -55,7 +57,43 @@ func (s *Service) prepareApproval(ctx context.Context, k keys, c *storedCall, r 
 	if err != nil || forwarded || s.toolInput == nil { // only the executor has the tool's schema
 		return err
 	}
-	return s.toolInput(ctx, k.tenantID, c.ToolID, r.Input)
+	if err := s.toolInput(ctx, k.tenantID, c.ToolID, r.Input); err != nil {
+		return err
+	}
+	return s.screenEdit(ctx, k.tenantID, c.AgentID, r.Input)
+}
+
+// screenEdit applies the deny rules of the agent's ruleset to an edited input. The model reads the
+// edit only with the call's outcome, which is too late to prevent the effect.
+func (s *Service) screenEdit(ctx context.Context, tenantID, agentID string, input json.RawMessage) error {
+	if s.rulesets == nil {
+		return nil
+	}
+	var policyID string
+	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
+		tenant, err := s.commands.tenants.Tenant(r, tenantID)
+		if err != nil {
+			return err
+		}
+		a, err := s.commands.agents.Agent(r, tenantID, agentID)
+		if err == nil {
+			policyID = cmp.Or(a.PolicyID, tenant.DefaultPolicyID)
+		}
+		return err
+	})
+	var rules *policy.Rules
+	if err == nil {
+		rules, err = s.rulesets.Compiled(ctx, tenantID, policyID)
+	}
+	if fault.Is(err, fault.NotFound) { // an origin would take this code for the end of the call
+		return fault.Invalid("resolve.input", "The input can't be checked, because its agent or ruleset no longer exists.")
+	} else if err != nil {
+		return err
+	}
+	if blocked := rules.CheckOutbound(nil, input); blocked != nil {
+		return blocked.With("field", "resolve.input")
+	}
+	return nil
 }
 
 // checkEditable returns fault.UnsupportedCapability if a member of this cluster or the run's next

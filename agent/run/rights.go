@@ -113,6 +113,13 @@ func errPeeringRevoked() *fault.Error {
 	return fault.New(fault.Forbidden, "The peering that the run came by was revoked.").With("reason", "peering_revoked")
 }
 
+// QueuedCall is a call that waits for a tool worker, as it was registered.
+type QueuedCall struct {
+	ToolID string
+	Served
+	Approved bool
+}
+
 // dropForbidden removes the calls from a fetch that waited for their tool worker while their runs
 // lost the right to make them, and ends them with an error.
 func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetched) (err error) {
@@ -120,11 +127,11 @@ func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetch
 		if err != nil {
 			return false
 		}
-		var allowed bool
-		if allowed, err = s.mayInvoke(ctx, keys{tenantID, c.RunID}); allowed || err != nil {
+		var why string
+		if why, err = s.whyForbidden(ctx, keys{tenantID, c.RunID}, c.ID); why == "" || err != nil {
 			return false
 		}
-		refusal := CallError{Code: string(fault.Forbidden), Message: "The run lost the right to call tools while the call waited."}
+		refusal := CallError{Code: string(fault.Forbidden), Message: why}
 		_, _, err = s.commands.resolve.Do(ctx, s.store, "", Resolving{
 			By:    tenancy.By{TenantID: tenantID, Principal: tenancy.NodePrincipal},
 			RunID: c.RunID, CallID: c.ID, EventID: id.New(id.Event), Resolve: Resolve{Error: &refusal},
@@ -137,21 +144,33 @@ func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetch
 	return err
 }
 
-// mayInvoke reports whether a run may still call tools.
-func (s *Service) mayInvoke(ctx context.Context, k keys) (bool, error) {
+// whyForbidden returns why a call may no longer be given to a tool worker, or "" if it may.
+func (s *Service) whyForbidden(ctx context.Context, k keys, callID string) (string, error) {
 	var a Assignment
+	var c *storedCall
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, err := readState(r, k)
 		if err == nil {
 			a, err = st.assignment(r)
+		}
+		if err == nil {
+			c, err = k.readCall(r, callID)
 		}
 		return err
 	})
 	if err == nil {
 		a.Auth, err = s.Reauthorize(ctx, &a)
 	}
-	if fault.Is(err, fault.Forbidden) || errors.Is(err, ErrGrantClosed) || unreadable(err) {
-		return false, nil
+	switch {
+	case fault.Is(err, fault.Forbidden), errors.Is(err, ErrGrantClosed), unreadable(err),
+		err == nil && !a.Auth.Has(tenancy.ToolsInvoke):
+		return "The run lost the right to call tools while the call waited.", nil
+	case err != nil || s.served == nil:
+		return "", err
 	}
-	return a.Auth.Has(tenancy.ToolsInvoke), err
+	served, err := s.served(ctx, &a, QueuedCall{ToolID: c.ToolID, Served: c.Served, Approved: c.Approved != nil})
+	if served || err != nil && !unreadable(err) {
+		return "", err
+	}
+	return "The call was not made, because its tool was withdrawn or changed while it waited.", nil
 }

@@ -54,6 +54,8 @@ type Options struct {
 	CheckAnswer func(input, output json.RawMessage) error
 	// CheckToolInput, if set, checks the input of an approval against the schema of its tool.
 	CheckToolInput func(ctx context.Context, tenantID, toolID string, input json.RawMessage) error
+	// StillServed, if set, reports whether a call that has waited for a tool worker still fits its tool.
+	StillServed func(ctx context.Context, a *Assignment, c QueuedCall) (bool, error)
 	// InputValue, if set, checks the text of an input against an agent's input schema.
 	InputValue func(schema json.RawMessage, text string) (json.RawMessage, error)
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
@@ -90,6 +92,7 @@ type Service struct {
 	schemas    func(schema json.RawMessage) error
 	values     func(schema, value json.RawMessage) error
 	toolInput  func(ctx context.Context, tenantID, toolID string, input json.RawMessage) error
+	served     func(context.Context, *Assignment, QueuedCall) (bool, error)
 	log        *zap.Logger
 	reconciler *reconciler
 	review     *leader.Task
@@ -113,7 +116,7 @@ func New(o Options) *Service {
 		fetches: newFetches(o.Store), rulesets: o.Rulesets, principals: o.Principals, peerings: o.Peerings,
 	}
 	s.filePolicy, s.values, s.inputValue = o.FilePolicy, o.CheckValue, o.InputValue
-	s.toolInput, s.clusterID = o.CheckToolInput, o.ClusterID
+	s.toolInput, s.served, s.clusterID = o.CheckToolInput, o.StillServed, o.ClusterID
 	s.review = s.startReview()
 	return s
 }

@@ -27,11 +27,19 @@ func approvalPath(t *testing.T, tn *harness.Tenant, runID string) string {
 	return resolvePath(list.Str("calls.0.run_id"), list.Str("calls.0.tool_call_id"))
 }
 
-// editedAtOrigin checks that an edit crosses two borders, and that the executor's schema refuses one.
+// editedAtOrigin checks that an edit crosses two borders, and that the executor's schema and
+// deny rules refuse one.
 func editedAtOrigin(t *testing.T, c *chain) {
 	addRefund(t, c.last, false)
+	c.last.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_bank", `{"ruleset":{"deny":[{"name":"sanctions","pattern":"Zephyr"}]}}`)
+	c.last.Want(t, 200, "PUT", "/v1/agents/"+c.last.Agent, `{"agent":{"tool_ids":["tool.refund"],"policy_id":"pol_bank"}}`)
 	for _, runID := range c.bothShapes(t, refund500, consent) {
 		path := approvalPath(t, c.first, runID)
+		denied := c.first.Do(t, "POST", path, `{"resolve":{"decision":"approve","input":{"to":"\u005aephyr"}}}`)
+		if denied.Code() != "policy_blocked" && denied.Status != 200 { // 200 if the executor was slow
+			t.Fatalf("an edit that the executor's ruleset denies: %d %s", denied.Status, denied.Body)
+		}
+		path = approvalPath(t, c.first, runID)
 		c.first.Want(t, 400, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","arguments":{"amount":50}}}`))
 		misfit := c.first.Do(t, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":"few"}}}`))
 		if misfit.Status != 400 && misfit.Status != 200 { // 200 if the executor was slow

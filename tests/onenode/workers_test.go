@@ -2,6 +2,7 @@ package onenode_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,5 +54,49 @@ func TestWorkers_Fetch(t *testing.T) {
 	worker.Want(t, 200, "POST", resolvePath(call), body)
 	if e := outcomeOf(t, tn.Journal(t, id)); e.Str("status") != "ok" || e.Str("output.name") != "Ann" || e.Str("by") != "svc_worker" {
 		t.Errorf("the outcome %v", e.Payload)
+	}
+}
+
+// A call that waits in its queue is not handed out once its tool is withdrawn, or needs an approval.
+func TestWorkers_ToolChanged(t *testing.T) {
+	t.Parallel()
+	const tool = "/v1/tools/tool.crm"
+	for name, c := range map[string]struct {
+		method, path, body string
+		made               bool
+	}{
+		"deleted":       {"DELETE", tool, "", false},
+		"unassigned":    {"PUT", "/v1/agents/AGENT", `{"agent":{"tool_ids":["tool.echo"]}}`, false},
+		"another queue": {"PUT", tool, `{"tool":{"kind":"worker","config":{"queue":"other"}}}`, false},
+		"approval":      {"PUT", tool, `{"tool":{"kind":"worker","approval":"always","config":{"queue":"tool.crm"}}}`, false},
+		"description":   {"PUT", tool, `{"tool":{"kind":"worker","description":"New.","config":{"queue":"tool.crm"}}}`, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tn := suite.Tenant(t, nil)
+			serving(t, tn, "tool.crm", false)
+			id := tn.Create(t, `/call tool.crm {"customer":7}`, nil)
+			if !harness.Poll(time.Minute, 20*time.Millisecond, func() bool {
+				return tn.Do(t, "GET", "/v1/calls?needs=result", nil).At("calls.0") != nil
+			}) {
+				t.Fatal("the call doesn't wait")
+			}
+			var body any
+			if c.body != "" {
+				body = c.body
+			}
+			if a := tn.Do(t, c.method, strings.Replace(c.path, "AGENT", tn.Agent, 1), body); a.Status >= 300 {
+				t.Fatalf("the change: %d %s", a.Status, a.Body)
+			}
+			got := fetch(t, tn.Client, "tool.crm", "wrk_a", 0)
+			if made := got.At("calls.0") != nil; made != c.made {
+				t.Fatalf("fetched %s", got.Body)
+			} else if made {
+				return
+			}
+			if e := outcomeOf(t, tn.Journal(t, id)); e.Str("error.details.code") != "forbidden" {
+				t.Errorf("the outcome %v", e.Payload)
+			}
+		})
 	}
 }

@@ -4,10 +4,15 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
+
+// A tool can change while one of its calls waits. These functions compare a call with the tool's
+// current definition.
 
 // checkEditedInput checks the input of an approval against the current schema of its tool.
 func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, input json.RawMessage) error {
@@ -25,4 +30,23 @@ func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, in
 		return fault.Invalid("resolve.input", "%s", fault.Of(err).Message)
 	}
 	return nil
+}
+
+// stillServed reports whether the run would leave the call to the same tool workers now.
+func (n *Node) stillServed(ctx context.Context, a *run.Assignment, c run.QueuedCall) (bool, error) {
+	tenant, err := n.w.directory.Tenant(ctx, a.TenantID)
+	if err != nil {
+		return false, err
+	}
+	_, defined, err := n.w.catalog.Agent(ctx, a.TenantID, a.AgentID)
+	if err != nil {
+		return false, err
+	}
+	for _, t := range tool.Allowed(defined, tenant.Entitlements.ToolIDsAllowed, nil, nil) {
+		if t.ID == c.ToolID {
+			served, _ := tool.ServedBy(&t)
+			return served.Queue == c.Queue && served.Name == c.Name && (c.Approved || t.Approval != agent.Always), nil
+		}
+	}
+	return false, nil
 }
