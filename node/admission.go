@@ -47,10 +47,20 @@ func (n *Node) listed(stackID string) (registry.Member, bool) {
 		}
 		return (*current)[i], true
 	}
-	if members := n.cluster.members.Load(); members != nil {
+	if members := n.cluster.members.Load(); members != nil && !n.predatesJoin(members) {
 		return members.Member(stackID)
 	}
 	return registry.Member{}, false
+}
+
+// predatesJoin reports whether the member list may be older than this server's admission. A new
+// member replays the log from its start, so its copy passes through former members and keys. Acting
+// on those, it would take its predecessor for its replacement, or refuse the leader that feeds it.
+func (n *Node) predatesJoin(members *registry.MemberCache) bool {
+	if own, _ := members.Member(n.dir.id.StackID); own.ServerID == n.dir.id.ServerID {
+		n.cluster.wasListed.Store(true)
+	}
+	return !n.cluster.wasListed.Load()
 }
 
 // refreshMembers gets the member list from the others while this node's own copy is out of date.

@@ -33,6 +33,7 @@ type clusterParts struct {
 	gossiping   func() []gossip.Member // the members of gossip
 	membership  *cluster.Membership
 	caughtUp    atomic.Bool
+	wasListed   atomic.Bool    // the cached members have included this server; see predatesJoin
 	changed     chan struct{}  // capacity 1: this node's entry in the member list may have to change
 	serving     sync.WaitGroup // the goroutines that answer the cluster listener's callers; they end when it closes
 

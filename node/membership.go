@@ -26,8 +26,11 @@ func (n *Node) membersChanged() {
 		}
 		return
 	}
-	n.applyGossipKeys(members.Cluster())
 	n.cluster.gossip.Seek()
+	if n.predatesJoin(members) { // if this node was in fact replaced, syncMembership learns that from the others
+		return
+	}
+	n.applyGossipKeys(members.Cluster())
 	n.cluster.transport.Recheck()
 	for _, m := range members.Members() {
 		if m.State == registry.Removed {

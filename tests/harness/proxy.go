@@ -20,6 +20,7 @@ type Proxy struct {
 	// swallow is the number of responses still to be dropped, and size the minimum size of their requests in bytes.
 	swallow, size int
 	swallowed     int
+	delay         time.Duration
 }
 
 // passage is one connection through a Proxy, from caller to callee.
@@ -103,6 +104,13 @@ func (p *Proxy) Thaw() {
 	default:
 		close(p.gate)
 	}
+}
+
+// Delay holds back each chunk of a caller's data for d.
+func (p *Proxy) Delay(d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.delay = d
 }
 
 // Swallow drops the next n responses to requests of at least size bytes: the complete request is delivered, but when the first
@@ -189,6 +197,10 @@ func (c *passage) copy(to, from net.Conn, may func(n int) bool) {
 }
 
 func (c *passage) asked(n int) bool {
+	c.p.mu.Lock()
+	delay := c.p.delay
+	c.p.mu.Unlock()
+	time.Sleep(delay)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.burst += n
