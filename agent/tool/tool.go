@@ -176,6 +176,9 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 	if err := s.checkInput(in.Tool, in.Input); err != nil {
 		return nil, false, err
 	}
+	if ctx.Err() != nil { // a kind may not notice that before it has sent its request
+		return nil, false, fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx))
+	}
 	timeout := in.Timeout
 	if timeout <= 0 {
 		timeout = s.Timeout(in.Tool)
