@@ -44,7 +44,7 @@ func (s *State) takeEffectID(c *payload.ToolCallRequested) string {
 
 // recordEffect remembers the effect id of a failed call if the model may make the call again.
 func (s *State) recordEffect(c *toolCall, failure *payload.Error) {
-	if c.requested == nil || !failure.Retryable || failure.Uncertain() {
+	if c.requested == nil || !failure.Retryable || failure.Uncertain() || s.gaveUpTask(c, failure) {
 		return
 	}
 	if s.undecided == nil {

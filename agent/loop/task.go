@@ -99,6 +99,13 @@ func (s *State) registerTask(now time.Time, c *toolCall, ends bool) Action {
 	return s.appendAction(Action{Open: []run.OpenCall{open}})
 }
 
+// gaveUpTask reports whether a call has failed after an outside agent had opened a task for it. That
+// task is canceled, and an agent that recognised the id of a repeated message would only return it.
+func (s *State) gaveUpTask(c *toolCall, failure *payload.Error) bool {
+	t := s.allowed(c.ToolID)
+	return failure.Details[run.CancelConfirmed] != nil || c.reply != nil && t != nil && t.Card != nil
+}
+
 // awaitsTask reports whether the leader follows the call's task.
 func (c *toolCall) awaitsTask() bool { return c.outside != nil && c.outside.Task }
 

@@ -138,6 +138,9 @@ func (st *state) awaitTasks(tx storage.Tx) (waits bool, err error) {
 	return waits, err
 }
 
+// CancelConfirmed is the detail of a TaskCanceled error that says whether the agent has canceled the task.
+const CancelConfirmed = "cancel_confirmed"
+
 // TaskCanceled returns the error of a call whose task was given up, because the run ends or, with
 // fault.Timeout, because the call's time is over.
 func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
@@ -149,7 +152,7 @@ func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
 	if !confirmed {
 		f = fault.New(code, "%s The agent has not confirmed a cancel.%s", why, checkFirst).Unknown()
 	}
-	return new(payload.ErrorOf(f.With("cancel_confirmed", confirmed)))
+	return new(payload.ErrorOf(f.With(CancelConfirmed, confirmed)))
 }
 
 // canceled reports whether the agent has confirmed a cancel.

@@ -195,6 +195,18 @@ func TestOutsideAgent_Cancel(t *testing.T) {
 	}
 }
 
+// A call that is repeated after its task was canceled for lack of time is a new message.
+func TestOutsideAgent_Repeated(t *testing.T) {
+	v := newTravel(t)
+	v.Want(t, 200, "PUT", "/v1/tools/tool.travel", harness.JSON(
+		`{"tool":{"kind":"a2a","wait_ms":500,"config":{"url":%q,"max_data_classification":"internal"}}}`, v.remote.URL))
+	const call = `/call tool.travel {"text":"work"}` + "\n"
+	v.end(v.Create(t, call+call+"/say done", nil))
+	if m := v.remote.Messages(); len(m) != 2 || m[0].MessageID == m[1].MessageID {
+		t.Errorf("the messages: %+v", m)
+	}
+}
+
 func TestOutsideAgent_Cards(t *testing.T) {
 	v := newTravel(t)
 	other := a2aserver.Start(t)
