@@ -172,5 +172,5 @@ func (s *Service) whyForbidden(ctx context.Context, k keys, callID string) (stri
 	if served || err != nil && !unreadable(err) {
 		return "", err
 	}
-	return "The call was not made, because its tool was withdrawn or changed while it waited.", nil
+	return "The call was not handed out, because its tool was withdrawn or changed while it waited.", nil
 }
