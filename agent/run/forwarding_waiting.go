@@ -121,6 +121,9 @@ func (st *state) beginWait(tx storage.Tx, f *Forwarding, body []byte, at time.Ti
 	}
 	if w.Deadline != nil {
 		f.ExecutorDeadlineMS = w.Deadline.UnixMilli()
+		if f.Given&(givenWait|givenTimeout) == 0 { // or it would outlive a lost executor by 30 days; see maxWaitMS
+			st.limitWait(tx.Now().UnixMilli() + f.ExecutorDeadlineMS - at.UnixMilli())
+		}
 	}
 	return f.save(tx, st.keys)
 }

@@ -90,6 +90,11 @@ func (st *state) modelRetryMS() int64 { return st.resumeMS }
 // hardDeadline returns when the run ends if it waits for calls for as long as it may.
 func (st *state) hardDeadline() int64 { return st.DeadlineMS + max(st.MaxWaitMS-st.WaitedMS, 0) }
 
+// limitWait lowers hardDeadline to endMS, but not below the deadline.
+func (st *state) limitWait(endMS int64) {
+	st.MaxWaitMS = min(st.MaxWaitMS, st.WaitedMS+max(endMS-st.DeadlineMS, 0))
+}
+
 // endMS returns when the run ends if it stays in its phase.
 func (st *state) endMS() int64 {
 	if st.phase() == awaitingCalls {
