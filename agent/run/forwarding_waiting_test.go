@@ -137,6 +137,28 @@ func TestLetGo_DuringGrace(t *testing.T) {
 	}
 }
 
+// A run that leaves its limits to the executor's agent ends at the deadline that the executor has
+// named, by the executor's clock, even if nothing more comes from there.
+func TestLetGo_ExecutorDeadline(t *testing.T) {
+	r := mustWaitThere(t, "approval", globex, run.RunOptions{})
+	deadline := r.began.Add(2 * time.Hour).Format(time.RFC3339Nano)
+	r.relay(r.began, draft(event.RunWaiting,
+		`{"calls":[{"tool_call_id":"tcall_1","tool_id":"tool.ask","needs":"approval"}],"deadline":"`+deadline+`"}`))
+	r.letGo(true)
+	for _, step := range []struct {
+		pass time.Duration
+		want run.Status
+	}{{115 * time.Minute, run.Running}, {6 * time.Minute, run.Failed}} {
+		r.ahead.Add(int64(step.pass))
+		if err := r.runs.Overrun(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.get(t.Context(), t, r.runID); got.Status != step.want {
+			t.Fatalf("after %v more, the run is %s", step.pass, got.Status)
+		}
+	}
+}
+
 // What people here answer is kept until the executor's journal has it. A cancel needs a relay, too.
 func TestLetGo_Unsent(t *testing.T) {
 	r := mustWaitThere(t, "answer", globex, run.RunOptions{})
