@@ -33,7 +33,7 @@ func TestCatchUp_FormerMembers(t *testing.T) {
 	last.Wipe(t)
 	link.To(last.ClusterAddr())
 	link.Delay(200 * time.Millisecond)
-	last.Readdress(last.Host, "--cluster-advertise=" + link.Addr())
+	last.Readdress(last.Host, "--cluster-advertise="+link.Addr())
 	last.Launch(t)
 	last.AwaitReady(t)
 	link.Delay(0)
