@@ -113,8 +113,13 @@ func (s *Service) Run(ctx context.Context) {
 		for peeringID, src := range due {
 			fetches.Go(func() { s.renew(ctx, peeringID, src) })
 		}
-		// The first pause gathers changes, since each pass reads the whole list of peers.
-		if !retry.Wait(ctx, nil, 100*time.Millisecond) || !retry.Wait(ctx, s.wake, wait) {
+		// The first pause gathers changes. Each pass reads the whole list of peers, so an idle node
+		// with many peerings pauses longer: 30 s at 10,000.
+		pause := 100 * time.Millisecond
+		if len(due) == 0 {
+			pause = max(pause, time.Duration(len(s.o.Peerings.All()))*3*time.Millisecond)
+		}
+		if !retry.Wait(ctx, nil, pause) || !retry.Wait(ctx, s.wake, wait) {
 			return
 		}
 	}
