@@ -20,6 +20,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model/backend"
+	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
@@ -37,7 +38,7 @@ func newFront(t *testing.T, kind string, admit func(http.ResponseWriter, *http.R
 	if err != nil {
 		t.Fatal(err)
 	}
-	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", service.Host }}
+	proxy := harness.ReverseProxy(func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", service.Host })
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if f.requests.Add(1); admit(w, r) {
 			proxy.ServeHTTP(w, r)

@@ -103,12 +103,12 @@ func putAgents(t *testing.T, d *harness.Deployment) {
 // balance starts a proxy that sends each request to the next node, with key if that isn't empty.
 func balance(t *testing.T, nodes []harness.AccessNode, key string) string {
 	var requests atomic.Int64
-	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+	proxy := httptest.NewServer(harness.ReverseProxy(func(r *httputil.ProxyRequest) {
 		target, _ := url.Parse(nodes[int(requests.Add(1))%len(nodes)].APIURL)
 		if r.SetURL(target); key != "" {
 			r.Out.Header.Set("Authorization", "Bearer "+key)
 		}
-	}})
+	}))
 	t.Cleanup(proxy.Close)
 	return proxy.URL
 }

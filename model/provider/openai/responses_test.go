@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/model/provider/openai"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
@@ -109,7 +110,7 @@ func TestProvider_WithoutResponses(t *testing.T) {
 				t.Fatal(err)
 			}
 			mux := http.NewServeMux()
-			mux.Handle("/", httputil.NewSingleHostReverseProxy(target))
+			mux.Handle("/", harness.ReverseProxy(func(r *httputil.ProxyRequest) { r.SetURL(target) }))
 			mux.HandleFunc("/v1/responses", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 			proxy := httptest.NewServer(mux)
 			t.Cleanup(proxy.Close)
