@@ -72,7 +72,7 @@ func TestDirectory_balancer(t *testing.T) {
 					t.Errorf("unreachable are %+v", away)
 				}
 				changes := 0
-				w.peers.Subscribe(func() { changes++ })
+				w.peers.Subscribe(func([]string) { changes++ })
 				pass(time.Minute)
 				if changes != 1 {
 					t.Errorf("%d changes in a minute without any", changes-1)

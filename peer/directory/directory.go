@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -85,8 +86,8 @@ type Directory struct {
 	silent      []*relation          // those with something that doesn't answer, by peering id
 	reachable   int                  // number of nodes that answer
 	unreachable int                  // number of listeners and nodes that don't
-	changed     bool                 // the subscribers have to be called
-	subscribers []func()
+	changed     map[string]bool      // ids of the peerings that the subscribers have to be told about
+	subscribers []func(peeringIDs []string)
 }
 
 // New returns a Directory that is kept up to date. The store need not have been started yet.
@@ -102,7 +103,7 @@ func New(o Options) *Directory {
 	}
 	d := &Directory{
 		o: o, log: o.Logger, warnings: zaplog.NewLimiter(time.Minute), wake: make(chan struct{}, 1), relations: make(map[string]*relation),
-		reports: registry.NewReportCache(o.Store, o.Logger),
+		reports: registry.NewReportCache(o.Store, o.Logger), changed: make(map[string]bool),
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.work.Go(d.run)
@@ -121,13 +122,15 @@ func (d *Directory) Close() {
 	d.work.Wait()
 }
 
-// Subscribe calls changed once, and then after every change except those of times and load, from one goroutine, until the directory
-// is closed. changed must return quickly.
-func (d *Directory) Subscribe(changed func()) {
+// Subscribe calls changed with all peerings, and then with those whose nodes have changed in more
+// than times and load, until the directory is closed. changed must return quickly, and must not
+// modify the list.
+func (d *Directory) Subscribe(changed func(peeringIDs []string)) {
 	d.mu.Lock()
 	d.subscribers = append(d.subscribers, changed)
+	all := slices.Collect(maps.Keys(d.relations))
 	d.mu.Unlock()
-	changed()
+	changed(all)
 }
 
 // reread makes run compare all peerings and reports with what the directory has.
@@ -147,8 +150,9 @@ func (d *Directory) run() {
 		if d.stale.Swap(false) {
 			d.update()
 		}
-		for _, changed := range d.takeChange() {
-			changed()
+		peeringIDs, subscribers := d.takeChanges()
+		for _, changed := range subscribers {
+			changed(peeringIDs)
 		}
 	}
 }
@@ -187,15 +191,15 @@ func (d *Directory) update() {
 	}
 }
 
-// takeChange returns the subscribers if they have to be called.
-func (d *Directory) takeChange() []func() {
+// takeChanges returns the peerings that have changed and, if there are any, the subscribers.
+func (d *Directory) takeChanges() (peeringIDs []string, subscribers []func([]string)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.changed {
-		return nil
+	if len(d.changed) == 0 {
+		return nil, nil
 	}
-	d.changed = false
-	return slices.Clone(d.subscribers)
+	peeringIDs, d.changed = slices.Collect(maps.Keys(d.changed)), make(map[string]bool)
+	return peeringIDs, slices.Clone(d.subscribers)
 }
 
 // same reports whether two versions of a peering are the same as far as the directory is concerned.

@@ -91,7 +91,7 @@ func TestDirectory_paused(t *testing.T) {
 		w.open()
 		pass(time.Second)
 		changes := 0
-		w.peers.Subscribe(func() { changes++ })
+		w.peers.Subscribe(func([]string) { changes++ })
 		links.stop.Store(true)
 		pass(2 * time.Minute)
 		if p, _ := w.get("stk_g"); !p.Reachable || changes != 1 || links.resumed.Load() == 0 {
@@ -175,7 +175,7 @@ func TestDirectory_keeps(t *testing.T) {
 			t.Errorf("imports %s, addresses %v", a, p.Addresses)
 		}
 		calls := 0
-		w.peers.Subscribe(func() { calls++ })
+		w.peers.Subscribe(func([]string) { calls++ })
 		w.peers.Close()
 		s.change(func() { s.down = true })
 		w.open()
@@ -294,7 +294,7 @@ func TestDirectory_twoAddresses(t *testing.T) {
 		w := newWorld(t, s)
 		pass(10 * time.Second)
 		var calls atomic.Int64
-		w.peers.Subscribe(func() { calls.Add(1) })
+		w.peers.Subscribe(func([]string) { calls.Add(1) })
 		calls.Store(0) // Subscribe reports once immediately
 		pass(time.Minute)
 		if n := calls.Load(); n != 0 {

@@ -162,6 +162,16 @@ func (d *Directory) ByPeering(peeringID string) []registry.Peer {
 	return r.peers
 }
 
+// Nodes is like ByPeering, but doesn't count as a use of the peering. The list must not be modified.
+func (d *Directory) Nodes(peeringID string) []registry.Peer {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := d.relations[peeringID]; r != nil {
+		return r.peers
+	}
+	return nil
+}
+
 // current removes the nodes that were replaced by a newer peering from list, and sorts it. The caller must hold d.mu.
 func (d *Directory) current(list []registry.Peer) []registry.Peer {
 	list = slices.DeleteFunc(list, func(p registry.Peer) bool { return d.replaced(&p) })

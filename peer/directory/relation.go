@@ -105,7 +105,7 @@ func (d *Directory) refresh(r *relation) {
 	peers, unreachable := r.view()
 	r.explain(peers, unreachable)
 	if !reflect.DeepEqual(timeless(r.peers), timeless(peers)) {
-		d.changed = true
+		d.changed[r.id] = true
 		retry.Signal(d.wake)
 	}
 	if !slices.EqualFunc(r.peers, peers, func(a, b registry.Peer) bool { return a.StackID == b.StackID }) {

@@ -25,14 +25,18 @@ import (
 // market is a great number of organisations, org0 to orgN. Each has one node, at the address orgI:1.
 type market struct {
 	mu    sync.Mutex
-	polls map[string]int  // by address
-	asked map[string]bool // all addresses that were ever called
+	polls map[string]int         // by address
+	asked map[string]bool        // all addresses that were ever called
+	down  atomic.Pointer[string] // the address that doesn't answer
 }
 
 func (m *market) Do(_ context.Context, to link.Target, r link.Request) (*http.Response, error) {
 	m.mu.Lock()
 	m.asked[to.Address] = true
 	m.mu.Unlock()
+	if down := m.down.Load(); down != nil && *down == to.Address {
+		return nil, io.ErrUnexpectedEOF
+	}
 	org, _, _ := strings.Cut(to.Address, ":")
 	body := fmt.Sprintf(`{"peer":{"stack_id":"stk_%s","organization":"%s","trust_domain":"%s.test","cluster_id":"clu_%s"}}`, org, org, org, org)
 	if r.Path == "/v1/peer/capabilities" {
@@ -149,6 +153,17 @@ func TestDirectory_many(t *testing.T) {
 		}
 		if all, first := names(peers.Peers()), names(peers.First(3)); len(all) != count || !slices.Equal(first, all[:3]) {
 			t.Errorf("%d peers, the first are %v", len(all), first)
+		}
+
+		changes := make(chan []string, 10)
+		peers.Subscribe(func(peeringIDs []string) { changes <- peeringIDs })
+		if all := <-changes; len(all) != count {
+			t.Errorf("a subscriber begins with %d peerings", len(all))
+		}
+		m.down.Store(new("org7:1"))
+		pass(10 * time.Second)
+		if len(changes) != 1 || !slices.Equal(<-changes, []string{"prg_org7"}) || peers.Nodes("prg_org7")[0].Reachable {
+			t.Errorf("a subscriber isn't told just that org7 is down: %+v", peers.Nodes("prg_org7"))
 		}
 	})
 }

@@ -114,7 +114,7 @@ func New(o Options) *Forwarder {
 // Start begins to accept relays. It must be called only once.
 func (f *Forwarder) Start() {
 	f.stop = f.o.Leases.Subscribe(f.signal)
-	f.o.Peers.Subscribe(func() {
+	f.o.Peers.Subscribe(func([]string) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		close(f.changed)

@@ -121,7 +121,7 @@ type Peers interface {
 	// ByPeering lists the nodes of one peering. The slice and its contents are shared and must not be modified.
 	ByPeering(peeringID string) []registry.Peer
 	// Subscribe calls changed after changes, until the implementation is closed. changed must return immediately.
-	Subscribe(changed func())
+	Subscribe(changed func(peeringIDs []string))
 }
 
 // Peerings provides the state of the peerings.

@@ -41,10 +41,10 @@ func (p *peers) ByPeering(string) []registry.Peer {
 	return p.list
 }
 
-func (p *peers) Subscribe(heard func()) {
+func (p *peers) Subscribe(heard func([]string)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.subscribers = append(p.subscribers, heard)
+	p.subscribers = append(p.subscribers, func() { heard(nil) })
 }
 
 func (p *peers) set(reachable bool) {

@@ -107,58 +107,59 @@ func (s *Service) fetch(ctx context.Context, from *registry.Peering) (*fetched, 
 func (s *Service) Run(ctx context.Context) {
 	var fetches sync.WaitGroup
 	defer fetches.Wait()
-	s.o.Peers.Subscribe(func() { retry.Signal(s.wake) })
+	s.o.Peers.Subscribe(s.adopt)
 	for {
 		due, wait := s.update(time.Now())
 		for peeringID, src := range due {
 			fetches.Go(func() { s.renew(ctx, peeringID, src) })
 		}
-		// The first pause gathers changes. Each pass reads the whole list of peers, so an idle node
-		// with many peerings pauses longer: 30 s at 10,000.
-		pause := 100 * time.Millisecond
-		if len(due) == 0 {
-			pause = max(pause, time.Duration(len(s.o.Peerings.All()))*3*time.Millisecond)
-		}
-		if !retry.Wait(ctx, nil, pause) || !retry.Wait(ctx, s.wake, wait) {
+		if !retry.Wait(ctx, nil, 100*time.Millisecond) || !retry.Wait(ctx, s.wake, wait) { // the first gathers changes
 			return
 		}
 	}
 }
 
-// announcements returns the digests of the nodes that answer, by peering and stack id. Peerings
-// without any cards are left out.
-func (s *Service) announcements() (all map[string]map[string]registry.CardDigests, answering map[string]bool) {
-	all, answering = map[string]map[string]registry.CardDigests{}, map[string]bool{}
-	for _, n := range s.o.Peers.Peers() {
-		if !n.Reachable {
-			continue
-		}
-		answering[n.PeeringID] = true
-		if agreed(&n) && n.Capabilities.Cards != nil {
-			if all[n.PeeringID] == nil {
-				all[n.PeeringID] = map[string]registry.CardDigests{}
-			}
-			all[n.PeeringID][n.StackID] = *n.Capabilities.Cards
-		}
-	}
-	return all, answering
-}
-
-// update adopts what the partners announce. It returns the sources to fetch from now, and the time
-// until the next one is due.
-func (s *Service) update(now time.Time) (due map[string]*source, wait time.Duration) {
-	announced, answering := s.announcements()
+// adopt records what the nodes of these peerings announce now.
+func (s *Service) adopt(peeringIDs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for peeringID := range announced {
-		if s.sources[peeringID] == nil {
-			s.sources[peeringID] = &source{}
+	for _, peeringID := range peeringIDs {
+		announced, answering := announcements(s.o.Peers.Nodes(peeringID))
+		switch src := s.sources[peeringID]; {
+		case src == nil && announced == nil:
+			continue
+		case src == nil:
+			s.sources[peeringID] = &source{announced: announced}
+		case answering && announced == nil:
+			delete(s.sources, peeringID)
+		default:
+			src.announced = announced
+		}
+		retry.Signal(s.wake)
+	}
+}
+
+// announcements returns the digests of the nodes that answer, by stack id, or nil if none has cards.
+func announcements(nodes []registry.Peer) (digests map[string]registry.CardDigests, answering bool) {
+	for _, n := range nodes {
+		answering = answering || n.Reachable
+		if n.Reachable && agreed(&n) && n.Capabilities.Cards != nil {
+			if digests == nil {
+				digests = map[string]registry.CardDigests{}
+			}
+			digests[n.StackID] = *n.Capabilities.Cards
 		}
 	}
+	return digests, answering
+}
+
+// update returns the sources to fetch from now, and the time until the next one is due.
+func (s *Service) update(now time.Time) (due map[string]*source, wait time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	free := fetchesAtOnce
 	for peeringID, src := range s.sources {
-		src.announced = announced[peeringID]
-		if p, _ := s.o.Peerings.ByID(peeringID); !p.Live() || answering[peeringID] && src.announced == nil {
+		if p, _ := s.o.Peerings.ByID(peeringID); !p.Live() {
 			delete(s.sources, peeringID)
 		} else if src.fetching {
 			free--

@@ -135,7 +135,7 @@ func (s *Service) relay(ctx context.Context, from *registry.Peering, m *message,
 	hasCard := func(n registry.Peer) bool {
 		return agreed(&n) && n.Capabilities.Cards != nil && n.Capabilities.Cards.Own != ""
 	}
-	if !asker.Introduce.Others || !slices.ContainsFunc(s.nodes(owner), hasCard) {
+	if !asker.Introduce.Others || !slices.ContainsFunc(s.o.Peers.Nodes(owner.ID), hasCard) {
 		return refused
 	}
 	return s.post(ctx, &all[i], raw)
@@ -178,7 +178,7 @@ func (s *Service) send(ctx context.Context, via *registry.Peering, m message, in
 // post sends a signed message to the first of a partner's nodes that can be reached.
 func (s *Service) post(ctx context.Context, to *registry.Peering, raw json.RawMessage) error {
 	var answering, others []string
-	for _, n := range s.nodes(to) {
+	for _, n := range s.o.Peers.Nodes(to.ID) {
 		if n.Reachable {
 			answering = append(answering, n.Address)
 		} else {

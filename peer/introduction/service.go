@@ -26,10 +26,9 @@ const Feature = "introductions"
 
 // Peers knows the partners' nodes. *directory.Directory implements it.
 type Peers interface {
-	Peers() []registry.Peer
-	ByName(organizations, stackIDs []string) []registry.Peer
+	Nodes(peeringID string) []registry.Peer
 	Fetch(ctx context.Context, p *registry.Peering, path string, limit int64) ([]byte, error)
-	Subscribe(changed func())
+	Subscribe(changed func(peeringIDs []string))
 }
 
 // Peerings provides the peerings. *registry.PeeringCache implements it.
@@ -94,14 +93,8 @@ func (s *Service) SetConsent(
 
 // Unsupported reports whether the partner is known to run a release without introductions.
 func (s *Service) Unsupported(p *registry.Peering) bool {
-	nodes := s.nodes(p)
+	nodes := s.o.Peers.Nodes(p.ID)
 	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n registry.Peer) bool { return agreed(&n) })
-}
-
-// nodes returns the known nodes of a partner.
-func (s *Service) nodes(p *registry.Peering) []registry.Peer {
-	all := s.o.Peers.ByName([]string{p.Organization}, nil)
-	return slices.DeleteFunc(all, func(n registry.Peer) bool { return n.PeeringID != p.ID })
 }
 
 func agreed(n *registry.Peer) bool {
