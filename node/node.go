@@ -31,6 +31,7 @@ type Node struct {
 	certs    *certificate       // nil without TLS
 	servers  map[string]*server // by name
 	secrets  *secretReads       // nil in a node that only restores or verifies
+	runSizes runSizes
 
 	// Set by Start only, before any callback can run.
 	w          wiring

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -12,9 +14,34 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// runStorage returns how much disk the runs of all tenants take on this node, or nil if that can't be determined.
+// runSizes caches the result of runStorage.
+type runSizes struct {
+	mu    sync.Mutex
+	last  *cluster.RunStorage
+	until time.Time
+}
+
+// runStorage returns how much disk the runs of all tenants take on this node, or nil if that can't
+// be determined. With more than one page of tenants, a result is reused for a hundred times as long
+// as it took, like the tenants' metrics. It must not be modified.
 func (n *Node) runStorage(ctx context.Context) *cluster.RunStorage {
-	s := &cluster.RunStorage{KeptForEver: []cluster.TenantRuns{}}
+	c := &n.runSizes
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	began := time.Now()
+	if began.Before(c.until) {
+		return c.last
+	}
+	s, paged := n.measureRuns(ctx)
+	if paged {
+		c.last, c.until = s, time.Now().Add(min(100*time.Since(began), time.Minute))
+	}
+	return s
+}
+
+// measureRuns sizes the runs of each tenant, and reports whether the tenants took several pages.
+func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, paged bool) {
+	s = &cluster.RunStorage{KeptForEver: []cluster.TenantRuns{}}
 	for cursor := ""; ; {
 		tenants, next, _, err := n.w.directory.ListTenants(ctx, storage.Read{Consistency: storage.Stale}, cursor, 200)
 		for i := 0; i < len(tenants) && err == nil; i++ {
@@ -26,14 +53,14 @@ func (n *Node) runStorage(ctx context.Context) *cluster.RunStorage {
 		}
 		if err != nil {
 			n.log.Warn("the size of runs can't be determined", zap.Error(err))
-			return nil
+			return nil, false
 		}
 		if next == "" {
 			break
 		}
-		cursor = next
+		cursor, paged = next, true
 	}
 	slices.SortStableFunc(s.KeptForEver, func(a, b cluster.TenantRuns) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	s.KeptForEver = s.KeptForEver[:min(len(s.KeptForEver), cluster.MaxKeptForEver)]
-	return s
+	return s, paged
 }
