@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/peer/trust"
 )
 
 func (a *app) keysCommand() *cobra.Command {
@@ -57,8 +58,7 @@ func (a *app) keysIssueCommand() *cobra.Command {
 		PreRunE: needs("principal"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if expires != 0 {
-				at := time.Now().Add(expires).UTC().Truncate(time.Second)
-				k.ExpiresAt = &at
+				k.ExpiresAt = new(trust.Expiry(time.Now(), expires))
 			}
 			file, err := openNewOut(out)
 			if err != nil {

@@ -380,7 +380,7 @@ func (m *Membership) CreateToken(ctx context.Context, by tenancy.Actor, ttl time
 		return nil, false, 0, err
 	}
 	tok := trust.NewJoinToken(trust.Fingerprint(ca))
-	expires := time.Now().UTC().Add(max(ttl, 2*time.Second)).Truncate(time.Second) // rounded down, it must not have passed
+	expires := trust.Expiry(time.Now(), ttl)
 	kept := registry.JoinToken{ID: tok.ID, Hash: tok.Hash(), ExpiresAt: expires, UsesLeft: uses, By: by.ForPlatform()}
 	done, index, err := m.o.Commands.PutToken.Do(ctx, m.o.Store, "", registry.NewToken{JoinToken: kept, Request: registry.NewRequest(by, ttl, uses)})
 	if err != nil {

@@ -64,7 +64,7 @@ func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*re
 		return nil, 0, err
 	}
 	now := time.Now()
-	inv, err := s.newInvitation(peeringID, r.URL, now.Add(r.TTL))
+	inv, err := s.newInvitation(peeringID, r.URL, trust.Expiry(now, r.TTL))
 	if err != nil {
 		return nil, 0, err
 	}

@@ -113,8 +113,8 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	if peeringID == "" {
 		peeringID = id.New(id.Peering)
 	}
-	ttl = max(ttl, 2*time.Second) // the expiry is rounded down to a second, and must not have passed by the commit
-	inv, err := trust.NewInvitation(trust.Invitation{PeeringID: peeringID, Party: self, URL: w.URL, ExpiresAt: s.o.Now().Add(ttl)})
+	expires := trust.Expiry(s.o.Now(), ttl)
+	inv, err := trust.NewInvitation(trust.Invitation{PeeringID: peeringID, Party: self, URL: w.URL, ExpiresAt: expires})
 	if err != nil {
 		return nil, false, 0, err
 	}
