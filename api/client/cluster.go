@@ -108,7 +108,7 @@ type JoinToken struct {
 
 // CreateJoinToken creates a join token; zero values mean an hour and one node.
 func (c *Client) CreateJoinToken(ctx context.Context, ttl time.Duration, uses int) (*JoinToken, error) {
-	body := map[string]any{"ttl_seconds": int64(ttl / time.Second), "uses": uses}
+	body := map[string]any{"ttl_seconds": ttlSeconds(ttl), "uses": uses}
 	return request[JoinToken](ctx, c, Request{Method: http.MethodPost, Path: "/v1/admin/cluster/join-tokens", Body: body}, "join_token")
 }
 

@@ -87,7 +87,7 @@ func (c *Client) InvitePeer(ctx context.Context, peeringID string, ttl time.Dura
 // InvitePeerAt is like InvitePeer for a cluster behind an ingress: the other side connects to url,
 // unless that is "".
 func (c *Client) InvitePeerAt(ctx context.Context, peeringID string, ttl time.Duration, url string) (*Invitation, error) {
-	body := map[string]any{"ttl_seconds": int64(ttl / time.Second)}
+	body := map[string]any{"ttl_seconds": ttlSeconds(ttl)}
 	if url != "" {
 		body["url"] = url
 	}

@@ -96,7 +96,7 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 	secrets.flags(flags, &s3.Credentials)
 	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption: AES256 or aws:kms; the bucket's default when left out")
 	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
-	flags.DurationVar(&every, "every", 24*time.Hour, "interval, from 1m to 744h")
+	flags.Var(newSecondsFlag(&every, 24*time.Hour), "every", "interval, from 1m to 744h")
 	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
 	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
 	flags.IntVar(&t.KeepDays, "keep-days", 0, "for how many days to keep them")

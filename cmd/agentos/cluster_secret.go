@@ -141,7 +141,7 @@ can't join a false one. It is shown once: treat it like a password.`,
 			return errors.Join(unwritten, t.flush())
 		},
 	}
-	cmd.Flags().DurationVar(&ttl, "ttl", time.Hour, "how long it is valid, at most 720h")
+	cmd.Flags().Var(newSecondsFlag(&ttl, time.Hour), "ttl", "how long it is valid, at most 720h")
 	cmd.Flags().IntVar(&uses, "uses", 1, "how many nodes can join with it")
 	cmd.Flags().StringVar(&out, "out", "", "write the token to this new file (mode 0600) instead of printing it")
 	return cmd

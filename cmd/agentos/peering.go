@@ -136,7 +136,7 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 			return err
 		},
 	}
-	cmd.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long it is valid, at most 720h")
+	cmd.Flags().Var(newSecondsFlag(&ttl, 24*time.Hour), "ttl", "how long it is valid, at most 720h")
 	cmd.Flags().StringVar(&peeringID, "id", "", "id of the peering, on both sides; generated when left out")
 	cmd.Flags().StringVar(&url, "url", "", "URL of the ingress in front of this cluster's web listeners (--federation-web-listen)")
 	cmd.Flags().StringVar(&out, "out", "", "write the invitation to this new file (mode 0600) instead of printing it")

@@ -84,7 +84,7 @@ organisation itself, and tell it yours: it needs that to accept. "peering revoke
 	cmd.Flags().StringVar(&r.Via, "via", "", "the partner that introduces the organisation")
 	cmd.Flags().StringVar(&r.ExpectFingerprint, "expect-fingerprint", "", "ask only if this is the fingerprint on its card")
 	cmd.Flags().StringVar(&r.URL, "url", "", "URL of the ingress in front of this cluster's web listeners")
-	cmd.Flags().DurationVar(&ttl, "ttl", 7*24*time.Hour, "how long the request is valid, at most 168h")
+	cmd.Flags().Var(newSecondsFlag(&ttl, 7*24*time.Hour), "ttl", "how long the request is valid, at most 168h")
 	return cmd
 }
 

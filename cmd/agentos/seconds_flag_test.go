@@ -1,0 +1,23 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// Less than a second must not turn into the default, which is hours or days.
+func TestSecondsFlag(t *testing.T) {
+	for _, command := range []string{
+		"peering invite --ttl", "peering request initech --ttl", "cluster token create --ttl", "backup targets put t --every",
+	} {
+		for _, value := range []string{"500ms", "-500ms"} {
+			a := newApp()
+			var said strings.Builder
+			a.out, a.err = &said, &said
+			code := a.run(t.Context(), strings.Fields(command+"="+value))
+			if code != exitUsage || !strings.Contains(said.String(), "at least 1s") {
+				t.Errorf("%s %s: exit code %d: %s", command, value, code, said.String())
+			}
+		}
+	}
+}
