@@ -138,11 +138,12 @@ func (g *grown) await(n int) {
 	}
 }
 
-// The order to copy rows in the store of a stopped node, as storage/replica's test binary reads it.
+// An order for the store of a stopped node, as storage/replica's test binary reads it.
 type (
-	copyOrder struct {
+	storeOrder struct {
 		Dir, ServerID, ClusterID string
-		Copies                   []copies
+		Copies                   []copies // for "copy"
+		Prefix                   string   // for "size"
 	}
 	copies struct {
 		Count   int
@@ -155,6 +156,11 @@ type (
 )
 
 func (b *bench) fill(copier, dataDir string, c []copies) {
+	b.inStore(copier, "copy", dataDir, storeOrder{Copies: c})
+}
+
+// inStore runs storage/replica's test binary in a role on a stopped node's store, and returns its output.
+func (b *bench) inStore(binary, role, dataDir string, o storeOrder) string {
 	text, err := os.ReadFile(filepath.Join(dataDir, "node.json"))
 	b.check(err)
 	var id struct {
@@ -162,9 +168,12 @@ func (b *bench) fill(copier, dataDir string, c []copies) {
 		ClusterID string `json:"cluster_id"`
 	}
 	b.check(json.Unmarshal(text, &id))
-	order, err := json.Marshal(copyOrder{filepath.Join(dataDir, "store"), id.ServerID, id.ClusterID, c})
+	o.Dir, o.ServerID, o.ClusterID = filepath.Join(dataDir, "store"), id.ServerID, id.ClusterID
+	order, err := json.Marshal(o)
 	b.check(err)
-	cmd := program(copier, nil, "REPLICA_TEST_CHILD=copy")
+	cmd := program(binary, nil, "REPLICA_TEST_CHILD="+role)
 	cmd.Stdin = bytes.NewReader(order)
-	b.check(cmd.Run())
+	out, err := cmd.Output()
+	b.check(err)
+	return string(bytes.TrimSpace(out))
 }

@@ -38,13 +38,13 @@ func (b *bench) receipts() {
 	b.table.add("without receipts: processor time per run, both nodes", "ms", costs[0], nil, "")
 	b.table.add("with receipts, until the last countersignature", "ms", costs[1], costs[0], "without")
 	with := pairs[1]
-	before, after := pairs[0].bytesPerRun(b), with.bytesPerRun(b)
-	for i, c := range []*harness.Cluster{with.acme, with.globex} {
-		b.table.add("stored per receipt at "+c.Organization, "bytes", []float64{after[i] - before[i]}, nil, "")
-		if b.profile != "" {
+	if b.profile != "" {
+		for _, c := range []*harness.Cluster{with.acme, with.globex} {
 			b.writeProfile("."+c.Organization, c.Nodes[0].AdminURL(), with.routed(b))
 		}
+		time.Sleep(receiptsSettle)
 	}
+	with.measureLedgers(b)
 }
 
 func (t *two) routed(b *bench) order {
@@ -75,9 +75,8 @@ const receiptsSettle = 4 * time.Second
 
 var completedRuns = regexp.MustCompile(`(?m)^agentos_runs_total\{status="completed"\} (\S+)$`)
 
-// bytesPerRun returns the size of the backups of the origin and the executor, for each run. A backup
-// is not compressed; the store is.
-func (t *two) bytesPerRun(b *bench) (sizes [2]float64) {
+// measureLedgers stops both nodes, and reports the bytes of their ledgers' keys and values per run.
+func (t *two) measureLedgers(b *bench) {
 	metrics := harness.NewClient(t.globex.Nodes[0].AdminURL(), "").Want(b.stage, 200, "GET", "/metrics", nil).Body
 	found := completedRuns.FindSubmatch(metrics)
 	if found == nil {
@@ -85,8 +84,11 @@ func (t *two) bytesPerRun(b *bench) (sizes [2]float64) {
 	}
 	runs, err := strconv.ParseFloat(string(found[1]), 64)
 	b.check(err)
-	for i, c := range []*harness.Cluster{t.acme, t.globex} {
-		sizes[i] = float64(len(c.Admin(b.stage, 0).Want(b.stage, 200, "POST", "/v1/admin/backup", nil).Body)) / runs
+	sizer := b.testBinary("storage/replica")
+	for _, c := range []*harness.Cluster{t.acme, t.globex} {
+		c.Nodes[0].Stop(b.stage)
+		size, err := strconv.ParseFloat(b.inStore(sizer, "size", c.Nodes[0].DataDir, storeOrder{Prefix: "ledger/"}), 64)
+		b.check(err)
+		b.table.add("stored per receipt at "+c.Organization, "bytes", []float64{size / runs}, nil, "")
 	}
-	return sizes
 }
