@@ -115,13 +115,13 @@ coding-clients: build
 
 # The longest suites come first, so that the short ones fill the gaps.
 FAULTS = ./tests/cluster ./tests/conformance ./storage/replica ./tests/faults ./tests/desk ./tests/federation ./tests/monitoring ./tests/models
-# It measures delays, so it runs before the others and not beside them.
-ALONE = TestNoisyNeighbour
+# They measure delays, so they run before the others and not beside them.
+ALONE = 'TestNoisyNeighbour|TestManyWaiting'
 
 faults: build
 	@$(FRESH_SEED); \
 	export $(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full; \
-	$(GO) test -count=1 -v -run $(ALONE) ./tests/cluster && \
+	$(GO) test -count=1 -v -p 1 -run $(ALONE) ./tests/cluster ./tests/desk && \
 	$(GO) test -count=1 -v -timeout 90m -skip $(ALONE) $(FAULTS) $(filter-out $(FAULTS),$(sort $(RANDOMIZED)))
 
 soak: build

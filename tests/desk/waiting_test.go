@@ -11,11 +11,11 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestWaiting has many runs wait for people at once. They need neither workers nor slots, and little memory; when all questions are answered
+// TestManyWaiting has many runs wait for people at once. They need neither workers nor slots, and little memory; when all questions are answered
 // together, each run goes on once. The full form has 10,000 runs.
 //
 // Requirements: A2, N6.
-func TestWaiting(t *testing.T) {
+func TestManyWaiting(t *testing.T) {
 	count := 300
 	if os.Getenv("AGENTOS_FAULTS") == "full" {
 		count = 10_000
