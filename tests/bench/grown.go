@@ -62,14 +62,14 @@ func (b *bench) grow(copier, name string, partner *harness.Cluster, part int) *g
 	g.enqueue(manyQueued / part)
 	node.Stop(b.stage)
 	at := created.UnixMilli()
-	b.fill(copier, node.DataDir, []copies{
+	b.inStore(copier, "copy", node.DataDir, storeOrder{Copies: []copies{
 		{manyRuns / part, []replacement{{g.ended, "run_%026d", 1, 1}, {strconv.FormatInt(at, 10), "%d", at - 100*manyRuns, 100}}},
 		{manyAgents / part, []replacement{{agent, "agt_copy%08d", 1, 1}}},
 		{manyTenants / part, []replacement{{copied.ID, "tnt_copy%08d", 1, 1}}},
 		{manyPeerings / part, []replacement{ // nobody listens at the copies' address
 			{invited.Str("peering.peering_id"), "prg_%026d", 1, 1}, {partner.Organization, "partner%08d", 1, 1}, {partner.Nodes[0].FederationAddr(), "127.0.0.1:%d", 1, 0},
 		}},
-	})
+	}})
 	node.Launch(b.stage)
 	if !harness.Poll(2*time.Minute, 50*time.Millisecond, func() bool { // a drained node doesn't report ready
 		a, err := g.tenant.Try(context.Background(), "GET", "/v1/agents/"+g.tenant.Agent, nil)
@@ -154,10 +154,6 @@ type (
 		First, Step int64
 	}
 )
-
-func (b *bench) fill(copier, dataDir string, c []copies) {
-	b.inStore(copier, "copy", dataDir, storeOrder{Copies: c})
-}
 
 // inStore runs storage/replica's test binary in a role on a stopped node's store, and returns its output.
 func (b *bench) inStore(binary, role, dataDir string, o storeOrder) string {

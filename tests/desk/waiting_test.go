@@ -11,8 +11,9 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestManyWaiting has many runs wait for people at once. They need neither workers nor slots, and little memory; when all questions are answered
-// together, each run goes on once. The full form has 10,000 runs.
+// TestManyWaiting has many runs wait for people at once. They need neither workers nor slots, and
+// little memory; when all questions are answered together, each run goes on once. The full form has
+// 10,000 runs.
 //
 // Requirements: A2, N6.
 func TestManyWaiting(t *testing.T) {
