@@ -31,6 +31,15 @@ const (
 type liftedCall struct {
 	*storedCall
 	parentCallID string
+	// forwarded says that a further organisation executes the call's run.
+	forwarded bool
+}
+
+// announced reports whether the call belongs into run.waiting. An approval stays there while its
+// decision is on the way to the executor, which may refuse it: the origin takes a call that has
+// left the list for decided.
+func (c *liftedCall) announced() bool {
+	return c.open() || c.forwarded && c.Needs == NeedsApproval
 }
 
 // alias returns the id under which the origin knows the call. It changes if the tool asks again, so
@@ -64,7 +73,7 @@ func (st *state) callsBelow(r storage.Reader, in *inboundRecord) (found []lifted
 			}
 			for _, c := range calls {
 				if c.Needs == NeedsAnswer || c.Needs == NeedsApproval && in.MayApprove && c.Elsewhere == "" {
-					found = append(found, liftedCall{c, parent.ID})
+					found = append(found, liftedCall{c, parent.ID, below.Remote.out()})
 				}
 			}
 		}
@@ -73,11 +82,11 @@ func (st *state) callsBelow(r storage.Reader, in *inboundRecord) (found []lifted
 	return found, nil
 }
 
-// openBelow returns those of callsBelow that have no outcome, and a digest of them, which is "" if
+// openBelow returns those of callsBelow that are announced, and a digest of them, which is "" if
 // there are none.
 func (st *state) openBelow(r storage.Reader, in *inboundRecord) (open []liftedCall, digest string, err error) {
 	open, err = st.callsBelow(r, in)
-	open = slices.DeleteFunc(open, func(c liftedCall) bool { return !c.open() })
+	open = slices.DeleteFunc(open, func(c liftedCall) bool { return !c.announced() })
 	for i := range open {
 		digest = hashOf(digest, open[i].alias())
 	}
@@ -123,6 +132,26 @@ func (st *state) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 		}
 	}
 	return payload.Encode(&w)
+}
+
+// addLiftedApprovals adds the approvals that are open below a peer's run to those that it waits for.
+// That is how the origin learns that a decision was refused further on.
+func (w *Waiting) addLiftedApprovals(r storage.Reader, k keys) error {
+	st, err := readState(r, k)
+	if err != nil || !st.Remote.waits() || st.Remote.out() || !st.HasChildren {
+		return err
+	}
+	in, err := readInbound(r, k)
+	if err != nil {
+		return err
+	}
+	calls, err := st.callsBelow(r, in)
+	for _, c := range calls {
+		if c.open() && c.Needs == NeedsApproval && len(w.Calls) < maxWaitingCalls {
+			w.Calls = append(w.Calls, WaitingCall{ID: c.alias(), ToolID: c.ToolID, Needs: c.Needs, Until: c.Until})
+		}
+	}
+	return err
 }
 
 // callsChanged schedules liftCalls for the peer's run above st, if there is one. The leader's task

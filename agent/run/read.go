@@ -34,6 +34,11 @@ func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runI
 		out.ReceiptID = ""                                           // it may be that of a further hop
 		out.Bounds = Bounds{}                                        // they include those of our grant
 	}
+	if err == nil && out.Waiting != nil && out.Waiting.For == ForCall {
+		err = s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(v storage.Snapshot) error {
+			return out.Waiting.addLiftedApprovals(v, keys{tenantID, runID})
+		})
+	}
 	if err == nil && out.Error != nil {
 		e := s.ErrorForPeer(&fault.Error{Code: fault.Code(out.Error.Code), Message: out.Error.Message, Details: out.Error.Details})
 		out.Error = &Error{Code: out.Error.Code, Message: e.Message, Retryable: out.Error.Retryable, Details: e.Details}

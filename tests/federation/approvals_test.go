@@ -61,6 +61,33 @@ func editedAtOrigin(t *testing.T, c *chain) {
 	}
 }
 
+// editRefusedLate has the executor refuse an edit long after the middle has taken it. The call stays
+// in the origin's journal meanwhile: if it left and came back, the origin would take the edit for made.
+func editRefusedLate(t *testing.T, c *chain) {
+	addRefund(t, c.last, false)
+	runID := c.first.Ask(t, c.middle.Agent, supplier(refund500), consent)
+	path := approvalPath(t, c.first, runID)
+	c.out.grant(t, c.middle, c.last)
+	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":"few"}}}`))
+	if a := c.first.Want(t, 200, "GET", "/v1/calls", nil); a.At("calls.0") != nil {
+		t.Errorf("the call is listed while its approval is on the way: %s", a.Body)
+	}
+	c.out.grant(t, c.middle, c.last, append([]string{"calls:approve"}, allScopes...)...)
+	if again := approvalPath(t, c.first, runID); again != path {
+		t.Errorf("the call was at %s, and is now at %s", path, again)
+	}
+	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":73}}}`))
+	announced := 0
+	for _, e := range completes(t, c.first, runID, ":73}") {
+		if e.Type == "agentos.run.waiting" && strings.Contains(e.Raw, "parent_call_id") {
+			announced++
+		}
+	}
+	if announced != 1 {
+		t.Errorf("the call was announced %d times", announced)
+	}
+}
+
 // editsStayPrivate checks that an edit neither passes a route that redacts it nor is changed by it, and
 // that a withheld journal hides the host's edits.
 func editsStayPrivate(t *testing.T, c *chain) {

@@ -36,6 +36,7 @@ func TestHops(t *testing.T) {
 	run("questions below", liftsQuestions, in, out, nil, nil)
 	run("approved at the origin", approvedAtOrigin, in, out, approve, approve)
 	run("edited at the origin", editedAtOrigin, in, out, approve, approve)
+	run("edit refused late", editRefusedLate, in, out, approve, approve)
 	run("private edits", editsStayPrivate, in, out, approve, approve)
 	run("a separate approver", separateApproverAtOrigin, in, out, approve, approve)
 	run("edit for a released peer", editNotSentToReleased, toReleased, fromReleased, approve, approve)
