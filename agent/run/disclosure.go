@@ -146,7 +146,7 @@ func (s *Service) ResolvedForPeer(ctx context.Context, tenantID, runID string, c
 			ID: c.ID, ToolID: withheldTool, Needs: c.Needs, RunID: c.RunID, AgentID: c.AgentID,
 			Input: json.RawMessage("{}"), RequestedAt: c.RequestedAt,
 		}
-		if resolved != nil && w.byOrigin(resolved.By) {
+		if resolved != nil && w.origin.hasPrincipal(resolved.By) {
 			c.Resolved = resolved
 		}
 		return nil

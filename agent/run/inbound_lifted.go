@@ -35,11 +35,11 @@ type liftedCall struct {
 	forwarded bool
 }
 
-// announced reports whether the call belongs into run.waiting. An approval stays there while its
-// decision is on the way to the executor, which may refuse it: the origin takes a call that has
-// left the list for decided.
-func (c *liftedCall) announced() bool {
-	return c.open() || c.forwarded && c.Needs == NeedsApproval
+// announced reports whether the call belongs in run.waiting. An approval stays there while the
+// origin's decision is on the way to the executor, which may refuse it: once a call has left the
+// list, the origin reports its own decision as made.
+func (c *liftedCall) announced(origin *Origin) bool {
+	return c.open() || c.forwarded && c.Needs == NeedsApproval && origin.hasPrincipal(c.Resolved.By)
 }
 
 // alias returns the id under which the origin knows the call. It changes if the tool asks again, so
@@ -86,7 +86,7 @@ func (st *state) callsBelow(r storage.Reader, in *inboundRecord) (found []lifted
 // there are none.
 func (st *state) openBelow(r storage.Reader, in *inboundRecord) (open []liftedCall, digest string, err error) {
 	open, err = st.callsBelow(r, in)
-	open = slices.DeleteFunc(open, func(c liftedCall) bool { return !c.announced() })
+	open = slices.DeleteFunc(open, func(c liftedCall) bool { return !c.announced(&in.Origin) })
 	for i := range open {
 		digest = hashOf(digest, open[i].alias())
 	}
@@ -147,7 +147,7 @@ func (w *Waiting) addLiftedApprovals(r storage.Reader, k keys) error {
 	}
 	calls, err := st.callsBelow(r, in)
 	for _, c := range calls {
-		if c.open() && c.Needs == NeedsApproval && len(w.Calls) < maxWaitingCalls {
+		if c.open() && c.Needs == NeedsApproval {
 			w.Calls = append(w.Calls, WaitingCall{ID: c.alias(), ToolID: c.ToolID, Needs: c.Needs, Until: c.Until})
 		}
 	}

@@ -120,14 +120,14 @@ func (w *withholding) toolCall(v *event.View) any {
 	case event.ToolCallDecided:
 		p := decodePayload[payload.ToolCallDecided](v)
 		out := payload.ToolCallDecided{CallID: p.CallID, Decision: p.Decision, By: w.principal(p.By)}
-		if w.byOrigin(string(p.By)) {
+		if w.origin.hasPrincipal(string(p.By)) {
 			out.Reason, out.Input = p.Reason, p.Input
 		}
 		return out
 	case event.ToolCallAnswered:
 		p := decodePayload[payload.ToolCallAnswered](v)
 		out := payload.ToolCallAnswered{CallID: p.CallID, By: w.principal(p.By)}
-		if w.byOrigin(string(p.By)) {
+		if w.origin.hasPrincipal(string(p.By)) {
 			out.Output = p.Output
 		}
 		return out
@@ -136,7 +136,7 @@ func (w *withholding) toolCall(v *event.View) any {
 		out := payload.ToolCallCompleted{
 			CallID: p.CallID, ToolID: withheldTool, Status: p.Status, DurationMS: p.DurationMS, Error: w.error(p.Error),
 		}
-		if w.byOrigin(string(p.By)) {
+		if w.origin.hasPrincipal(string(p.By)) {
 			if out.By = p.By; p.ToolID == agent.Ask {
 				out.ToolID, out.Output = p.ToolID, p.Output
 			}
@@ -241,14 +241,14 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	return out
 }
 
-// byOrigin reports whether a principal is one of the origin's. Each further organisation that an
+// hasPrincipal reports whether a principal is one of the origin's. Each further organisation that an
 // outcome passes through appends another trust domain.
-func (w *withholding) byOrigin(principal string) bool {
-	return slices.Contains(strings.Split(principal, "@")[1:], w.origin.TrustDomain)
+func (o *Origin) hasPrincipal(principal string) bool {
+	return slices.Contains(strings.Split(principal, "@")[1:], o.TrustDomain)
 }
 
 func (w *withholding) principal(by payload.Text) payload.Text {
-	if w.byOrigin(string(by)) {
+	if w.origin.hasPrincipal(string(by)) {
 		return by
 	}
 	return withheldName

@@ -110,9 +110,6 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 		switch {
 		case err == nil:
 			r.log().Info("the outcome of a call was sent to the peer", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
-			if o.Decision != "" && target.MultiHop {
-				r.watchDecision(it, c.ID)
-			}
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
 		case refused && no.permanent():
 			r.log().Warn("a peer doesn't take the outcome of a call, which waits again", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
@@ -120,6 +117,9 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 		default:
 			r.log().Info("the outcome of a call could not be sent to the peer yet", zap.String("tool_call_id", c.ID), zap.Error(err))
 			return err
+		}
+		if o.Decision != "" && target.MultiHop { // a decision that came before ours may be refused too
+			r.watchDecision(it, c.ID)
 		}
 		return nil
 	}, func(error) error { return r.ctx.Err() })

@@ -136,16 +136,23 @@ func TestForwarder_WaitingElsewhere(t *testing.T) {
 }
 
 // An organisation that passes a run on acknowledges an approval before the next one has it. If that one
-// refuses it, the call waits again at the origin too.
+// refuses it, or another decision that came first, the call waits again at the origin too.
 func TestForwarder_ApprovalRefusedFurtherOn(t *testing.T) {
+	t.Parallel()
+	t.Run("ours", func(t *testing.T) { refusedFurtherOn(t, nil) })
+	t.Run("another", func(t *testing.T) { refusedFurtherOn(t, fault.New(fault.Conflict, "The call was denied already.")) })
+}
+
+// refusedFurtherOn has the peer respond to an approval with response, and leave the call open.
+func refusedFurtherOn(t *testing.T, response error) {
 	t.Parallel()
 	p := newPair(t, toGlobex{waiting: true, multiHop: true})
 	p.acme.keep(t, &globexPeering)
 	p.execute(t, func(w *worker) { w.leave(run.NeedsApproval) })
 	p.wire.instead = func(c forward.Call) *http.Response {
 		switch runID := path.Base(c.Path); {
-		case strings.HasSuffix(c.Path, ":resolve"): // the call stays open
-			return answer(struct{}{}, nil)
+		case strings.HasSuffix(c.Path, ":resolve"):
+			return answer(struct{}{}, response)
 		case c.Method == http.MethodGet && id.Valid(runID):
 			r, _, err := p.globex.runs.Get(t.Context(), storage.Read{}, tenantID, runID)
 			return answer(map[string]*run.Run{"run": r}, err)

@@ -61,18 +61,47 @@ func editedAtOrigin(t *testing.T, c *chain) {
 	}
 }
 
+// withdrawSecondGrant makes the middle keep the decisions that it takes, until restore is called.
+func (c *chain) withdrawSecondGrant(t *testing.T) (restore func()) {
+	t.Helper()
+	c.out.grant(t, c.middle, c.last)
+	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+		return explainFor(t, c.middle, c.last.Agent).At("decision.target") == nil
+	}) {
+		t.Fatal("the middle doesn't learn that its grant is gone")
+	}
+	return func() { c.out.grant(t, c.middle, c.last, append([]string{"calls:approve"}, allScopes...)...) }
+}
+
+// decidedInMiddle checks that the origin isn't asked for an approval that the middle has given,
+// although the executor doesn't have it yet.
+func decidedInMiddle(t *testing.T, c *chain) {
+	addRefund(t, c.last, false)
+	runID := c.first.Ask(t, c.middle.Agent, supplier(refund500), consent)
+	approvalPath(t, c.first, runID)
+	restore := c.withdrawSecondGrant(t)
+	c.middle.Want(t, 200, "POST", approvalPath(t, c.middle, runID), harness.JSON(`{"resolve":{"decision":"approve"}}`))
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+		return c.first.Want(t, 200, "GET", "/v1/calls", nil).At("calls.0") == nil
+	}) {
+		t.Error("the origin still lists the call")
+	}
+	restore()
+	completes(t, c.first, runID, "500")
+}
+
 // editRefusedLate has the executor refuse an edit long after the middle has taken it. The call stays
-// in the origin's journal meanwhile: if it left and came back, the origin would take the edit for made.
+// in the origin's journal meanwhile: if it left and came back, the origin would report the edit as made.
 func editRefusedLate(t *testing.T, c *chain) {
 	addRefund(t, c.last, false)
 	runID := c.first.Ask(t, c.middle.Agent, supplier(refund500), consent)
 	path := approvalPath(t, c.first, runID)
-	c.out.grant(t, c.middle, c.last)
+	restore := c.withdrawSecondGrant(t)
 	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":"few"}}}`))
 	if a := c.first.Want(t, 200, "GET", "/v1/calls", nil); a.At("calls.0") != nil {
 		t.Errorf("the call is listed while its approval is on the way: %s", a.Body)
 	}
-	c.out.grant(t, c.middle, c.last, append([]string{"calls:approve"}, allScopes...)...)
+	restore()
 	if again := approvalPath(t, c.first, runID); again != path {
 		t.Errorf("the call was at %s, and is now at %s", path, again)
 	}

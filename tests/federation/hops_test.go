@@ -37,6 +37,7 @@ func TestHops(t *testing.T) {
 	run("approved at the origin", approvedAtOrigin, in, out, approve, approve)
 	run("edited at the origin", editedAtOrigin, in, out, approve, approve)
 	run("edit refused late", editRefusedLate, in, out, approve, approve)
+	run("decided in the middle", decidedInMiddle, in, out, approve, approve)
 	run("private edits", editsStayPrivate, in, out, approve, approve)
 	run("a separate approver", separateApproverAtOrigin, in, out, approve, approve)
 	run("edit for a released peer", editNotSentToReleased, toReleased, fromReleased, approve, approve)
