@@ -93,6 +93,7 @@ func (f *fsm) apply(logs []*raft.Log, size int) {
 	err = b.Set(metaKey, m.append(nil), nil)
 	if err == nil {
 		s.spans.count(b)
+		s.deleted.record(b)
 		s.applying.Store(time.Now().UnixNano())
 		err = s.cur.cache.commit(b)
 		s.applying.Store(0)

@@ -30,6 +30,8 @@ type Store struct {
 	cache *pebble.Cache
 	spans busySpans
 
+	deleted deletedRanges
+
 	logDB *pebble.DB
 	tail  *tail
 	logs  *logStore
@@ -152,6 +154,7 @@ func (s *Store) Start(ctx context.Context) error {
 	s.background.Go(s.monitorLeadership)
 	s.background.Go(s.observe)
 	s.background.Go(s.snapshotLoop)
+	s.background.Go(s.reclaimLoop)
 	s.background.Go(func() { s.disk.watch(s.stop) })
 	s.background.Go(s.watchDisk)
 	return nil
