@@ -16,9 +16,11 @@ const (
 	// A compaction also rewrites the tables around the range, which grow with the state.
 	reclaimBytes = 4 << 20
 	reclaimShare = 16
+	// reclaimRoom is an estimate of what such a compaction writes before it frees anything.
+	reclaimRoom = 96 << 20
 	// maxDeletedRanges is how many of the newest ranges are examined in one interval. A store with
 	// more is busy enough to compact by itself.
-	maxDeletedRanges = 256
+	maxDeletedRanges = 4096
 )
 
 // deletedRanges collects the ranges of the state's keys that commands have deleted.
@@ -55,8 +57,6 @@ func (d *deletedRanges) take() (ranges []pebble.KeyRange) {
 // drop their tables by itself, which is cheaper. It may leave a large part of them until further
 // writes make it compact, and those don't come on a quiet node or a full disk.
 func (s *Store) reclaimLoop() {
-	ctx, cancel := context.WithCancel(context.Background())
-	s.background.Go(func() { <-s.stop; cancel() })
 	var due []pebble.KeyRange
 	for ; ; due = s.deleted.take() {
 		select {
@@ -65,23 +65,33 @@ func (s *Store) reclaimLoop() {
 			return
 		}
 		for _, r := range due {
-			if err := s.reclaim(ctx, r); err != nil && ctx.Err() == nil {
+			if s.stopped() {
+				return
+			}
+			if err := s.reclaim(r); err != nil {
 				s.log.Warn("compacting a deleted range failed", zap.Error(err))
 			}
 		}
 	}
 }
 
-// reclaim compacts r if that is worthwhile.
-func (s *Store) reclaim(ctx context.Context, r pebble.KeyRange) error {
+// reclaim compacts r if that is worthwhile, and the disk has room for it.
+func (s *Store) reclaim(r pebble.KeyRange) error {
 	st := s.acquire()
 	if st == nil {
 		return nil
 	}
 	defer st.release()
 	size, err := st.db.EstimateDiskUsage(r.Start, r.End)
-	if err != nil || size < reclaimBytes || size < st.db.Metrics().DiskSpaceUsage()/reclaimShare {
+	if err != nil || size < reclaimBytes {
 		return err
 	}
-	return st.db.Compact(ctx, r.Start, r.End, true) // in parts, so that other compactions get their turn
+	total := st.db.Metrics().DiskSpaceUsage()
+	rewritten := min(total-min(size, total), reclaimRoom)
+	if size < total/reclaimShare || s.disk.low.Load() && s.disk.free.Load() < rewritten {
+		return nil
+	}
+	// In parts, so that other compactions get their turn. It is never canceled: Pebble 2.1 panics if
+	// it has picked the canceled compaction already.
+	return st.db.Compact(context.Background(), r.Start, r.End, true)
 }
