@@ -1,0 +1,16 @@
+// Package form tells a test whether to run its short or its long form. `make faults` runs the long
+// form of every package that imports this one; all other targets run the short form.
+package form
+
+import "os"
+
+// Long reports whether the long form is asked for (AGENTOS_FAULTS=full).
+func Long() bool { return os.Getenv("AGENTOS_FAULTS") == "full" }
+
+// Pick returns the value for the form that is asked for, such as a number of cases or a size.
+func Pick[T any](short, long T) T {
+	if Long() {
+		return long
+	}
+	return short
+}
