@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/peer/forward"
@@ -21,7 +22,9 @@ import (
 // Requirements: P5.
 func TestForwarder_LostAnswers(t *testing.T) {
 	for _, live := range []bool{false, true} {
-		t.Run(fmt.Sprint("live=", live), func(t *testing.T) { loseAnswers(t, toGlobex{live: live}) })
+		t.Run(fmt.Sprint("live=", live), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { loseAnswers(t, toGlobex{live: live}) })
+		})
 	}
 }
 
@@ -74,20 +77,22 @@ func TestForwarder_UnsureAnswer(t *testing.T) {
 		"a fault":   `{"error":{"code":"internal_error","message":"Something went wrong."}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPair(t, toGlobex{})
-			p.execute(t, (*worker).finish)
-			p.wire.instead = func(c forward.Call) *http.Response {
-				if c.Method != http.MethodPost || p.wire.posts.Load() > 0 {
-					return nil
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t, toGlobex{})
+				p.execute(t, (*worker).finish)
+				p.wire.instead = func(c forward.Call) *http.Response {
+					if c.Method != http.MethodPost || p.wire.posts.Load() > 0 {
+						return nil
+					}
+					_ = p.wire.serve(t.Context(), c).Body.Close()
+					return &http.Response{StatusCode: http.StatusServiceUnavailable, Body: io.NopCloser(strings.NewReader(body))}
 				}
-				_ = p.wire.serve(t.Context(), c).Body.Close()
-				return &http.Response{StatusCode: http.StatusServiceUnavailable, Body: io.NopCloser(strings.NewReader(body))}
-			}
-			p.node(t, "stk_acme_1")
-			r := p.create(t, "")
-			if got := p.ended(t, r.ID); got.Status != run.Completed || p.runs.offers.Load() != 1 || got.Placement.LastRefusal != nil {
-				t.Errorf("ended as %s: %+v, after %d offers; refused with %+v", got.Status, got.Error, p.runs.offers.Load(), got.Placement.LastRefusal)
-			}
+				p.node(t, "stk_acme_1")
+				r := p.create(t, "")
+				if got := p.ended(t, r.ID); got.Status != run.Completed || p.runs.offers.Load() != 1 || got.Placement.LastRefusal != nil {
+					t.Errorf("ended as %s: %+v, after %d offers; refused with %+v", got.Status, got.Error, p.runs.offers.Load(), got.Placement.LastRefusal)
+				}
+			})
 		})
 	}
 }
@@ -97,15 +102,17 @@ func TestForwarder_UnsureAnswer(t *testing.T) {
 //
 // Requirements: P5.
 func TestForwarder_SurelyNotTaken(t *testing.T) {
-	next := run.Target{PeeringID: "prg_1", Organization: "initech", ClusterID: "clu_globex", StackID: "stk_globex_2", TenantID: tenantID}
-	p := newPair(t, toGlobex{others: []run.Target{next}})
-	p.execute(t, (*worker).finish)
-	p.there.unavailable.Store(1)
-	p.node(t, "stk_acme_1")
-	got := p.ended(t, p.create(t, "").ID)
-	if got.Status != run.Completed || got.Placement.Organization != "initech" || got.Placement.LastRefusal == nil || p.runs.offers.Load() != 2 {
-		t.Errorf("ended as %s: %+v, after %d offers, at %+v", got.Status, got.Error, p.runs.offers.Load(), got.Placement)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		next := run.Target{PeeringID: "prg_1", Organization: "initech", ClusterID: "clu_globex", StackID: "stk_globex_2", TenantID: tenantID}
+		p := newPair(t, toGlobex{others: []run.Target{next}})
+		p.execute(t, (*worker).finish)
+		p.there.unavailable.Store(1)
+		p.node(t, "stk_acme_1")
+		got := p.ended(t, p.create(t, "").ID)
+		if got.Status != run.Completed || got.Placement.Organization != "initech" || got.Placement.LastRefusal == nil || p.runs.offers.Load() != 2 {
+			t.Errorf("ended as %s: %+v, after %d offers, at %+v", got.Status, got.Error, p.runs.offers.Load(), got.Placement)
+		}
+	})
 }
 
 // TestForwarder_NotTakenButBefore checks that a request that was definitely not accepted says nothing about an earlier one whose
@@ -113,20 +120,22 @@ func TestForwarder_SurelyNotTaken(t *testing.T) {
 //
 // Requirements: P5.
 func TestForwarder_NotTakenButBefore(t *testing.T) {
-	next := run.Target{PeeringID: "prg_1", Organization: "initech", ClusterID: "clu_globex", StackID: "stk_globex_2", TenantID: tenantID}
-	p := newPair(t, toGlobex{others: []run.Target{next}})
-	p.execute(t, (*worker).finish)
-	var asked atomic.Int64
-	p.wire.after = func(c forward.Call) error {
-		if isForward(c) && asked.Add(1) == 1 {
-			p.there.unavailable.Store(1)
-			return errLost
+	synctest.Test(t, func(t *testing.T) {
+		next := run.Target{PeeringID: "prg_1", Organization: "initech", ClusterID: "clu_globex", StackID: "stk_globex_2", TenantID: tenantID}
+		p := newPair(t, toGlobex{others: []run.Target{next}})
+		p.execute(t, (*worker).finish)
+		var asked atomic.Int64
+		p.wire.after = func(c forward.Call) error {
+			if isForward(c) && asked.Add(1) == 1 {
+				p.there.unavailable.Store(1)
+				return errLost
+			}
+			return nil
 		}
-		return nil
-	}
-	p.node(t, "stk_acme_1")
-	got := p.ended(t, p.create(t, "").ID)
-	if got.Status != run.Completed || got.Placement.Organization != "globex" || got.Placement.LastRefusal != nil || asked.Load() != 3 {
-		t.Errorf("ended as %s: %+v, after %d requests, at %+v", got.Status, got.Error, asked.Load(), got.Placement)
-	}
+		p.node(t, "stk_acme_1")
+		got := p.ended(t, p.create(t, "").ID)
+		if got.Status != run.Completed || got.Placement.Organization != "globex" || got.Placement.LastRefusal != nil || asked.Load() != 3 {
+			t.Errorf("ended as %s: %+v, after %d requests, at %+v", got.Status, got.Error, asked.Load(), got.Placement)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -35,52 +36,60 @@ func TestForwarder_IdlePeering(t *testing.T) {
 		return p, skipped
 	}
 	t.Run("the only target gets it without a poll", func(t *testing.T) {
-		p, waited := start(t, toGlobex{live: true}, func(*pair) bool { return true })
-		if got := p.ended(t, p.create(t, "").ID); got.Status != run.Completed || waited.Load() != 0 {
-			t.Errorf("ended as %s after waiting %v", got.Status, time.Duration(waited.Load()))
-		}
+		synctest.Test(t, func(t *testing.T) {
+			p, waited := start(t, toGlobex{live: true}, func(*pair) bool { return true })
+			if got := p.ended(t, p.create(t, "").ID); got.Status != run.Completed || waited.Load() != 0 {
+				t.Errorf("ended as %s after waiting %v", got.Status, time.Duration(waited.Load()))
+			}
+		})
 	})
 	t.Run("the poll doesn't count as silence", func(t *testing.T) {
-		p, waited := start(t, toGlobex{live: true, lostAfterMS: 60_000}, func(*pair) bool { return true })
-		if got := p.ended(t, p.create(t, "").ID); got.Status != run.Completed || waited.Load() == 0 {
-			t.Errorf("ended as %s: %+v, after waiting %v", got.Status, got.Error, time.Duration(waited.Load()))
-		}
+		synctest.Test(t, func(t *testing.T) {
+			p, waited := start(t, toGlobex{live: true, lostAfterMS: 60_000}, func(*pair) bool { return true })
+			if got := p.ended(t, p.create(t, "").ID); got.Status != run.Completed || waited.Load() == 0 {
+				t.Errorf("ended as %s: %+v, after waiting %v", got.Status, got.Error, time.Duration(waited.Load()))
+			}
+		})
 	})
 	t.Run("a peer that has gone silent isn't sent the run", func(t *testing.T) {
-		route := toGlobex{live: true, others: []run.Target{{Local: true, Organization: "acme"}}}
-		p, _ := start(t, route, func(p *pair) bool { p.peers.set(false); return true })
-		if _, _, _, err := p.acme.catalog.PutAgent(t.Context(), actor(), agent.Agent{ID: agentID}); err != nil {
-			t.Fatal(err)
-		}
-		r := p.create(t, "")
-		until(t, func() bool { return p.acme.get(t, r.ID).Placement.Organization == "acme" })
-		if n := p.wire.posts.Load(); n != 0 {
-			t.Errorf("%s was sent %d times", r.ID, n)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			route := toGlobex{live: true, others: []run.Target{{Local: true, Organization: "acme"}}}
+			p, _ := start(t, route, func(p *pair) bool { p.peers.set(false); return true })
+			if _, _, _, err := p.acme.catalog.PutAgent(t.Context(), actor(), agent.Agent{ID: agentID}); err != nil {
+				t.Fatal(err)
+			}
+			r := p.create(t, "")
+			until(t, func() bool { return p.acme.get(t, r.ID).Placement.Organization == "acme" })
+			if n := p.wire.posts.Load(); n != 0 {
+				t.Errorf("%s was sent %d times", r.ID, n)
+			}
+		})
 	})
 }
 
 // TestForwarder_StreamFallback checks that an executor may answer with JSON although it has agreed
 // on forward_stream. The events are then read by a second request, and the run isn't sent again.
 func TestForwarder_StreamFallback(t *testing.T) {
-	p := newPair(t, toGlobex{})
-	for i := range p.peers.list {
-		p.peers.list[i].Agreement = &negotiation.Agreement{Usable: true, Features: []string{"forward_stream"}}
-	}
-	var askedForStream, reads atomic.Int64
-	p.wire.before = func(c forward.Call) error {
-		if c.Method == http.MethodGet {
-			reads.Add(1)
-		} else if c.Header.Get("Accept") == "text/event-stream" {
-			askedForStream.Add(1)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{})
+		for i := range p.peers.list {
+			p.peers.list[i].Agreement = &negotiation.Agreement{Usable: true, Features: []string{"forward_stream"}}
 		}
-		return nil
-	}
-	p.execute(t, (*worker).finish)
-	p.node(t, "stk_acme_1")
-	got := p.ended(t, p.create(t, "").ID)
-	if got.Status != run.Completed || askedForStream.Load() != 1 || p.wire.posts.Load() != 1 || reads.Load() == 0 {
-		t.Errorf("ended as %s: %+v, after %d forwards, %d of them for a stream, and %d reads",
-			got.Status, got.Error, p.wire.posts.Load(), askedForStream.Load(), reads.Load())
-	}
+		var askedForStream, reads atomic.Int64
+		p.wire.before = func(c forward.Call) error {
+			if c.Method == http.MethodGet {
+				reads.Add(1)
+			} else if c.Header.Get("Accept") == "text/event-stream" {
+				askedForStream.Add(1)
+			}
+			return nil
+		}
+		p.execute(t, (*worker).finish)
+		p.node(t, "stk_acme_1")
+		got := p.ended(t, p.create(t, "").ID)
+		if got.Status != run.Completed || askedForStream.Load() != 1 || p.wire.posts.Load() != 1 || reads.Load() == 0 {
+			t.Errorf("ended as %s: %+v, after %d forwards, %d of them for a stream, and %d reads",
+				got.Status, got.Error, p.wire.posts.Load(), askedForStream.Load(), reads.Load())
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -33,24 +34,26 @@ func (s unsure) Do(ctx context.Context, cmd storage.Command) (any, uint64, error
 //
 // Requirements: P5.
 func TestExecutor_LostLeader(t *testing.T) {
-	p := newPair(t, toGlobex{finalAck: true})
-	p.globex.executor = p.globex.through(unsure{p.globex.store})
-	p.execute(t, (*worker).finish)
-	p.node(t, "stk_acme_1")
-	r := p.create(t, "")
-	if got := p.ended(t, r.ID); got.Status != run.Completed || got.Placement.LastRefusal != nil || p.wire.posts.Load() != 1 {
-		t.Errorf("ended as %s after %d requests; refused with %+v", got.Status, p.wire.posts.Load(), got.Placement.LastRefusal)
-	}
-	until(t, func() bool { return p.globex.get(t, r.ID).Status == run.Completed }) // it was told of the end
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{finalAck: true})
+		p.globex.executor = p.globex.through(unsure{p.globex.store})
+		p.execute(t, (*worker).finish)
+		p.node(t, "stk_acme_1")
+		r := p.create(t, "")
+		if got := p.ended(t, r.ID); got.Status != run.Completed || got.Placement.LastRefusal != nil || p.wire.posts.Load() != 1 {
+			t.Errorf("ended as %s after %d requests; refused with %+v", got.Status, p.wire.posts.Load(), got.Placement.LastRefusal)
+		}
+		until(t, func() bool { return p.globex.get(t, r.ID).Status == run.Completed }) // it was told of the end
 
-	p.acme.keep(t, &globexPeering)
-	p.acme.executor = p.acme.through(unsure{p.acme.store})
-	head := event.Head{TenantID: tenantID, AgentID: agentID, RunID: "run_other", Traceparent: traceparent}
-	pushed := event.AppendEnvelope(nil, &head, &event.Draft{ID: "evt_1", Type: event.RunStarted, Payload: json.RawMessage(`{}`)}, 3, time.Now())
-	done, _, err := p.acme.executor.Ingest(t.Context(), pusher(), tenantID, forward.Ingest{SourceStackID: "stk_globex_1"}, []json.RawMessage{pushed})
-	if err != nil || fmt.Sprint(done.Rejections) != "[{evt_1 not_owner 0}]" {
-		t.Errorf("pushed: %+v, %v", done, err)
-	}
+		p.acme.keep(t, &globexPeering)
+		p.acme.executor = p.acme.through(unsure{p.acme.store})
+		head := event.Head{TenantID: tenantID, AgentID: agentID, RunID: "run_other", Traceparent: traceparent}
+		pushed := event.AppendEnvelope(nil, &head, &event.Draft{ID: "evt_1", Type: event.RunStarted, Payload: json.RawMessage(`{}`)}, 3, time.Now())
+		done, _, err := p.acme.executor.Ingest(t.Context(), pusher(), tenantID, forward.Ingest{SourceStackID: "stk_globex_1"}, []json.RawMessage{pushed})
+		if err != nil || fmt.Sprint(done.Rejections) != "[{evt_1 not_owner 0}]" {
+			t.Errorf("pushed: %+v, %v", done, err)
+		}
+	})
 }
 
 // behind is a store whose local copy lacks a key that the cluster has.
@@ -85,24 +88,26 @@ func (l lacking) Get(key string) ([]byte, error) {
 //
 // Requirements: P7.
 func TestExecutor_Behind(t *testing.T) {
-	p := newPair(t, toGlobex{})
-	p.node(t, "stk_acme_1")
-	r := p.create(t, "")
-	until(t, func() bool { return len(p.globex.journal(t, r.ID)) == 2 })
-	last, err := event.ScanOwn([]byte(p.globex.journal(t, r.ID)[1]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	by := &forward.Caller{Peering: acmePeering, Auth: &tenancy.Auth{TenantID: tenantID}}
-	executor := p.globex.through(behind{p.globex.store, event.Key(tenantID, r.ID, 2)})
-	if err := executor.Owns(t.Context(), storage.Read{}, by, r.ID, &forward.Position{Sequence: 2, EventID: string(last.ID)}); err != nil {
-		t.Errorf("the event is on its way here: %v", err)
-	}
-	for sequence, eventID := range map[uint64]string{2: "evt_else", 3: "evt_else"} {
-		if err := executor.Owns(t.Context(), storage.Read{}, by, r.ID, &forward.Position{Sequence: sequence, EventID: eventID}); !fault.Is(err, fault.Conflict) {
-			t.Errorf("event %d is not %s: %v", sequence, eventID, err)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{})
+		p.node(t, "stk_acme_1")
+		r := p.create(t, "")
+		until(t, func() bool { return len(p.globex.journal(t, r.ID)) == 2 })
+		last, err := event.ScanOwn([]byte(p.globex.journal(t, r.ID)[1]))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		by := &forward.Caller{Peering: acmePeering, Auth: &tenancy.Auth{TenantID: tenantID}}
+		executor := p.globex.through(behind{p.globex.store, event.Key(tenantID, r.ID, 2)})
+		if err := executor.Owns(t.Context(), storage.Read{}, by, r.ID, &forward.Position{Sequence: 2, EventID: string(last.ID)}); err != nil {
+			t.Errorf("the event is on its way here: %v", err)
+		}
+		for sequence, eventID := range map[uint64]string{2: "evt_else", 3: "evt_else"} {
+			if err := executor.Owns(t.Context(), storage.Read{}, by, r.ID, &forward.Position{Sequence: sequence, EventID: eventID}); !fault.Is(err, fault.Conflict) {
+				t.Errorf("event %d is not %s: %v", sequence, eventID, err)
+			}
+		}
+	})
 }
 
 // TestExecutor_Owner checks that a forwarded run doesn't exist for another tenant of the peer, although both act as the same tenant
@@ -110,46 +115,48 @@ func TestExecutor_Behind(t *testing.T) {
 //
 // Requirements: P6, T2.
 func TestExecutor_Owner(t *testing.T) {
-	p := newPair(t, toGlobex{})
-	p.node(t, "stk_acme_1")
-	r := p.create(t, "")
-	until(t, func() bool { return len(p.globex.journal(t, r.ID)) == 2 })
-	call := func(tenant string) (errs [3]error) {
-		by := func() *forward.Caller {
-			return &forward.Caller{
-				Peering: acmePeering, StackID: "stk_acme_1", TenantID: tenant,
-				Claims: &trust.ForwardClaims{ID: id.New(id.Request), ExpiresAt: time.Now().Add(time.Minute)},
-				Auth:   &tenancy.Auth{TenantID: tenantID, Scopes: []tenancy.Scope{tenancy.RunsRead, tenancy.RunsCancel}},
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{})
+		p.node(t, "stk_acme_1")
+		r := p.create(t, "")
+		until(t, func() bool { return len(p.globex.journal(t, r.ID)) == 2 })
+		call := func(tenant string) (errs [3]error) {
+			by := func() *forward.Caller {
+				return &forward.Caller{
+					Peering: acmePeering, StackID: "stk_acme_1", TenantID: tenant,
+					Claims: &trust.ForwardClaims{ID: id.New(id.Request), ExpiresAt: time.Now().Add(time.Minute)},
+					Auth:   &tenancy.Auth{TenantID: tenantID, Scopes: []tenancy.Scope{tenancy.RunsRead, tenancy.RunsCancel}},
+				}
+			}
+			errs[0] = p.globex.executor.Owns(t.Context(), storage.Read{}, by(), r.ID, nil)
+			_, _, errs[1] = p.globex.executor.Conclude(t.Context(), by(), []forward.Final{{RunID: r.ID, Sequence: 9, EventID: "evt_9"}}, "corr_1")
+			_, errs[2] = p.globex.executor.Cancel(t.Context(), by(), r.ID, "corr_1")
+			return errs
+		}
+		for i, err := range call("tnt_other") {
+			if !fault.Is(err, fault.NotFound) {
+				t.Errorf("call %d for another tenant: %v", i, err)
 			}
 		}
-		errs[0] = p.globex.executor.Owns(t.Context(), storage.Read{}, by(), r.ID, nil)
-		_, _, errs[1] = p.globex.executor.Conclude(t.Context(), by(), []forward.Final{{RunID: r.ID, Sequence: 9, EventID: "evt_9"}}, "corr_1")
-		_, errs[2] = p.globex.executor.Cancel(t.Context(), by(), r.ID, "corr_1")
-		return errs
-	}
-	for i, err := range call("tnt_other") {
-		if !fault.Is(err, fault.NotFound) {
-			t.Errorf("call %d for another tenant: %v", i, err)
+		if got := p.globex.get(t, r.ID); got.Status.Final() || got.CancelRequestedAt != nil {
+			t.Errorf("the run was stopped: %+v", got)
 		}
-	}
-	if got := p.globex.get(t, r.ID); got.Status.Final() || got.CancelRequestedAt != nil {
-		t.Errorf("the run was stopped: %+v", got)
-	}
-	for _, tenant := range []string{tenantID, ""} { // an earlier release names none
-		for i, err := range call(tenant) {
-			if err != nil {
-				t.Errorf("call %d for %q: %v", i, tenant, err)
+		for _, tenant := range []string{tenantID, ""} { // an earlier release names none
+			for i, err := range call(tenant) {
+				if err != nil {
+					t.Errorf("call %d for %q: %v", i, tenant, err)
+				}
 			}
 		}
-	}
-	if from, err := p.globex.executor.Sender(t.Context(), acmePeering.ID, tenantID, r.ID); from != tenantID || err != nil {
-		t.Errorf("the run was sent for %q, %v", from, err)
-	}
-	for _, missing := range [][2]string{{acmePeering.ID, "run_none"}, {"prg_other", r.ID}} {
-		if from, err := p.globex.executor.Sender(t.Context(), missing[0], tenantID, missing[1]); from != "" || err != nil {
-			t.Errorf("%v was sent for %q, %v", missing, from, err)
+		if from, err := p.globex.executor.Sender(t.Context(), acmePeering.ID, tenantID, r.ID); from != tenantID || err != nil {
+			t.Errorf("the run was sent for %q, %v", from, err)
 		}
-	}
+		for _, missing := range [][2]string{{acmePeering.ID, "run_none"}, {"prg_other", r.ID}} {
+			if from, err := p.globex.executor.Sender(t.Context(), missing[0], tenantID, missing[1]); from != "" || err != nil {
+				t.Errorf("%v was sent for %q, %v", missing, from, err)
+			}
+		}
+	})
 }
 
 // TestExecutor_RefusesNothingTaken checks that an accepted run is not refused, whatever has changed since. Otherwise an origin
@@ -164,21 +171,23 @@ func TestExecutor_RefusesNothingTaken(t *testing.T) {
 		"the places": func(_ *testing.T, p *pair) { p.there.none.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPair(t, toGlobex{})
-			p.execute(t, (*worker).finish)
-			var asked atomic.Int64
-			p.wire.after = func(c forward.Call) error {
-				if len(c.Body) == 0 || asked.Add(1) > 1 {
-					return nil
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t, toGlobex{})
+				p.execute(t, (*worker).finish)
+				var asked atomic.Int64
+				p.wire.after = func(c forward.Call) error {
+					if len(c.Body) == 0 || asked.Add(1) > 1 {
+						return nil
+					}
+					change(t, p)
+					return errLost
 				}
-				change(t, p)
-				return errLost
-			}
-			p.node(t, "stk_acme_1")
-			r := p.create(t, "")
-			if got := p.ended(t, r.ID); got.Status != run.Completed || got.Placement.LastRefusal != nil {
-				t.Errorf("ended as %s: %+v; refused with %+v", got.Status, got.Error, got.Placement.LastRefusal)
-			}
+				p.node(t, "stk_acme_1")
+				r := p.create(t, "")
+				if got := p.ended(t, r.ID); got.Status != run.Completed || got.Placement.LastRefusal != nil {
+					t.Errorf("ended as %s: %+v; refused with %+v", got.Status, got.Error, got.Placement.LastRefusal)
+				}
+			})
 		})
 	}
 }

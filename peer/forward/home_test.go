@@ -3,6 +3,7 @@ package forward_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
@@ -29,21 +30,23 @@ func TestRelay_Home(t *testing.T) {
 		"refused": func(p *pair) { p.there.none.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPair(t, toGlobex{})
-			p.acme = newCell(t, "acme", orHere{toGlobex{live: name != "away"}})
-			p.runs = &counted{Service: p.acme.runs}
-			if _, _, _, err := p.acme.catalog.PutAgent(t.Context(), actor(), agent.Agent{ID: agentID}); err != nil {
-				t.Fatal(err)
-			}
-			spoil(p)
-			p.node(t, "stk_acme_1")
-			until(t, func() bool { return p.acme.asked.ID() != "" })
-			made := p.create(t, "")
-			var got *run.Run
-			until(t, func() bool { got = p.acme.get(t, made.ID); return got.Placement.Organization == "acme" })
-			if got.Status != run.Queued || got.Placement.Phase != "" {
-				t.Errorf("it's %s at %+v", got.Status, got.Placement)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t, toGlobex{})
+				p.acme = newCell(t, "acme", orHere{toGlobex{live: name != "away"}})
+				p.runs = &counted{Service: p.acme.runs}
+				if _, _, _, err := p.acme.catalog.PutAgent(t.Context(), actor(), agent.Agent{ID: agentID}); err != nil {
+					t.Fatal(err)
+				}
+				spoil(p)
+				p.node(t, "stk_acme_1")
+				until(t, func() bool { return p.acme.asked.ID() != "" })
+				made := p.create(t, "")
+				var got *run.Run
+				until(t, func() bool { got = p.acme.get(t, made.ID); return got.Placement.Organization == "acme" })
+				if got.Status != run.Queued || got.Placement.Phase != "" {
+					t.Errorf("it's %s at %+v", got.Status, got.Placement)
+				}
+			})
 		})
 	}
 }

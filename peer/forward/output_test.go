@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -34,20 +35,22 @@ func TestForwarder_ChecksOutput(t *testing.T) {
 	} {
 		for _, pushed := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", pushed ", pushed), func(t *testing.T) {
-				p := newPair(t, toGlobex{})
-				r, events := p.createWithSchema(t, c.output)
-				if pushed {
-					p.wantAccepted(t, r.ID, events, c.fits)
-					return
-				}
-				p.wire.frames = func(uint64) io.Reader {
-					return strings.NewReader(fmt.Sprintf("id: 3\ndata: %s\n\nid: 4\ndata: %s\n\n", events[0], events[1]))
-				}
-				p.node(t, "stk_acme_1")
-				got := p.ended(t, r.ID)
-				if completed := got.Status == run.Completed; completed != c.fits || !completed && got.Error.Details["reason"] != "output_schema" {
-					t.Errorf("ended as %s: %+v", got.Status, got.Error)
-				}
+				synctest.Test(t, func(t *testing.T) {
+					p := newPair(t, toGlobex{})
+					r, events := p.createWithSchema(t, c.output)
+					if pushed {
+						p.wantAccepted(t, r.ID, events, c.fits)
+						return
+					}
+					p.wire.frames = func(uint64) io.Reader {
+						return strings.NewReader(fmt.Sprintf("id: 3\ndata: %s\n\nid: 4\ndata: %s\n\n", events[0], events[1]))
+					}
+					p.node(t, "stk_acme_1")
+					got := p.ended(t, r.ID)
+					if completed := got.Status == run.Completed; completed != c.fits || !completed && got.Error.Details["reason"] != "output_schema" {
+						t.Errorf("ended as %s: %+v", got.Status, got.Error)
+					}
+				})
 			})
 		}
 	}

@@ -174,34 +174,36 @@ func TestReceipts_SameFacts(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, workers := sellingPair(t, toGlobex{}), make(chan *worker, 1)
-			if c.before != nil {
-				p.regrant(t, c.before)
-			}
-			p.execute(t, func(w *worker) { w.work(); workers <- w })
-			p.node(t, "stk_acme_1")
-			runID := p.create(t, "").ID
-			p.awaitTokens(t, runID)
-			if c.midway != nil {
-				p.regrant(t, c.midway)
-			}
-			if c.cancel {
-				p.acme.cancel(t, runID)
-				until(t, func() bool { return p.globex.get(t, runID).CancelRequestedAt != nil })
-			}
-			(<-workers).add(c.final, c.payload)
-			ours, theirs := p.acme.facts(t), p.globex.facts(t)
-			if !reflect.DeepEqual(shared(ours), shared(theirs)) || ours.Amount != c.amount || ours.Terms.Fee != offered.Fee {
-				t.Fatalf("want the amount %v at both sides:\n%+v\n%+v", c.amount, ours, theirs)
-			}
-			for side, at := range map[run.Side]*cell{run.AsOrigin: p.acme, run.AsExecutor: p.globex} {
-				if got := at.get(t, runID).ReceiptID; got != ours.ReceiptID {
-					t.Errorf("the run at %s has the receipt %q, want %q", at.name, got, ours.ReceiptID)
+			synctest.Test(t, func(t *testing.T) {
+				p, workers := sellingPair(t, toGlobex{}), make(chan *worker, 1)
+				if c.before != nil {
+					p.regrant(t, c.before)
 				}
-				checkContent(t, view(t, at, func(r storage.Reader) (*run.Content, error) {
-					return run.ReadContent(r, tenantID, runID, side)
-				}), &ours)
-			}
+				p.execute(t, func(w *worker) { w.work(); workers <- w })
+				p.node(t, "stk_acme_1")
+				runID := p.create(t, "").ID
+				p.awaitTokens(t, runID)
+				if c.midway != nil {
+					p.regrant(t, c.midway)
+				}
+				if c.cancel {
+					p.acme.cancel(t, runID)
+					until(t, func() bool { return p.globex.get(t, runID).CancelRequestedAt != nil })
+				}
+				(<-workers).add(c.final, c.payload)
+				ours, theirs := p.acme.facts(t), p.globex.facts(t)
+				if !reflect.DeepEqual(shared(ours), shared(theirs)) || ours.Amount != c.amount || ours.Terms.Fee != offered.Fee {
+					t.Fatalf("want the amount %v at both sides:\n%+v\n%+v", c.amount, ours, theirs)
+				}
+				for side, at := range map[run.Side]*cell{run.AsOrigin: p.acme, run.AsExecutor: p.globex} {
+					if got := at.get(t, runID).ReceiptID; got != ours.ReceiptID {
+						t.Errorf("the run at %s has the receipt %q, want %q", at.name, got, ours.ReceiptID)
+					}
+					checkContent(t, view(t, at, func(r storage.Reader) (*run.Content, error) {
+						return run.ReadContent(r, tenantID, runID, side)
+					}), &ours)
+				}
+			})
 		})
 	}
 }
@@ -265,26 +267,28 @@ func TestReceipts_Corrected(t *testing.T) {
 
 // TestReceipts_LateConclusion checks that a line is taken once, whenever the origin's report comes.
 func TestReceipts_LateConclusion(t *testing.T) {
-	for _, takenBefore := range []bool{false, true} {
-		p := sellingPair(t, toGlobex{})
-		var report atomic.Bool
-		p.wire.before = func(c forward.Call) error { return map[bool]error{true: errLost}[isConclude(c) && !report.Load()] }
-		p.execute(t, (*worker).finish)
-		p.node(t, "stk_acme_1")
-		p.ended(t, p.create(t, "").ID)
-		early := p.globex.pending(t)[0]
-		if early.Concluded || takenBefore && !p.globex.clear(t, early.Marker) {
-			t.Fatalf("before the report, the marker is %+v", early)
+	synctest.Test(t, func(t *testing.T) {
+		for _, takenBefore := range []bool{false, true} {
+			p := sellingPair(t, toGlobex{})
+			var report atomic.Bool
+			p.wire.before = func(c forward.Call) error { return map[bool]error{true: errLost}[isConclude(c) && !report.Load()] }
+			p.execute(t, (*worker).finish)
+			p.node(t, "stk_acme_1")
+			p.ended(t, p.create(t, "").ID)
+			early := p.globex.pending(t)[0]
+			if early.Concluded || takenBefore && !p.globex.clear(t, early.Marker) {
+				t.Fatalf("before the report, the marker is %+v", early)
+			}
+			report.Store(true)
+			late := p.globex.facts(t)
+			if late.Repeated != takenBefore || p.globex.clear(t, early.Marker) {
+				t.Errorf("taken before: %v; after the report, the marker is %+v", takenBefore, late)
+			}
+			if !p.globex.clear(t, late.Marker) || p.globex.clear(t, late.Marker) || len(p.globex.pending(t)) > 0 {
+				t.Errorf("taken before: %v; the marker isn't cleared exactly once", takenBefore)
+			}
 		}
-		report.Store(true)
-		late := p.globex.facts(t)
-		if late.Repeated != takenBefore || p.globex.clear(t, early.Marker) {
-			t.Errorf("taken before: %v; after the report, the marker is %+v", takenBefore, late)
-		}
-		if !p.globex.clear(t, late.Marker) || p.globex.clear(t, late.Marker) || len(p.globex.pending(t)) > 0 {
-			t.Errorf("taken before: %v; the marker isn't cleared exactly once", takenBefore)
-		}
-	}
+	})
 }
 
 // TestReceipts_KeepTheRun checks that retention and a tenant's deletion wait for the local line.
@@ -318,52 +322,56 @@ func TestReceipts_KeepTheRun(t *testing.T) {
 
 // TestReceipts_None checks that no marker is left by a refused run or by a peer without receipts.
 func TestReceipts_None(t *testing.T) {
-	for _, refusal := range []string{"", forward.LedgerStopped, forward.NotCountersigned} {
-		p, reason := sellingPair(t, toGlobex{}), "not_forwarded"
-		if refusal == "" {
-			p, reason = newPair(t, toGlobex{finalAck: true}), "peer_without_receipts"
+	synctest.Test(t, func(t *testing.T) {
+		for _, refusal := range []string{"", forward.LedgerStopped, forward.NotCountersigned} {
+			p, reason := sellingPair(t, toGlobex{}), "not_forwarded"
+			if refusal == "" {
+				p, reason = newPair(t, toGlobex{finalAck: true}), "peer_without_receipts"
+			}
+			p.globex.ledger.refusal.Store(new(cmp.Or(refusal, forward.LedgerStopped))) // free runs pass anyway
+			p.execute(t, (*worker).finish)
+			p.node(t, "stk_acme_1")
+			got := p.ended(t, p.create(t, "").ID)
+			if refusal == "" && got.Error != nil || refusal != "" && (got.Error == nil || got.Error.Details["reason"] != refusal) {
+				t.Errorf("want the refusal %q; the run has ended with %+v", refusal, got.Error)
+			}
+			why := view(t, p.acme, func(r storage.Reader) (error, error) { return run.NoReceipt(r, tenantID, got.ID), nil })
+			if why == nil || fault.Of(why).Details["reason"] != reason || got.ReceiptID != "" || len(p.acme.pending(t))+len(p.globex.pending(t)) > 0 {
+				t.Errorf("refusal %q: the run has the receipt %q or a marker: %v", refusal, got.ReceiptID, why)
+			}
 		}
-		p.globex.ledger.refusal.Store(new(cmp.Or(refusal, forward.LedgerStopped))) // free runs pass anyway
-		p.execute(t, (*worker).finish)
-		p.node(t, "stk_acme_1")
-		got := p.ended(t, p.create(t, "").ID)
-		if refusal == "" && got.Error != nil || refusal != "" && (got.Error == nil || got.Error.Details["reason"] != refusal) {
-			t.Errorf("want the refusal %q; the run has ended with %+v", refusal, got.Error)
-		}
-		why := view(t, p.acme, func(r storage.Reader) (error, error) { return run.NoReceipt(r, tenantID, got.ID), nil })
-		if why == nil || fault.Of(why).Details["reason"] != reason || got.ReceiptID != "" || len(p.acme.pending(t))+len(p.globex.pending(t)) > 0 {
-			t.Errorf("refusal %q: the run has the receipt %q or a marker: %v", refusal, got.ReceiptID, why)
-		}
-	}
+	})
 }
 
 // TestReceipts_TenantsTakeTurns checks that neither a busy tenant nor damaged runs delay other lines.
 func TestReceipts_TenantsTakeTurns(t *testing.T) {
-	c := newCell(t, "acme", nil)
-	for tenant, runs := range map[string]int{"tnt_a": 9, "tnt_a-b": 1, "tnt_c": 3} {
-		for i := range runs {
-			key := fmt.Sprintf("%s%s/run_%d/origin", run.MarkerKeys, tenant, i)
-			if _, _, err := c.put.Do(t.Context(), c.store, "", [2]string{key, "\x00"}); err != nil {
-				t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCell(t, "acme", nil)
+		for tenant, runs := range map[string]int{"tnt_a": 9, "tnt_a-b": 1, "tnt_c": 3} {
+			for i := range runs {
+				key := fmt.Sprintf("%s%s/run_%d/origin", run.MarkerKeys, tenant, i)
+				if _, _, err := c.put.Do(t.Context(), c.store, "", [2]string{key, "\x00"}); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	var after string
-	var batches []string
-	for range 8 {
-		facts := view(t, c, func(r storage.Reader) (facts []run.Facts, err error) {
-			facts, after, err = run.PendingFacts(r, after, 2)
-			return facts, err
-		})
-		batch := ""
-		for _, f := range facts {
-			if batch += f.TenantID[len(f.TenantID)-1:]; !f.Damaged || !c.clear(t, f.Marker) {
-				t.Errorf("the marker of a missing run is %+v", f)
+		var after string
+		var batches []string
+		for range 8 {
+			facts := view(t, c, func(r storage.Reader) (facts []run.Facts, err error) {
+				facts, after, err = run.PendingFacts(r, after, 2)
+				return facts, err
+			})
+			batch := ""
+			for _, f := range facts {
+				if batch += f.TenantID[len(f.TenantID)-1:]; !f.Damaged || !c.clear(t, f.Marker) {
+					t.Errorf("the marker of a missing run is %+v", f)
+				}
 			}
+			batches = append(batches, batch)
 		}
-		batches = append(batches, batch)
-	}
-	if want := []string{"ba", "ca", "ca", "ca", "aa", "aa", "a", ""}; !slices.Equal(batches, want) {
-		t.Errorf("the batches are %q, want %q", batches, want)
-	}
+		if want := []string{"ba", "ca", "ca", "ca", "aa", "aa", "a", ""}; !slices.Equal(batches, want) {
+			t.Errorf("the batches are %q, want %q", batches, want)
+		}
+	})
 }

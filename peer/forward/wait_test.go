@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -64,88 +65,94 @@ func (p *pair) relays(t *testing.T) (n int) {
 //
 // Requirements: P5.
 func TestForwarder_Waiting(t *testing.T) {
-	p := newPair(t, toGlobex{waiting: true, lostAfterMS: 400})
-	p.acme.keep(t, &globexPeering)
-	p.execute(t, (*worker).ask)
-	var away atomic.Bool
-	var tries, resolved atomic.Int64
-	p.wire.before = func(forward.Call) error {
-		if away.Load() {
-			tries.Add(1)
-			return errUnsent
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{waiting: true, lostAfterMS: 400})
+		p.acme.keep(t, &globexPeering)
+		p.execute(t, (*worker).ask)
+		var away atomic.Bool
+		var tries, resolved atomic.Int64
+		p.wire.before = func(forward.Call) error {
+			if away.Load() {
+				tries.Add(1)
+				return errUnsent
+			}
+			return nil
 		}
-		return nil
-	}
-	p.wire.after = func(c forward.Call) error {
-		if strings.HasSuffix(c.Path, ":resolve") && resolved.Add(1) == 1 {
-			return errLost
+		p.wire.after = func(c forward.Call) error {
+			if strings.HasSuffix(c.Path, ":resolve") && resolved.Add(1) == 1 {
+				return errLost
+			}
+			return nil
 		}
-		return nil
-	}
-	stop := p.node(t, "stk_acme_1")
-	r := p.create(t, "")
-	callID := p.waits(t, r.ID)
-	away.Store(true)
-	answer := run.Resolve{Output: json.RawMessage(`"yes"`)}
-	for range 2 {
-		if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, answer); err != nil {
-			t.Fatal(err)
+		stop := p.node(t, "stk_acme_1")
+		r := p.create(t, "")
+		callID := p.waits(t, r.ID)
+		away.Store(true)
+		answer := run.Resolve{Output: json.RawMessage(`"yes"`)}
+		for range 2 {
+			if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, answer); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, run.Resolve{Output: json.RawMessage(`"no"`)}); !fault.Is(err, fault.Conflict) {
-		t.Errorf("another answer: %v", err)
-	}
-	until(t, func() bool { return tries.Load() > 20 }) // longer than the route lets a peer be silent
-	stop()
-	p.node(t, "stk_acme_2")
-	away.Store(false)
-	if got := p.ended(t, r.ID); got.Status != run.Completed {
-		t.Errorf("ended as %s: %+v", got.Status, got.Error)
-	}
-	ours, theirs := p.acme.journal(t, r.ID), p.globex.journal(t, r.ID)
-	if !slices.Equal(ours, theirs) {
-		t.Errorf("the journals differ:\n%s\n%s", strings.Join(ours, "\n"), strings.Join(theirs, "\n"))
-	}
-	if n := strings.Count(strings.Join(ours, "\n"), `"type":"agentos.tool.call.completed"`); n != 1 {
-		t.Errorf("the call has %d outcomes", n)
-	}
+		if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, run.Resolve{Output: json.RawMessage(`"no"`)}); !fault.Is(err, fault.Conflict) {
+			t.Errorf("another answer: %v", err)
+		}
+		until(t, func() bool { return tries.Load() > 20 }) // longer than the route lets a peer be silent
+		stop()
+		p.node(t, "stk_acme_2")
+		away.Store(false)
+		if got := p.ended(t, r.ID); got.Status != run.Completed {
+			t.Errorf("ended as %s: %+v", got.Status, got.Error)
+		}
+		ours, theirs := p.acme.journal(t, r.ID), p.globex.journal(t, r.ID)
+		if !slices.Equal(ours, theirs) {
+			t.Errorf("the journals differ:\n%s\n%s", strings.Join(ours, "\n"), strings.Join(theirs, "\n"))
+		}
+		if n := strings.Count(strings.Join(ours, "\n"), `"type":"agentos.tool.call.completed"`); n != 1 {
+			t.Errorf("the call has %d outcomes", n)
+		}
+	})
 }
 
 // The executor tells when a run goes on; nobody has to look. A cancel at home reaches a run that waits.
 func TestForwarder_WaitingElsewhere(t *testing.T) {
-	p := newPair(t, toGlobex{waiting: true})
-	p.acme.keep(t, &globexPeering)
-	p.execute(t, (*worker).ask)
-	p.node(t, "stk_acme_1")
-	first, second := p.create(t, ""), p.create(t, "")
-	p.waits(t, first.ID)
-	p.waits(t, second.ID)
-	if _, _, _, err := p.globex.runs.Cancel(t.Context(), actor(), first.ID); err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	if got := p.ended(t, first.ID); got.Status != run.Canceled || time.Since(began) > 10*time.Second {
-		t.Errorf("ended as %s after %v", got.Status, time.Since(began))
-	}
-	if _, _, _, err := p.acme.runs.Cancel(t.Context(), actor(), second.ID); err != nil {
-		t.Fatal(err)
-	}
-	if got := p.ended(t, second.ID); got.Status != run.Canceled || p.globex.get(t, second.ID).Status != run.Canceled {
-		t.Errorf("ended as %s", got.Status)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{waiting: true})
+		p.acme.keep(t, &globexPeering)
+		p.execute(t, (*worker).ask)
+		p.node(t, "stk_acme_1")
+		first, second := p.create(t, ""), p.create(t, "")
+		p.waits(t, first.ID)
+		p.waits(t, second.ID)
+		if _, _, _, err := p.globex.runs.Cancel(t.Context(), actor(), first.ID); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if got := p.ended(t, first.ID); got.Status != run.Canceled || time.Since(began) > 10*time.Second {
+			t.Errorf("ended as %s after %v", got.Status, time.Since(began))
+		}
+		if _, _, _, err := p.acme.runs.Cancel(t.Context(), actor(), second.ID); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.ended(t, second.ID); got.Status != run.Canceled || p.globex.get(t, second.ID).Status != run.Canceled {
+			t.Errorf("ended as %s", got.Status)
+		}
+	})
 }
 
 // An organisation that passes a run on acknowledges an approval before the next one has it. If that one
 // refuses it, or another decision that came first, the call waits again at the origin too.
 func TestForwarder_ApprovalRefusedFurtherOn(t *testing.T) {
-	t.Parallel()
-	t.Run("ours", func(t *testing.T) { refusedFurtherOn(t, nil) })
-	t.Run("another", func(t *testing.T) { refusedFurtherOn(t, fault.New(fault.Conflict, "The call was denied already.")) })
+	denied := fault.New(fault.Conflict, "The call was denied already.")
+	for name, response := range map[string]error{"ours": nil, "another": denied} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { refusedFurtherOn(t, response) })
+		})
+	}
 }
 
 // refusedFurtherOn has the peer respond to an approval with response, and leave the call open.
 func refusedFurtherOn(t *testing.T, response error) {
-	t.Parallel()
 	p := newPair(t, toGlobex{waiting: true, multiHop: true})
 	p.acme.keep(t, &globexPeering)
 	p.execute(t, func(w *worker) { w.leave(run.NeedsApproval) })

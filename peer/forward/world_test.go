@@ -345,6 +345,8 @@ func (p *pair) ended(t *testing.T, runID string) *run.Run {
 	return r
 }
 
+// until polls ok for 20 s of virtual time. Every test with a pair runs in a synctest bubble, since
+// sessions and routes have timeouts that a busy machine would exceed.
 func until(t *testing.T, ok func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(20 * time.Second)

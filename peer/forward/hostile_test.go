@@ -1,0 +1,70 @@
+package forward_test
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// TestForwarder_Hostile sends events that can't be part of the run.
+//
+// Requirements: P6.
+func TestForwarder_Hostile(t *testing.T) {
+	frame := func(sequence uint64, kind event.Type, change ...string) string {
+		head := event.Head{TenantID: tenantID, AgentID: agentID, RunID: "RUN", Traceparent: traceparent}
+		d := event.Draft{ID: fmt.Sprint("evt_", sequence), Type: kind, Payload: []byte(`{"status":"completed","stack_id":"stk_globex_1","attempt":1,"duration_ms":1,"output":{"type":"text","text":"x"}}`)}
+		data := string(event.AppendEnvelope(nil, &head, &d, sequence, time.Now()))
+		return fmt.Sprintf("id: %d\nevent: agentos.event\ndata: %s\n\n", sequence, strings.NewReplacer(change...).Replace(data))
+	}
+	for name, c := range map[string]struct {
+		frames string
+		last   int
+	}{
+		"another tenant": {frame(3, event.RunStarted, tenantID, "tnt_else"), 2},
+		"another run":    {frame(3, event.RunStarted, "RUN", "run_else"), 2},
+		"repeated":       {frame(3, event.RunStarted) + frame(3, event.RunStarted), 3},
+		"skipped":        {frame(4, event.RunStarted), 2},
+		"forged type":    {frame(3, event.RunCreated), 2},
+		"after the end":  {frame(3, event.RunStarted) + frame(4, event.StepCompleted) + frame(5, event.RunCreated), 4},
+		"10 MB":          {"id: 3\ndata: " + strings.Repeat("x", 10<<20) + "\n\n", 2},
+		"a gap":          {"event: agentos.gap\nid: 3\ndata: {}\n\n", 2},
+		"not JSON":       {"id: 3\ndata: {\n\n", 2},
+		"an empty one":   {frame(3, event.RunForwarded), 2},
+		"out of order":   {frame(3, event.RunCompleted), 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t, toGlobex{})
+				var runID atomic.Value
+				p.wire.frames = func(after uint64) io.Reader {
+					if after > 2 {
+						return strings.NewReader("")
+					}
+					return strings.NewReader(strings.ReplaceAll(c.frames, "RUN", runID.Load().(string)))
+				}
+				r := p.create(t, "")
+				other := p.create(t, "other")
+				runID.Store(r.ID)
+				p.node(t, "stk_acme_1")
+				got := p.ended(t, r.ID)
+				if got.Status != run.Failed || got.Error.Code != string(fault.Unavailable) || got.Error.Details["peer"] != "globex" {
+					t.Errorf("ended as %s: %+v", got.Status, got.Error)
+				}
+				if n := len(p.acme.journal(t, r.ID)); n != c.last+1 {
+					t.Errorf("%d events are kept, not %d and the end", n, c.last)
+				}
+				if o := p.acme.get(t, other.ID); o.TenantID != tenantID {
+					t.Errorf("the other run is %+v", o)
+				}
+			})
+		})
+	}
+}
