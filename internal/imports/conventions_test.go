@@ -78,20 +78,22 @@ func TestNoLocalPaths(t *testing.T) {
 	for _, w := range [][]string{{"/wo", "rk/main"}, {"/wo", "rk/shared"}, {"../sha", "red/"}, {"/ro", "ot/"}, {"/wo", "rk/.library"}, {"proxy.gol", "ang.org"}, {"registry.npm", "js.org"}} {
 		words = append(words, []byte(strings.Join(w, "")))
 	}
-	walk(t, func(name string) {
+	err := walk(func(name string) error {
 		if !slices.Contains([]string{".go", ".md", ".yaml", ".yml", ".json", ".txt", ".sh", ".mod", ".txtar", ""}, path.Ext(name)) {
-			return
+			return nil
 		}
 		text, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil && !os.IsNotExist(err) {
-			t.Fatal(err)
+			return err
 		}
-		for i, line := range bytes.Split(text, []byte("\n")) {
-			for _, w := range words {
-				if bytes.Contains(line, w) {
-					t.Errorf("%s:%d names %q", name, i+1, w)
-				}
+		for _, w := range words {
+			if before, _, found := bytes.Cut(text, w); found {
+				t.Errorf("%s:%d names %q", name, 1+bytes.Count(before, []byte("\n")), w)
 			}
 		}
+		return nil
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }

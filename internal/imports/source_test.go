@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -27,37 +28,44 @@ type file struct {
 	ast     *ast.File
 }
 
-// parse returns all Go files of the module.
+// parse returns all Go files of the module. The tests share them, and must not change them.
 func parse(t *testing.T) []file {
 	t.Helper()
-	var files []file
-	names := token.NewFileSet()
-	walk(t, func(name string) {
-		if path.Ext(name) != ".go" || strings.Contains(name, "testdata/") {
-			return
-		}
-		parsed, err := parser.ParseFile(names, filepath.Join(root, name), nil, parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		f := file{path: name, dir: path.Dir(name), test: strings.HasSuffix(name, "_test.go"), ast: parsed}
-		for _, spec := range parsed.Imports {
-			if imported, err := strconv.Unquote(spec.Path.Value); err == nil {
-				f.imports = append(f.imports, imported)
-			}
-		}
-		files = append(files, f)
-	})
+	files, err := parsed()
+	if err != nil {
+		t.Fatal(err)
+	}
 	if len(files) < 100 {
 		t.Fatalf("only %d Go files were found", len(files))
 	}
 	return files
 }
 
+var parsed = sync.OnceValues(func() (files []file, err error) {
+	names := token.NewFileSet()
+	err = walk(func(name string) error {
+		if path.Ext(name) != ".go" || strings.Contains(name, "testdata/") {
+			return nil
+		}
+		tree, err := parser.ParseFile(names, filepath.Join(root, name), nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		f := file{path: name, dir: path.Dir(name), test: strings.HasSuffix(name, "_test.go"), ast: tree}
+		for _, spec := range tree.Imports {
+			if imported, err := strconv.Unquote(spec.Path.Value); err == nil {
+				f.imports = append(f.imports, imported)
+			}
+		}
+		files = append(files, f)
+		return nil
+	})
+	return files, err
+})
+
 // walk calls visit for every file of the project, except for version control data, build output and runtime state.
-func walk(t *testing.T, visit func(name string)) {
-	t.Helper()
-	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+func walk(visit func(name string) error) error {
+	return fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case os.IsNotExist(err): // removed by another process in the meantime
 			return nil
@@ -66,11 +74,8 @@ func walk(t *testing.T, visit func(name string)) {
 		case d.IsDir() && (name == ".git" || name == "bin" || name == "reports" || d.Name() == "node_modules" || strings.HasPrefix(d.Name(), ".agentos")):
 			return fs.SkipDir
 		case d.Type().IsRegular():
-			visit(name)
+			return visit(name)
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
