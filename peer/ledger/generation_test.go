@@ -101,6 +101,7 @@ func TestStopped_RunIDAgain(t *testing.T) {
 func TestRevoked_KeepsUnsettled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(30)
 		p := newPair(t)
 		p.end(p.facts(1))
 		passUntil(time.January, 31)

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // Without it, a month's runs would not end in one statement that both sides have signed.
@@ -26,12 +27,14 @@ func TestStatement(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
-		runs := p.end(p.facts(2100))
+		count := form.Pick(receipt.MaxLines+1, 2100)
+		agreed := fmt.Sprint("agreed 2000-01 ", count)
+		runs := p.end(p.facts(count))
 		for _, at := range []*org{p.buyer, p.seller} {
-			if r := p.record(at, runs[2099]); r.State != receipt.Agreed || r.Line.Amount != fee {
+			if r := p.record(at, runs[count-1]); r.State != receipt.Agreed || r.Line.Amount != fee {
 				t.Errorf("%s has %+v", at.name, r)
 			}
-			p.wantRows(at, january, "agreed 2000-01 2100")
+			p.wantRows(at, january, agreed)
 			if l := p.ledger(at); l.Head > 4 || l.Countersigned != l.Head || l.OpenLines != 0 {
 				t.Errorf("%s has %+v", at.name, l)
 			}
@@ -43,7 +46,7 @@ func TestStatement(t *testing.T) {
 			t.Error("there is a statement on the first day after the month")
 		}
 		passUntil(time.February, 2)
-		p.wantStatement(january, "agreed 2000-01 2100")
+		p.wantStatement(january, agreed)
 		passUntil(time.March, 2)
 		p.wantStatement(february, "agreed 2000-02 2")
 		if calls, _ := p.traffic(); calls < 59 || calls > 90 {
@@ -93,6 +96,7 @@ func TestLines(t *testing.T) {
 func TestDisputes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(30)
 		p := newPair(t)
 		ours := p.facts(6)
 		theirs := slices.Clone(ours)
@@ -209,6 +213,7 @@ func TestUnconcludedRuns(t *testing.T) {
 func TestNoCountersignature(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(23)
 		p := newPair(t)
 		p.use(network{cut: true})
 		runs := p.end(p.facts(1))
@@ -309,6 +314,7 @@ func TestLinesThatGetNoPage(t *testing.T) {
 func TestLargePages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(31)
 		p := newPair(t)
 		runs := p.facts(1300)
 		long := func(prefix string, i int) string {

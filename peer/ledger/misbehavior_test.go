@@ -179,6 +179,7 @@ func TestStrayLines(t *testing.T) {
 func TestFalseStatement(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(31)
 		p := newPair(t)
 		p.end(p.facts(1))
 		p.use(onPages(func(a *ledger.SyncResponse, h receipt.Head) {
@@ -216,11 +217,13 @@ func TestSilentPeer(t *testing.T) {
 func TestServe_refusals(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(31)
 		p := newPair(t)
 		p.end(p.facts(1))
 		p.use(network{cut: true})
 		peering, l := p.seller.peering(p.id), p.ledger(p.buyer)
-		namesake := peering // claims the same cluster id
+		p.buyer.store.Close() // it would retry every five minutes
+		namesake := peering   // claims the same cluster id
 		namesake.ID = "prg_other"
 		_, err := p.seller.Serve(t.Context(), &namesake, &ledger.SyncRequest{Ledger: p.name()})
 		if !fault.Is(err, fault.NotFound) {

@@ -99,6 +99,7 @@ func TestRestore_LostPages(t *testing.T) {
 	for _, name := range []string{"buyer, early", "buyer, late", "seller, early", "seller, late"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
+				skipToLateJanuary(31)
 				p := newPair(t)
 				side := &p.buyer
 				if strings.HasPrefix(name, "seller") {
@@ -144,6 +145,7 @@ func TestRestore_LostPages(t *testing.T) {
 // Lines that the buyer has lost before it signed them are unsettled at both sides, without an alert.
 func TestRestore_Unsettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(31)
 		p := newPair(t)
 		p.end(p.facts(1))
 		p.buyer.mark(run.AsOrigin, p.facts(5)...) // the seller never writes these

@@ -31,6 +31,7 @@ import (
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -58,6 +59,14 @@ func pass(d time.Duration) {
 // passUntil lets virtual time pass until a minute after a day of 2000 has begun.
 func passUntil(month time.Month, dayOfMonth int) {
 	pass(time.Until(time.Date(2000, month, dayOfMonth, 0, 1, 0, 0, time.UTC)))
+}
+
+// skipToLateJanuary shortens a test that waits for January's statement: a ledger costs processor
+// time for each virtual hour of its life. The long form lives through the whole month.
+func skipToLateJanuary(dayOfMonth int) {
+	if !form.Long() {
+		passUntil(time.January, dayOfMonth)
+	}
 }
 
 // markers stands in for package run: a marker is a key whose value is the facts.

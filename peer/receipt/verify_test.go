@@ -14,6 +14,7 @@ import (
 
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 func verifyFile(raw []byte, expect receipt.Expect) error {
@@ -37,12 +38,7 @@ func eachByte(data []byte, stride int, try func(what string, changed []byte)) {
 }
 
 // stride returns 1 in the long form of the tests, which takes minutes, and else the given step.
-func stride(quick int) int {
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		return 1
-	}
-	return quick
-}
+func stride(quick int) int { return form.Pick(quick, 1) }
 
 // Requirements: P8.
 func TestReceipt_everyByte(t *testing.T) {
@@ -53,7 +49,7 @@ func TestReceipt_everyByte(t *testing.T) {
 	if err := verifyFile(raw, w.expect); err != nil {
 		t.Fatal(err)
 	}
-	eachByte(raw, stride(5), func(what string, changed []byte) {
+	eachByte(raw, stride(23), func(what string, changed []byte) {
 		if verifyFile(changed, w.expect) == nil && !sameValue[receipt.Receipt](raw, changed) {
 			t.Errorf("not detected: %s", what)
 		}
@@ -160,7 +156,7 @@ func TestVerifyExport_everyByte(t *testing.T) {
 	t.Parallel()
 	exports(t, func(_ *testing.T, _ *world, dir fstest.MapFS, detects func(string, func(fstest.MapFS))) {
 		for path, f := range dir {
-			eachByte(f.Data, stride(101), func(what string, changed []byte) {
+			eachByte(f.Data, stride(499), func(what string, changed []byte) {
 				if path == receipt.ManifestFile && sameValue[receipt.Manifest](f.Data, changed) ||
 					path == receipt.SignersFile && sameValue[[]receipt.Signer](f.Data, changed) ||
 					strings.HasSuffix(path, ".csv") && sameLines(f.Data, changed) ||
