@@ -1,7 +1,7 @@
 package cluster_test
 
 import (
-	"net"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,17 +9,17 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // vacant returns an address at which nobody listens.
 func vacant(t *testing.T) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
-	return ln.Addr().String()
+	return fmt.Sprint("127.0.0.1:", port)
 }
 
 // TestTransport_FindsWhoMoved checks that a member which has proven itself at another address than the listed one is reached there,
@@ -52,13 +52,13 @@ func TestStream_OneServerOneVote(t *testing.T) {
 		return map[string]string{"stk_a": "stk_a.2"}[stackID]
 	}})
 	log := b.Stream()
-	conn, err := log.DialServer("stk_a.2", a.Addr(), 5*time.Second)
+	conn, err := log.DialServer("stk_a.2", a.Addr(), time.Minute)
 	hello(t, conn, err, cluster.Raft)
-	if conn, err := log.DialServer("stk_c.1", a.Addr(), 5*time.Second); err == nil {
+	if conn, err := log.DialServer("stk_c.1", a.Addr(), time.Minute); err == nil {
 		conn.Close()
 		t.Error("stk_a answers for stk_c")
 	}
-	if conn, err := log.DialServer("stk_a.1", a.Addr(), 5*time.Second); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "stk_a.2") {
+	if conn, err := log.DialServer("stk_a.1", a.Addr(), time.Minute); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "stk_a.2") {
 		if err == nil {
 			conn.Close()
 		}

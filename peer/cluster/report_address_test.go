@@ -108,7 +108,7 @@ func TestMembership_OnlyProofExpels(t *testing.T) {
 			}
 			b := newMember(t, acme, "stk_b", known...)
 			b.refuses.Store(c.distant)
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			if err := b.ReportAddress(ctx); fault.CodeOf(err) != c.want {
 				t.Errorf("%v, want the code %q", err, c.want)

@@ -64,7 +64,7 @@ func hello(t *testing.T, conn net.Conn, err error, p cluster.Protocol) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	buf := make([]byte, len(p)+1)
 	if _, err := io.ReadFull(conn, buf); err != nil || string(buf) != string(p)+"\n" {
 		t.Fatalf("%q, %v", buf, err)
@@ -118,7 +118,7 @@ func TestTransport_RefusesStrangers(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+		_ = conn.SetDeadline(time.Now().Add(time.Minute))
 		if n, err := conn.Read(make([]byte, 1)); err == nil {
 			t.Errorf("%s: was let in (%d byte read)", name, n)
 		}
@@ -144,7 +144,7 @@ func TestTransport_CutsRemovedMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := io.ReadFull(conn, make([]byte, len(cluster.Raft)+1)); err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func TestTransport_CutsWhoComesMeanwhile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := conn.Read(make([]byte, 1)); err == nil {
 		t.Error("the removed member came in")
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"sync"
 	"testing"
@@ -140,12 +139,7 @@ func TestDial_Secret(t *testing.T) {
 			t.Errorf("%s: a cluster was created: %+v, %v", name, a, err)
 		}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = l.Close()
-	if err := ask(l.Addr().String(), s); cluster.IsResponse(err) || !fault.Is(err, fault.Unavailable) {
+	if err := ask(vacant(t), s); cluster.IsResponse(err) || !fault.Is(err, fault.Unavailable) {
 		t.Errorf("nobody there: %v", err)
 	}
 }

@@ -36,6 +36,7 @@ func (n *names) lookup(_ context.Context, host string) ([]string, error) {
 // TestPool_FollowsItsName checks that a node whose name doesn't resolve yet joins the pool as soon as it does, as in Kubernetes, where
 // a pod's name often appears after its process has started, and that the others find the node again when its address changes.
 func TestPool_FollowsItsName(t *testing.T) {
+	t.Parallel()
 	k := key(t)
 	a := join(t, "stk_a", "clu_1", [][]byte{k})
 	number, err := ports.Free(1)

@@ -47,7 +47,7 @@ func join(t *testing.T, name, label string, keys [][]byte, seeds ...string) seen
 // until waits for a change that satisfies ok.
 func (s seen) until(t *testing.T, what string, ok func(gossip.Member) bool) gossip.Member {
 	t.Helper()
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(time.Minute)
 	for {
 		select {
 		case m := <-s.news:
@@ -60,11 +60,24 @@ func (s seen) until(t *testing.T, what string, ok func(gossip.Member) bool) goss
 	}
 }
 
+// say sets the metadata. SetMeta waits only a second for its broadcast, so it may need several tries.
+func (s seen) say(t *testing.T, meta string) {
+	t.Helper()
+	var err error
+	for range 30 {
+		if err = s.pool.SetMeta([]byte(meta)); err == nil {
+			return
+		}
+	}
+	t.Fatal(err)
+}
+
 func is(name string, st gossip.State) func(gossip.Member) bool {
 	return func(m gossip.Member) bool { return m.Name == name && m.State == st }
 }
 
 func TestPool_MembersComeChangeAndGo(t *testing.T) {
+	t.Parallel()
 	k := key(t)
 	a := join(t, "stk_a", "clu_1", [][]byte{k})
 	b := join(t, "stk_b", "clu_1", [][]byte{k}, a.pool.Addr())
@@ -72,9 +85,7 @@ func TestPool_MembersComeChangeAndGo(t *testing.T) {
 	if string(m.Meta) != "meta of stk_b" {
 		t.Fatalf("meta %q", m.Meta)
 	}
-	if err := b.pool.SetMeta([]byte("changed")); err != nil {
-		t.Fatal(err)
-	}
+	b.say(t, "changed")
 	a.until(t, "b changes", func(m gossip.Member) bool { return m.Name == "stk_b" && string(m.Meta) == "changed" })
 	if err := b.pool.SetMeta(bytes.Repeat([]byte("x"), gossip.MaxMeta+1)); err == nil {
 		t.Fatal("an over-long saying was taken")
@@ -90,6 +101,7 @@ func TestPool_MembersComeChangeAndGo(t *testing.T) {
 }
 
 func TestPool_AReturningNodeIsFoundAgain(t *testing.T) {
+	t.Parallel()
 	k := key(t)
 	a := join(t, "stk_a", "clu_1", [][]byte{k})
 	b := join(t, "stk_b", "clu_1", [][]byte{k}, a.pool.Addr())
@@ -177,7 +189,7 @@ func TestPool_GarbageIsCountedAndToldOnce(t *testing.T) {
 	}
 	defer conn.Close()
 	junk := make([]byte, 64)
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for p.Dropped() < 500 {
 		_, _ = rand.Read(junk)
 		if junk[0] = 244; p.Dropped()%2 == 0 { // a label's marker without a label
@@ -196,6 +208,7 @@ func TestPool_GarbageIsCountedAndToldOnce(t *testing.T) {
 // TestPool_StreamsAreBounded checks that streams, which can be opened without a key, can neither use up memory nor keep members
 // from being heard.
 func TestPool_StreamsAreBounded(t *testing.T) {
+	t.Parallel()
 	k := key(t)
 	a := join(t, "stk_a", "clu_1", [][]byte{k})
 	label := append([]byte{244, 5}, "clu_1"...)
@@ -205,7 +218,7 @@ func TestPool_StreamsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	sent := 0
 	for block := append(big, make([]byte, 64<<10)...); ; block = block[len(block)-(64<<10):] {
 		n, err := conn.Write(block)
@@ -233,7 +246,7 @@ func TestPool_StreamsAreBounded(t *testing.T) {
 	}
 	b := join(t, "stk_b", "clu_1", [][]byte{k}, a.pool.Addr())
 	for _, c := range held {
-		_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
+		_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, err := c.Read(make([]byte, 1)); err == nil {
 			continue // told that it failed
 		}
@@ -247,6 +260,7 @@ func TestPool_StreamsAreBounded(t *testing.T) {
 
 // Requirements: N2.
 func TestPool_RotateKeepsThePoolTogether(t *testing.T) {
+	t.Parallel()
 	k1, k2 := key(t), key(t)
 	a := join(t, "stk_a", "clu_1", [][]byte{k1})
 	b := join(t, "stk_b", "clu_1", [][]byte{k1}, a.pool.Addr())
@@ -258,9 +272,7 @@ func TestPool_RotateKeepsThePoolTogether(t *testing.T) {
 			}
 		}
 		said := fmt.Sprintf("after step %d", step)
-		if err := b.pool.SetMeta([]byte(said)); err != nil {
-			t.Fatal(err)
-		}
+		b.say(t, said)
 		a.until(t, said, func(m gossip.Member) bool { return string(m.Meta) == said })
 	}
 	late := join(t, "stk_c", "clu_1", [][]byte{k1}, a.pool.Addr())

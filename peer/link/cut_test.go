@@ -48,7 +48,7 @@ func TestListener_Cut(t *testing.T) {
 			}
 			federation := link.Listen(link.ListenerOptions{Listener: ln, Credentials: acme.Node("stk_a"), Bundles: bundles, KnownBundles: bundles})
 			defer federation.Close()
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			raw, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
 			if err != nil {
@@ -72,7 +72,7 @@ func TestListener_Cut(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+			_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 			_, err = conn.Read(make([]byte, 1))
 			if (err == nil) != c.lives || errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("reading on: %v", err)

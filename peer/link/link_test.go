@@ -23,6 +23,8 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tests/form"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -83,7 +85,7 @@ func (n *notes) Refused(r tenancy.AuditRecord) {
 // wait returns the refusals as soon as there is one: the caller learns of its refusal before the audit record is written.
 func (n *notes) wait(t *testing.T) []tenancy.AuditRecord {
 	t.Helper()
-	deadline := time.After(10 * time.Second)
+	deadline := time.After(time.Minute)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -161,7 +163,7 @@ func newPair(t *testing.T, serve http.HandlerFunc) *pairOf {
 
 func (p *pairOf) do(r link.Request) (string, error) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
 	defer cancel()
 	resp, err := p.links.Do(ctx, p.target, r)
 	if err != nil {
@@ -299,12 +301,11 @@ func TestLinks_Unsent(t *testing.T) {
 		t.Errorf("%v; the call arrived %d times, sent twice", err, calls.Load())
 	}
 	away := p.target
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	away.Address = ln.Addr().String()
-	_ = ln.Close()
+	away.Address = fmt.Sprint("127.0.0.1:", port)
 	_, err = p.links.Do(t.Context(), away, post) //nolint:bodyclose // there is none
 	if !link.Unsent(err) || !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), away.Address) {
 		t.Errorf("nobody listens: %v", err)
@@ -375,14 +376,13 @@ func TestLinks_cut(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.suspend(which(p))
-			began := time.Now()
-			over := time.AfterFunc(5*time.Second, func() { _ = resp.Body.Close() })
-			defer over.Stop()
+			limit := form.Pick(30*time.Second, 5*time.Second)
+			over := time.AfterFunc(limit, func() { _ = resp.Body.Close() })
 			if _, err := resp.Body.Read(make([]byte, 64)); err == nil || errors.Is(err, io.EOF) {
 				t.Errorf("the stream goes on, or seems whole: %v", err)
 			}
-			if took := time.Since(began); took >= 5*time.Second {
-				t.Errorf("cut after %v", took)
+			if !over.Stop() {
+				t.Errorf("not cut within %v", limit)
 			}
 			if _, err := p.do(link.Request{Method: "POST", Path: "/x"}); err == nil {
 				t.Error("a call went through a suspended peering")

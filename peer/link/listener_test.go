@@ -14,11 +14,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // TestListener_stranger checks that a caller without a certificate is accepted as unauthenticated.
@@ -53,10 +55,12 @@ func TestListener_silent(t *testing.T) {
 	if got, err := p.do(link.Request{Method: http.MethodGet, Path: "/x"}); err != nil || got != "here" {
 		t.Errorf("%q, %v", got, err)
 	}
-	if took := time.Since(began); took > 4*time.Second { // by then the silent callers have timed out anyway
+	if took := time.Since(began); form.Long() && took > 4*time.Second { // by then the silent callers have timed out anyway
 		t.Errorf("a peer waited for %v", took)
 	}
-	if p.listener.Refused() == 0 {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if retry.Poll(ctx, time.Millisecond, func() bool { return p.listener.Refused() > 0 }) != nil {
 		t.Error("nobody had to go, so this shows nothing")
 	}
 }

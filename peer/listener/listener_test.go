@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -77,7 +78,7 @@ func (p *port) dial(t *testing.T) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	return c
 }
 
@@ -99,7 +100,7 @@ func (p *port) mustCall(t *testing.T, protocols ...string) *tls.Conn {
 // closed reports whether the other side has closed c.
 func closed(t *testing.T, c net.Conn) bool {
 	t.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 	_, err := c.Read(make([]byte, 1))
 	var timeout net.Error
 	return err != nil && !(errors.As(err, &timeout) && timeout.Timeout())
@@ -219,25 +220,56 @@ func TestListener_pending(t *testing.T) {
 	}
 }
 
-// TestListener_Close checks that a pending handshake doesn't delay Close, and doesn't count as refused, and that accepted connections
-// stay open.
+// unused is a port that nobody calls. Unlike a real one, it lets virtual time pass.
+type unused chan struct{}
+
+func (u unused) Accept() (net.Conn, error) { <-u; return nil, net.ErrClosed }
+func (u unused) Close() error              { close(u); return nil }
+func (unused) Addr() net.Addr              { return &net.TCPAddr{} }
+
+// TestListener_silentCallers checks that neither a new caller nor Close waits for pending
+// handshakes, and that those which Close aborts don't count as refused.
+func TestListener_silentCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conf := trusttest.New(t, "acme.test").Node("stk_a").JoinServer()
+		l := listener.New(listener.Options{Listener: make(unused), Name: "test listener", TLS: conf})
+		began := time.Now()
+		const most, extra = 256, 44
+		for range most + extra {
+			caller, raw := net.Pipe()
+			defer caller.Close()
+			l.Admit(raw)
+		}
+		synctest.Wait()
+		if n, took := l.Refused(), time.Since(began); n != extra || took != 0 {
+			t.Errorf("%d callers made room after %v", n, took)
+		}
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > 4*time.Second { // the silent callers would have timed out after 5 s
+			t.Errorf("closing took %v", took)
+		}
+		if n := l.Refused() - extra; n != 0 {
+			t.Errorf("%d refused by Close", n)
+		}
+	})
+}
+
+// TestListener_Close checks that Close ends pending handshakes, and that accepted connections stay open.
 func TestListener_Close(t *testing.T) {
 	p := open(t)
-	p.dial(t)
+	silent := p.dial(t)
 	c := p.mustCall(t) // by then the silent caller has been accepted
 	conn, err := p.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took > 4*time.Second { // the silent caller would have timed out after 5 s
-		t.Errorf("closing took %v", took)
-	}
-	if n := p.Refused(); n != 0 {
-		t.Errorf("%d refused", n)
+	if !closed(t, silent) {
+		t.Error("a pending handshake goes on")
 	}
 	if _, err := io.WriteString(conn, "x"); err != nil || closed(t, c) {
 		t.Error("an accepted connection was closed")

@@ -172,7 +172,7 @@ func TestPeeringCache_FollowsAndLooksAfresh(t *testing.T) {
 	})
 	await := func(want registry.PeeringState) {
 		t.Helper()
-		deadline := time.After(10 * time.Second)
+		deadline := time.After(time.Minute)
 		for {
 			select {
 			case got := <-states:
