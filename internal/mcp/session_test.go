@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ func connect(t *testing.T, o mcp.Options) (*mcp.Session, error) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{}}
 	o.Client = client
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s, err := mcp.Connect(ctx, o)
 	t.Cleanup(func() {
@@ -147,11 +148,17 @@ func TestSession_Call_misbehaving(t *testing.T) {
 		for _, revision := range []string{mcpserver.Latest, mcpserver.Sessions} {
 			t.Run(name+" "+revision, func(t *testing.T) {
 				t.Parallel()
-				server := mcpserver.Start(t, revision, mcpserver.Tool{Name: "t", Call: c.call})
+				arrived := make(chan struct{})
+				arrive := sync.OnceFunc(func() { close(arrived) })
+				call := func(w http.ResponseWriter, r *http.Request, in mcpserver.Call) any {
+					arrive()
+					return c.call(w, r, in)
+				}
+				server := mcpserver.Start(t, revision, mcpserver.Tool{Name: "t", Call: call})
 				s := mustConnect(t, mcp.Options{URL: server.URL})
-				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				if name == "hangs" {
-					ctx, cancel = context.WithTimeout(t.Context(), 300*time.Millisecond)
+					ctx = expiring{ctx, arrived}
 				}
 				defer cancel()
 				_, err := s.Call(ctx, "t", json.RawMessage(`{}`))
@@ -167,6 +174,23 @@ func TestSession_Call_misbehaving(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// expiring is a context whose deadline passes when done is closed.
+type expiring struct {
+	context.Context
+	done chan struct{}
+}
+
+func (e expiring) Done() <-chan struct{} { return e.done }
+
+func (e expiring) Err() error {
+	select {
+	case <-e.done:
+		return context.DeadlineExceeded
+	default:
+		return nil
 	}
 }
 

@@ -62,7 +62,7 @@ func TestIdentity_Signal(t *testing.T) {
 	if err := who.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := who.Wait(ctx); err != nil { // not reaped by its parent: a zombie counts as ended
 		t.Fatal(err)

@@ -63,6 +63,7 @@ func TestClock_Stopped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -89,8 +90,8 @@ func TestClock_Stopped(t *testing.T) {
 		}
 	}
 	ran, err := time.ParseDuration(line())
-	if err != nil || ran > stopped/2 {
-		t.Errorf("running for %v of the %v that it was stopped, %v", ran, stopped, err)
+	if lived := time.Since(began); err != nil || lived-ran < stopped*3/4 {
+		t.Errorf("running for %v of %v, although it was stopped for %v: %v", ran, lived, stopped, err)
 	}
 	if err := cmd.Wait(); err != nil {
 		t.Error(err)

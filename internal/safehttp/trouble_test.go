@@ -3,6 +3,7 @@ package safehttp_test
 import (
 	"context"
 	"crypto/x509"
+	"fmt"
 	"io"
 	"log"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // Whoever reads why a server can't be reached learns what to mend.
@@ -32,8 +34,10 @@ func TestTrouble(t *testing.T) {
 	secure.StartTLS()
 	defer secure.Close()
 	defer close(release)
-	gone := httptest.NewServer(handler)
-	gone.Close()
+	vacant, err := ports.Free(1)
+	if err != nil {
+		t.Fatal(err)
+	}
 	trusted := x509.NewCertPool()
 	trusted.AddCert(secure.Certificate())
 	nameless := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, io.ErrClosedPipe }}
@@ -42,7 +46,7 @@ func TestTrouble(t *testing.T) {
 		options       safehttp.Options
 	}{
 		{"http://nowhere.invalid/", "name can't be resolved", safehttp.Options{Resolver: nameless}},
-		{gone.URL, "nothing listens", safehttp.Options{}},
+		{fmt.Sprint("http://127.0.0.1:", vacant), "nothing listens", safehttp.Options{}},
 		{plain.URL, "closed", safehttp.Options{}},
 		{strings.Replace(plain.URL, "http:", "https:", 1), "speak TLS", safehttp.Options{}},
 		{plain.URL + "/silent", "in time", safehttp.Options{Timeout: 50 * time.Millisecond}},

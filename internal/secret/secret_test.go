@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/secret"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // TestReadKey reads one key from everywhere that a platform may put it.
@@ -41,13 +42,18 @@ func TestReadKey(t *testing.T) {
 // Requirements: T6.
 func TestReadKey_Slow(t *testing.T) {
 	defer secret.SetPatience(200 * time.Millisecond)()
-	for _, command := range []string{"sleep 60; true", "echo k; sleep 60 &", "setsid sleep 10; true", "echo k; exec >&-; sleep 60"} {
-		began := time.Now()
-		if got, err := secret.ReadKey("command:" + command); err == nil || !strings.Contains(err.Error(), "longer than 200ms") {
+	for _, command := range []string{"CHILD; true", "echo k; CHILD &", "setsid CHILD; true", "echo k; exec >&-; CHILD"} {
+		script := filepath.Join(t.TempDir(), "child") // runs until it is deleted
+		if err := os.WriteFile(script, []byte(`while [ -e "$0" ]; do sleep 0.2; done`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		release := time.AfterFunc(form.Pick(30*time.Second, 8*time.Second), func() { _ = os.Remove(script) })
+		got, err := secret.ReadKey("command:" + strings.Replace(command, "CHILD", "sh '"+script+"'", 1))
+		if err == nil || !strings.Contains(err.Error(), "longer than 200ms") {
 			t.Errorf("%s: %q, %v", command, got, err)
 		}
-		if took := time.Since(began); took > 8*time.Second {
-			t.Errorf("%s: it took %v", command, took)
+		if !release.Stop() {
+			t.Errorf("%s: it waited for the child", command)
 		}
 	}
 }
