@@ -1,10 +1,14 @@
 package model_test
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,56 +128,70 @@ func TestLedger_Abandoned(t *testing.T) {
 // Requirements: B5.
 func TestGateway_AbandonedServer(t *testing.T) {
 	t.Parallel()
-	over := make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/late/chat/completions" {
-			w.WriteHeader(http.StatusGatewayTimeout)
-			return
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			wire      *http.Transport
+			estimated bool
+		}{
+			"silent":               {answering(""), true},
+			"a timeout of its own": {answering("HTTP/1.1 504 Gateway Timeout\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"), false},
+			"unreachable": {&http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+				return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+			}}, false},
+		} {
+			far, err := openai.New(openai.Options{
+				Options: transport.Options{Name: "far", BaseURL: "http://far", Transport: c.wire, IdleTimeout: 100 * time.Millisecond},
+				Models:  []model.Info{{Model: "m", Capabilities: []string{"chat"}, Tiers: []string{"fast"}}},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(far.Close)
+			books := &modeltest.Books{}
+			g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{far, says("near", "one two three")}, Budget: books})
+			req := modeltest.Say("hello")
+			req.MaxOutputTokens = limit(100)
+			got, err := g.Chat(t.Context(), modeltest.Caller(), req, nil)
+			if err != nil || got.Route.Backend != "near" || len(got.Route.Attempts) != 1 {
+				t.Fatalf("%s: %v, route %+v", name, err, got.Route)
+			}
+			u := books.Settled[0].Usage
+			if (u.OutputTokens > 5) != c.estimated || u.OutputTokens != got.Usage.OutputTokens || u.CostNUSD != got.Usage.CostNUSD {
+				t.Errorf("%s: booked %+v, told %+v", name, u, got.Usage)
+			}
 		}
-		<-over
-	}))
-	t.Cleanup(server.Close)
-	t.Cleanup(func() { close(over) })
-	gone := httptest.NewServer(http.NotFoundHandler())
-	gone.Close()
-	for name, c := range map[string]struct {
-		url       string
-		estimated bool
-	}{"silent": {server.URL, true}, "a timeout of its own": {server.URL + "/late", false}, "unreachable": {gone.URL, false}} {
-		far, err := openai.New(openai.Options{
-			Options: transport.Options{Name: "far", BaseURL: c.url, IdleTimeout: 100 * time.Millisecond},
-			Models:  []model.Info{{Model: "m", Capabilities: []string{"chat"}, Tiers: []string{"fast"}}},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(far.Close)
-		books := &modeltest.Books{}
-		g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{far, says("near", "one two three")}, Budget: books})
-		req := modeltest.Say("hello")
-		req.MaxOutputTokens = limit(100)
-		got, err := g.Chat(t.Context(), modeltest.Caller(), req, nil)
-		if err != nil || got.Route.Backend != "near" || len(got.Route.Attempts) != 1 {
-			t.Fatalf("%s: %v, route %+v", name, err, got.Route)
-		}
-		u := books.Settled[0].Usage
-		if (u.OutputTokens > 5) != c.estimated || u.OutputTokens != got.Usage.OutputTokens || u.CostNUSD != got.Usage.CostNUSD {
-			t.Errorf("%s: booked %+v, told %+v", name, u, got.Usage)
-		}
-	}
+	})
+}
+
+// answering returns a transport to an in-memory server, which sends response and then stays silent.
+func answering(response string) *http.Transport {
+	return &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go func() {
+			defer server.Close()
+			if r, err := http.ReadRequest(bufio.NewReader(server)); err == nil {
+				_, _ = io.Copy(io.Discard, r.Body)
+				_, _ = io.WriteString(server, response)
+				_, _ = io.Copy(io.Discard, server) // until the client hangs up
+			}
+		}()
+		return client, nil
+	}}
 }
 
 // Embeddings that nobody waits for any longer are charged as well.
 func TestLedger_AbandonedEmbed(t *testing.T) {
 	t.Parallel()
-	h := newWorld(t, daily(1000), slowEmbed{says("far", "x")})
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	got, err := h.g.Embed(ctx, h.caller(), &model.EmbedRequest{ModelRef: "far/m", Texts: []string{"one two three"}})
-	if !fault.Is(err, fault.Timeout) || !got.Usage.Estimated || got.Usage.InputTokens == 0 {
-		t.Errorf("%v, usage %+v", err, got.Usage)
-	}
-	h.want(t, "after a timeout", got.Usage.InputTokens)
+	synctest.Test(t, func(t *testing.T) {
+		h := newWorld(t, daily(1000), slowEmbed{says("far", "x")})
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		got, err := h.g.Embed(ctx, h.caller(), &model.EmbedRequest{ModelRef: "far/m", Texts: []string{"one two three"}})
+		if !fault.Is(err, fault.Timeout) || !got.Usage.Estimated || got.Usage.InputTokens == 0 {
+			t.Errorf("%v, usage %+v", err, got.Usage)
+		}
+		h.want(t, "after a timeout", got.Usage.InputTokens)
+	})
 }
 
 type slowEmbed struct{ *fake }

@@ -218,30 +218,29 @@ func TestProvider_KeyFile(t *testing.T) {
 // If a server becomes silent, before the headers or between two parts, the request is given up; a slow server that keeps sending
 // is not.
 func TestProvider_Silence(t *testing.T) {
-	gone := make(chan struct{})
-	silent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/piece") {
-			fmt.Fprint(w, "data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\"a\"}}]}\n\n")
-			w.(http.Flusher).Flush()
+	synctest.Test(t, func(t *testing.T) {
+		silent := roundTripper(func(r *http.Request) (*http.Response, error) {
+			if !strings.HasPrefix(r.URL.Path, "/piece") {
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}
+			rest, w := io.Pipe()
+			context.AfterFunc(r.Context(), func() { _ = w.CloseWithError(r.Context().Err()) })
+			first := strings.NewReader("data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\"a\"}}]}\n\n")
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(io.MultiReader(first, rest))}, nil
+		})
+		o := openai.Options{Options: transport.Options{BaseURL: "http://far/head", Transport: silent, IdleTimeout: 50 * time.Millisecond}}
+		if text, resp, err := collect(MustProvider(t, o), modeltest.Say("x")); !fault.Is(err, fault.Timeout) || text != "" || resp != nil {
+			t.Errorf("no headers: %q %+v %v", text, resp, err)
 		}
-		select {
-		case <-gone:
-		case <-r.Context().Done():
+		if _, err := MustProvider(t, o).Chat(t.Context(), "m", modeltest.Say("x"), nil); !fault.Is(err, fault.Timeout) {
+			t.Errorf("no answer: %v", err)
 		}
-	}))
-	defer silent.Close()
-	defer close(gone)
-	o := openai.Options{Options: transport.Options{BaseURL: silent.URL + "/head", IdleTimeout: 50 * time.Millisecond}}
-	if text, resp, err := collect(MustProvider(t, o), modeltest.Say("x")); !fault.Is(err, fault.Timeout) || text != "" || resp != nil {
-		t.Errorf("no headers: %q %+v %v", text, resp, err)
-	}
-	if _, err := MustProvider(t, o).Chat(t.Context(), "m", modeltest.Say("x"), nil); !fault.Is(err, fault.Timeout) {
-		t.Errorf("no answer: %v", err)
-	}
-	o.BaseURL = silent.URL + "/piece"
-	if text, resp, err := collect(MustProvider(t, o), modeltest.Say("x")); !fault.Is(err, fault.Timeout) || text != "a" || resp == nil {
-		t.Errorf("silence in the middle: %q %+v %v", text, resp, err)
-	}
+		o.BaseURL = "http://far/piece"
+		if text, resp, err := collect(MustProvider(t, o), modeltest.Say("x")); !fault.Is(err, fault.Timeout) || text != "a" || resp == nil {
+			t.Errorf("silence in the middle: %q %+v %v", text, resp, err)
+		}
+	})
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
