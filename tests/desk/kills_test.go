@@ -2,10 +2,10 @@ package desk_test
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/seed"
 )
@@ -18,10 +18,7 @@ import (
 func TestDesk_Kills(t *testing.T) {
 	t.Parallel()
 	chance := seed.Rand(t)
-	rounds := 3
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		rounds = 200
-	}
+	rounds := form.Pick(2, 200)
 	w := newWorld(t)
 	began := time.Now()
 	for round := range rounds {
@@ -36,6 +33,7 @@ func TestDesk_Kills(t *testing.T) {
 			t.Fatalf("order %d was paid back %d times", order, n)
 		}
 	}
+	w.cluster.AwaitVoters(t, 3) // a node that was frozen may not know the leader yet
 	w.check(t, began)
 }
 

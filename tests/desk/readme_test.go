@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
 // TestReadme runs every command of the README as it is written, in a copy of the working tree and a
-// network namespace of its own. Only "make test" is a dry run, because this test is part of it.
+// network namespace of its own. Only "make test" is a dry run, because this test is part of it. The
+// short form brings its binary along, and tells make not to build one.
 //
 // Requirements: O1.
 func TestReadme(t *testing.T) {
@@ -37,10 +39,14 @@ func TestReadme(t *testing.T) {
 		return out.Stdout
 	}
 	shell(root, `git ls-files -co --exclude-standard -z | tar --null --ignore-failed-read -T - -cf - | tar -xf - -C "$COPY"`)
+	if !form.Long() {
+		shell(dir, "mkdir bin && cp '"+suite.Binary(t)+"' bin/agentos")
+	}
+	edit := strings.NewReplacer("make test", "make -n test", "make ", form.Pick("make -o build ", "make "))
 	forwarded := 0
 	for line := range strings.Lines(string(readme)) {
 		if command, ok := strings.CutPrefix(line, "$ "); ok {
-			out := shell(dir, strings.Replace(command, "make test", "make -n test", 1))
+			out := shell(dir, edit.Replace(command))
 			if strings.Contains(out, "run.forwarded") && strings.Contains(out, "run.completed") {
 				forwarded++
 			}

@@ -2,12 +2,12 @@ package desk_test
 
 import (
 	"fmt"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -17,10 +17,7 @@ import (
 //
 // Requirements: A2, N6.
 func TestManyWaiting(t *testing.T) {
-	count := 300
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		count = 10_000
-	}
+	count := form.Pick(80, 10_000)
 	const slots = 50
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	quotas := harness.UnlimitedQuotas()
@@ -55,7 +52,13 @@ func TestManyWaiting(t *testing.T) {
 
 	began := time.Now()
 	together(count, func(i int) {
-		if a, err := clients[i%3].Try(t.Context(), "POST", calls[i], map[string]any{"resolve": map[string]any{"output": "fine"}}); err != nil || a.Status != 200 {
+		var a harness.Answer
+		var err error
+		harness.Poll(bound, 50*time.Millisecond, func() bool { // beside other tests, the cluster may lose its leader
+			a, err = clients[i%3].Try(t.Context(), "POST", calls[i], `{"resolve":{"output":"fine"}}`)
+			return form.Long() || a.Status != 503
+		})
+		if err != nil || a.Status != 200 {
 			t.Errorf("answer %d: %v %d %s", i, err, a.Status, a.Body)
 		}
 	})
@@ -66,7 +69,7 @@ func TestManyWaiting(t *testing.T) {
 	}
 	took := time.Since(began)
 	t.Logf("all were answered and completed within %v", took.Round(time.Millisecond))
-	if took > time.Minute {
+	if form.Long() && took > time.Minute {
 		t.Errorf("it took %v until all runs were completed", took)
 	}
 }

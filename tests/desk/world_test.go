@@ -101,6 +101,9 @@ func (w *world) work(t *testing.T) {
 	t.Helper()
 	dir := t.TempDir()
 	w.taken = filepath.Join(dir, "taken")
+	if err := os.WriteFile(w.taken, nil, 0o600); err != nil { // a worker that is killed may never make a call
+		t.Fatal(err)
+	}
 	key := filepath.Join(dir, "worker.key")
 	if err := os.WriteFile(key, []byte(w.Issue(t, "svc_worker", []string{"tenant_worker"}, nil).Key), 0o600); err != nil {
 		t.Fatal(err)
