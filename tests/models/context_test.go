@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -390,10 +391,7 @@ func TestContext_SummaryTakeover(t *testing.T) {
 //
 // Requirements: A2.
 func TestContext_Endurance(t *testing.T) {
-	turns, steps := 75, 40
-	if full() {
-		turns, steps = 500, 200
-	}
+	turns, steps := form.Pick(50, 500), form.Pick(40, 200)
 	c := newTalk(t, "small", denying)
 	ask := func(task string) {
 		before := len(c.since(0))

@@ -6,12 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // TestJavaScript runs the published Vercel AI SDK and LangChain (install them with `npm ci --prefix tests/js`) against a model that wants its
-// thoughts back, and against a plain one; with AGENTOS_FAULTS=full also against one that signs its tool calls.
+// thoughts back, and against a plain one; in the long form also against one that signs its tool calls.
 //
 // Requirements: B1, Q2.
 func TestJavaScript(t *testing.T) {
@@ -31,7 +32,7 @@ func TestJavaScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	each(t, func(s vendors.Service) bool {
-		return s.Name == "openai" || s.Name == "deepseek" || s.Name == "gemini" && full()
+		return s.Name == "openai" || s.Name == "deepseek" || s.Name == "gemini" && form.Long()
 	}, func(t *testing.T, b *backend) {
 		env := []string{"AGENTOS_URL=" + b.Base, "AGENTOS_KEY=" + b.Tenant.Key, "AGENTOS_MODEL=" + b.ref(), "AGENTOS_EMBED=" + b.embedRef(), "AGENTOS_SCHEMAS=no"}
 		if structured(b.Service()) {

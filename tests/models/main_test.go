@@ -4,8 +4,10 @@ package models_test
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,7 +23,12 @@ var (
 	price sync.Once
 )
 
-func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
+func TestMain(m *testing.M) {
+	// Many tests only wait for a retry or a timeout, so more run at once than there are processors.
+	// The command line is parsed later, and overrides this.
+	_ = flag.Set("test.parallel", fmt.Sprint(max(8, runtime.GOMAXPROCS(0))))
+	os.Exit(suite.Run(m))
+}
 
 // prices are those of all models in this suite, in US dollars per token and under the names of the common public list.
 var prices = map[string]any{"input_cost_per_token": 1e-6, "cache_read_input_token_cost": 1e-7, "cache_creation_input_token_cost": 2e-6, "output_cost_per_token": 1e-5}
@@ -85,9 +92,6 @@ func each(t *testing.T, want func(vendors.Service) bool, test func(t *testing.T,
 		}
 	}
 }
-
-// full reports whether the long form of the suite was asked for.
-func full() bool { return os.Getenv("AGENTOS_FAULTS") == "full" }
 
 // explain logs what the server refused.
 func (b *backend) explain(t *testing.T) {

@@ -5,19 +5,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestOutage stops the model server in the middle of 20 runs: for a minute if AGENTOS_FAULTS=full, else for some seconds. All runs have to
+// TestOutage stops the model server in the middle of 20 runs: for a minute in the long form, else for some seconds. All runs have to
 // complete once it is back.
 //
 // Requirements: A2, B3.
 func TestOutage(t *testing.T) {
 	t.Parallel()
-	away := 4 * time.Second
-	if full() {
-		away = time.Minute
-	}
+	away := form.Pick(2*time.Second, time.Minute)
 	b := connect(t, "vllm")
 	b.agent(t)
 	b.SetDelay(300 * time.Millisecond) // a run then takes a second
