@@ -24,6 +24,9 @@ type bench struct {
 	peers    bool
 	peerDir  string // where the peers are installed; set only inside their network namespace
 
+	// operations, if set, replaces the duration of every load by a count for each connection.
+	operations int
+
 	stage   *harness.Stage
 	build   harness.Build
 	node    *harness.Deployment

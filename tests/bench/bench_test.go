@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -71,7 +72,7 @@ func TestLoader_Each(t *testing.T) {
 		defer server.Close()
 		addrs = append(addrs, server.Listener.Addr().String())
 	}
-	l := &loader{order: order{Addr: addrs[0], Also: addrs[1:], Path: "/", Body: "{}", Connections: 6, Seconds: 0.1}}
+	l := &loader{order: order{Addr: addrs[0], Also: addrs[1:], Path: "/", Body: "{}", Connections: 6, Seconds: 600, Each: 5}}
 	l.each(l.post)
 	for i := range asked {
 		if asked[i].Load() == 0 {
@@ -142,7 +143,7 @@ func TestLoader_Turns(t *testing.T) {
 	server := httptest.NewServer(mux)
 	defer server.Close()
 	l := &loader{order: order{
-		Addr: server.Listener.Addr().String(), Path: "/v1/agents/here/runs", Other: "/v1/agents/there/runs", Watch: "/v1/runs/", Body: "{}", Connections: 1, Seconds: 0.1,
+		Addr: server.Listener.Addr().String(), Path: "/v1/agents/here/runs", Other: "/v1/agents/there/runs", Watch: "/v1/runs/", Body: "{}", Connections: 1, Seconds: 600, Each: 5,
 	}}
 	l.each(l.turns)
 	here, there := &l.res.Turns[0], &l.res.Turns[1]
@@ -158,7 +159,7 @@ func TestLoader_Turns(t *testing.T) {
 func TestBench_Two(t *testing.T) {
 	stage := &harness.Stage{}
 	defer stage.Close()
-	b := &bench{rounds: 1, seconds: 0.2, watchers: 5, stage: stage}
+	b := &bench{rounds: 1, operations: form.Pick(1, 5), watchers: 5, stage: stage}
 	defer b.build.Close()
 	done := make(chan struct{})
 	go func() { // Fatal on the stage ends only this goroutine

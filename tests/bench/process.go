@@ -66,6 +66,9 @@ func (b *bench) serve(role string, args ...string) (addr string, pid int) {
 
 // load executes one order in its own process.
 func (b *bench) load(o order) (r result) {
+	if b.operations > 0 {
+		o.Each, o.Seconds = b.operations, 600
+	}
 	text, err := json.Marshal(o)
 	b.check(err)
 	cmd := child("load")

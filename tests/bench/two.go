@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -253,7 +254,7 @@ func (t *two) fan(b *bench, watching *harness.Tenant, watchers int) result {
 		"run_options": map[string]any{"max_steps": 4 * calls},
 	})
 	id := t.tenant.Want(b.stage, 201, "POST", t.across(), body).Str("run.run_id")
-	if !harness.Poll(20*time.Second, 5*time.Millisecond, func() bool {
+	if !harness.Poll(time.Minute, 5*time.Millisecond, func() bool {
 		return watching.Do(b.stage, "GET", "/v1/runs/"+id, nil).Status == 200
 	}) {
 		b.stage.Fatal("the run did not arrive")
@@ -261,8 +262,17 @@ func (t *two) fan(b *bench, watching *harness.Tenant, watchers int) result {
 	return b.load(order{Do: "fan", Addr: watching.Addr(), Path: "/v1/runs/" + id + "/events", Key: watching.Key, Connections: watchers})
 }
 
-// streams returns how many event streams have ended at globex. It waits until the count is stable.
+var noStreams = regexp.MustCompile(`(?m)^agentos_event_streams(\{.*\})? 0$`)
+
+// streams returns how many event streams have ended at globex. It waits until none is open and the count is stable.
 func (t *two) streams(b *bench) (n float64) {
+	admin := harness.NewClient(t.globex.Nodes[0].AdminURL(), "")
+	defer admin.Close()
+	if !harness.Poll(time.Minute, 20*time.Millisecond, func() bool {
+		return noStreams.Match(admin.Want(b.stage, 200, "GET", "/metrics", nil).Body)
+	}) {
+		b.stage.Fatal("event streams stay open at the executor")
+	}
 	for last := -1.0; n != last; {
 		last = n
 		settle := time.NewTimer(100 * time.Millisecond)
