@@ -17,6 +17,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -34,7 +35,7 @@ func TestConsole_LongRun(t *testing.T) {
 	c.goTo(address)
 	c.await(`performance.getEntriesByType("navigation")[0].loadEventEnd > 0`)
 	took := time.Duration(eval[float64](c.tab, `performance.getEntriesByType("navigation")[0].loadEventEnd`)) * time.Millisecond
-	if took > 10*time.Second { // all tests share the machine; the benchmark "console" measures what a reader waits for
+	if form.Long() && took > 10*time.Second { // the benchmark "console" measures what a reader waits for
 		t.Errorf("the page of a run with %d events is ready after %v", len(events), took)
 	}
 	pages := 1

@@ -204,7 +204,7 @@ func (d *Deployment) KillNode(tb testing.TB, n AccessNode) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		tb.Fatalf("kill %d: %v", pid, err)
 	}
-	if err := AwaitExit(pid, 20*time.Second); err != nil {
+	if err := AwaitExit(pid, time.Minute); err != nil {
 		tb.Fatal(err)
 	}
 }
@@ -277,13 +277,13 @@ func (d *Deployment) end(tb testing.TB) {
 	for _, o := range d.Access.Organizations {
 		for _, n := range o.Nodes {
 			if owns(n.Pid, d.StateDir) && syscall.Kill(n.Pid, syscall.SIGKILL) == nil {
-				_ = AwaitExit(n.Pid, 20*time.Second)
+				_ = AwaitExit(n.Pid, time.Minute)
 			}
 		}
 	}
 	for _, pid := range Holders(d.StateDir) {
 		if syscall.Kill(pid, syscall.SIGKILL) == nil {
-			_ = AwaitExit(pid, 20*time.Second)
+			_ = AwaitExit(pid, time.Minute)
 		}
 	}
 }

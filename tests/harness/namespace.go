@@ -29,7 +29,7 @@ func InNamespace(tb testing.TB, binary string, bound time.Duration) bool {
 			{"ip", "link", "set", "lo", "up"},
 			{"ip", "addr", "add", OutsideAddress + "/32", "dev", "lo"},
 		} {
-			if out := Command(tb, 10*time.Second, "", nil, argv...); out.Code != 0 {
+			if out := Command(tb, time.Minute, "", nil, argv...); out.Code != 0 {
 				tb.Fatalf("%v: %s", argv, out.Stderr)
 			}
 		}

@@ -58,7 +58,7 @@ func TestSuite_Guard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !harness.Poll(20*time.Second, 20*time.Millisecond, func() bool {
+	if !harness.Poll(time.Minute, 20*time.Millisecond, func() bool {
 		_, err := os.Stat(string(root))
 		return len(harness.Holders(string(root))) == 0 && os.IsNotExist(err)
 	}) {

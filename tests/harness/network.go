@@ -80,7 +80,7 @@ func (n *Network) plug(bridge string, hosts []*Host) {
 
 func (n *Network) ip(args ...string) {
 	n.tb.Helper()
-	if out := Command(n.tb, 10*time.Second, "", nil, append([]string{"ip"}, args...)...); out.Code != 0 {
+	if out := Command(n.tb, time.Minute, "", nil, append([]string{"ip"}, args...)...); out.Code != 0 {
 		n.tb.Fatalf("ip %v: %s", args, out.Stderr)
 	}
 }

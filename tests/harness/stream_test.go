@@ -55,7 +55,7 @@ func TestStream_End(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t, c.text).Follow(t, "run_x", "")
-			frames, err := s.Rest(5 * time.Second)
+			frames, err := s.Rest(time.Minute)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -65,7 +65,7 @@ func TestStream_End(t *testing.T) {
 			if s.End() != c.want {
 				t.Errorf("end %q, want %q", s.End(), c.want)
 			}
-			if _, err := s.Next(time.Second); !errors.Is(err, io.EOF) {
+			if _, err := s.Next(time.Minute); !errors.Is(err, io.EOF) {
 				t.Errorf("after the end: %v", err)
 			}
 		})

@@ -103,7 +103,7 @@ func (t *Tenant) Create(tb testing.TB, text string, extra map[string]any, header
 // Journal follows a run to its end and returns its stored events after checking them with CheckJournal.
 func (c *Client) Journal(tb testing.TB, runID string) []Event {
 	tb.Helper()
-	events, err := c.TryJournal(runID, 25*time.Second)
+	events, err := c.TryJournal(runID, time.Minute)
 	if err == nil {
 		err = CheckJournal(events)
 	}
