@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -216,11 +217,18 @@ func (n *node) follow(tb testing.TB, runID string) (string, *run.Run) {
 
 // TestRuntime_real tests the loop with the real packages it depends on.
 func TestRuntime_real(t *testing.T) {
-	n := newNode(t, `{}`)
-	n.work(t, "stk_a", nil)
+	subtest := func(name string, test func(*testing.T, *node)) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNode(t, `{}`)
+				n.work(t, "stk_a", nil)
+				test(t, n)
+			})
+		})
+	}
 	const modelTurn, toolTurn = "step.started model.requested model.completed step.completed", "step.started tool.call.requested tool.call.completed step.completed"
 
-	t.Run("model, tool, model", func(t *testing.T) {
+	subtest("model, tool, model", func(t *testing.T, n *node) {
 		types, r := n.follow(t, n.create(t, `/call tool.echo {"a":1}`, run.RunOptions{StreamEvents: true}).ID)
 		if want := "created started " + modelTurn + " " + toolTurn + " " + modelTurn + " completed"; types != want {
 			t.Errorf("journal\n%s\nwant\n%s", types, want)
@@ -232,20 +240,20 @@ func TestRuntime_real(t *testing.T) {
 			t.Errorf("usage %+v", r.Usage)
 		}
 	})
-	t.Run("what one run keeps another reads", func(t *testing.T) {
+	subtest("what one run keeps another reads", func(t *testing.T, n *node) {
 		n.follow(t, n.create(t, `/call tool.kv.put {"key":"k","value":[1,2]}`, run.RunOptions{}).ID)
 		_, r := n.follow(t, n.create(t, `/call tool.kv.get {"key":"k"}`, run.RunOptions{}).ID)
 		if r.Output == nil || r.Output.Text != `{"value":[1,2]}` {
 			t.Errorf("output %+v", r.Output)
 		}
 	})
-	t.Run("a tool that fails, and one that isn't there", func(t *testing.T) {
+	subtest("a tool that fails, and one that isn't there", func(t *testing.T, n *node) {
 		types, r := n.follow(t, n.create(t, "/call tool.http.fetch {\"url\":\"http://127.0.0.1/\"}\n/call tool.nothing {}\n/say went on", run.RunOptions{}).ID)
 		if r.Status != run.Completed || r.Output.Text != "went on" || strings.Count(types, "tool.call.completed") != 2 {
 			t.Errorf("%s %+v", types, r.Output)
 		}
 	})
-	t.Run("errors end runs with their codes", func(t *testing.T) {
+	subtest("errors end runs with their codes", func(t *testing.T, n *node) {
 		for input, code := range map[string]string{"/error policy_blocked": "policy_blocked", "/error invalid_request": "invalid_request"} {
 			_, r := n.follow(t, n.create(t, input, run.RunOptions{}).ID)
 			if r.Status != run.Failed || r.Error.Code != code {
@@ -261,7 +269,7 @@ func TestRuntime_real(t *testing.T) {
 			t.Errorf("deadline: %+v after %v", r.Error, r.CompletedAt.Sub(r.CreatedAt))
 		}
 	})
-	t.Run("a cancel is prompt", func(t *testing.T) {
+	subtest("a cancel is prompt", func(t *testing.T, n *node) {
 		r := n.create(t, "/wait 1m", run.RunOptions{})
 		n.await(t, r.ID, event.ModelRequested)
 		if _, _, _, err := n.runs.Cancel(t.Context(), n.actor(), r.ID); err != nil {
@@ -275,7 +283,7 @@ func TestRuntime_real(t *testing.T) {
 			t.Error(types)
 		}
 	})
-	t.Run("long output", func(t *testing.T) {
+	subtest("long output", func(t *testing.T, n *node) {
 		_, r := n.follow(t, n.create(t, "/tokens 60000", run.RunOptions{}).ID)
 		if r.Status != run.Completed || !r.Output.Truncated {
 			t.Errorf("%s %+v", r.Status, r.Error)
@@ -325,27 +333,29 @@ func (s signing) Chat(ctx context.Context, name string, req *model.ChatRequest, 
 func TestRuntime_handover(t *testing.T) {
 	for _, how := range []string{"drain", "death"} {
 		t.Run(how, func(t *testing.T) {
-			n := newNode(t, `{}`)
-			n.gateway = modeltest.MustGateway(t, model.Options{Providers: []model.Provider{signing{builtin.New()}}})
-			first, stop := n.work(t, "stk_a", nil)
-			r := n.create(t, "/call tool.echo {\"a\":1}\n/wait 2s\n/say done", run.RunOptions{})
-			n.await(t, r.ID, event.ToolCallCompleted)
-			n.work(t, "stk_b", nil)
-			if how == "drain" {
-				ctx, cancel := context.WithCancel(t.Context())
-				cancel()
-				if err := first.Drain(ctx); err != nil {
-					t.Fatal(err)
+			synctest.Test(t, func(t *testing.T) {
+				n := newNode(t, `{}`)
+				n.gateway = modeltest.MustGateway(t, model.Options{Providers: []model.Provider{signing{builtin.New()}}})
+				first, stop := n.work(t, "stk_a", nil)
+				r := n.create(t, "/call tool.echo {\"a\":1}\n/wait 2s\n/say done", run.RunOptions{})
+				n.await(t, r.ID, event.ToolCallCompleted)
+				n.work(t, "stk_b", nil)
+				if how == "drain" {
+					ctx, cancel := context.WithCancel(t.Context())
+					cancel()
+					if err := first.Drain(ctx); err != nil {
+						t.Fatal(err)
+					}
 				}
-			}
-			stop()
-			types, done := n.follow(t, r.ID)
-			if done.Status != run.Completed || done.Output.Text != "done" {
-				t.Errorf("%s %+v", done.Status, done.Error)
-			}
-			if strings.Count(types, "tool.call.requested") != 1 || strings.Count(types, " started") != 2 {
-				t.Error(types)
-			}
+				stop()
+				types, done := n.follow(t, r.ID)
+				if done.Status != run.Completed || done.Output.Text != "done" {
+					t.Errorf("%s %+v", done.Status, done.Error)
+				}
+				if strings.Count(types, "tool.call.requested") != 1 || strings.Count(types, " started") != 2 {
+					t.Error(types)
+				}
+			})
 		})
 	}
 }
@@ -354,40 +364,44 @@ func TestRuntime_handover(t *testing.T) {
 //
 // Requirements: B6.
 func TestRuntime_budget(t *testing.T) {
-	n := newNode(t, `{"models":{"token_budget":{"window":"day","max_tokens":200}}}`)
-	n.work(t, "stk_a", nil)
-	var ids []string
-	for range 40 {
-		ids = append(ids, n.create(t, "one two three four five six seven eight", run.RunOptions{}).ID)
-	}
-	spent, refused := int64(0), 0
-	for _, runID := range ids {
-		_, r := n.follow(t, runID)
-		spent += r.Usage.TotalTokens
-		switch {
-		case r.Status == run.Completed:
-		case r.Error.Code == "quota_exceeded":
-			refused++
-		default:
-			t.Errorf("%+v", r.Error)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, `{"models":{"token_budget":{"window":"day","max_tokens":200}}}`)
+		n.work(t, "stk_a", nil)
+		var ids []string
+		for range 40 {
+			ids = append(ids, n.create(t, "one two three four five six seven eight", run.RunOptions{}).ID)
 		}
-	}
-	if spent > 200 || refused == 0 || spent == 0 {
-		t.Errorf("spent %d of 200, %d refused", spent, refused)
-	}
+		spent, refused := int64(0), 0
+		for _, runID := range ids {
+			_, r := n.follow(t, runID)
+			spent += r.Usage.TotalTokens
+			switch {
+			case r.Status == run.Completed:
+			case r.Error.Code == "quota_exceeded":
+				refused++
+			default:
+				t.Errorf("%+v", r.Error)
+			}
+		}
+		if spent > 200 || refused == 0 || spent == 0 {
+			t.Errorf("spent %d of 200, %d refused", spent, refused)
+		}
+	})
 }
 
 // TestRuntime_toolRate: runs wait for the tenant's tool rate limit instead of failing.
 //
 // Requirements: T4.
 func TestRuntime_toolRate(t *testing.T) {
-	n := newNode(t, `{"tools":{"tool_calls_per_minute":1}}`)
-	n.work(t, "stk_a", nil)
-	r := n.create(t, "/call tool.echo {}\n/call tool.echo {}\n/say on", run.RunOptions{TimeoutMS: 5000})
-	_, done := n.follow(t, r.ID)
-	if done.Status != run.Completed || done.Output.Text != "on" {
-		t.Errorf("%s %+v", done.Status, done.Error)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, `{"tools":{"tool_calls_per_minute":1}}`)
+		n.work(t, "stk_a", nil)
+		r := n.create(t, "/call tool.echo {}\n/call tool.echo {}\n/say on", run.RunOptions{TimeoutMS: 5000})
+		_, done := n.follow(t, r.ID)
+		if done.Status != run.Completed || done.Output.Text != "on" {
+			t.Errorf("%s %+v", done.Status, done.Error)
+		}
+	})
 }
 
 // BenchmarkRuntime_real measures three-step runs through everything except disk and network.

@@ -67,35 +67,37 @@ func TestRuntime_lostSpending(t *testing.T) {
 //
 // Requirements: B6.
 func TestRuntime_lostLease_real(t *testing.T) {
-	n := newNode(t, `{"models":{"token_budget":{"window":"day","max_tokens":100000}}}`)
-	n.work(t, "stk_a", nil)
-	r := n.create(t, "/wait 300ms\n/tokens 2000", run.RunOptions{StreamEvents: true})
-	n.await(t, r.ID, event.ModelRequested)
-	var session string
-	n.view(t, func(v storage.Snapshot) error {
-		return queue.EachSession(v, func(s *queue.Session) bool { session = s.ID; return true })
-	})
-	if err := n.queue.End(t.Context(), n.store, session); err != nil {
-		t.Fatal(err)
-	}
-	if types, done := n.follow(t, r.ID); done.Status != run.Completed {
-		t.Fatalf("%s: %s %+v", types, done.Status, done.Error)
-	}
-	var rows []quota.UsageRow
-	deadline := time.Now().Add(20 * time.Second)
-	for lost := true; lost; {
-		if time.Now().After(deadline) {
-			t.Fatalf("the whole reservation stays charged: %+v", rows)
-		}
-		n.view(t, func(v storage.Snapshot) (err error) {
-			rows, err = quota.UsageRows(v, tenantID, time.Now(), time.Now(), "day", []string{"operation"})
-			return err
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, `{"models":{"token_budget":{"window":"day","max_tokens":100000}}}`)
+		n.work(t, "stk_a", nil)
+		r := n.create(t, "/wait 300ms\n/tokens 2000", run.RunOptions{StreamEvents: true})
+		n.await(t, r.ID, event.ModelRequested)
+		var session string
+		n.view(t, func(v storage.Snapshot) error {
+			return queue.EachSession(v, func(s *queue.Session) bool { session = s.ID; return true })
 		})
-		lost = len(rows) != 1 || rows[0].Group["operation"] != "chat"
-	}
-	if out := rows[0].OutputTokens; out < 2000 || out > 2000+1000 { // the interrupted call is charged by the time that it took
-		t.Errorf("recorded %+v", rows)
-	}
+		if err := n.queue.End(t.Context(), n.store, session); err != nil {
+			t.Fatal(err)
+		}
+		if types, done := n.follow(t, r.ID); done.Status != run.Completed {
+			t.Fatalf("%s: %s %+v", types, done.Status, done.Error)
+		}
+		var rows []quota.UsageRow
+		deadline := time.Now().Add(20 * time.Second)
+		for lost := true; lost; {
+			if time.Sleep(10 * time.Millisecond); time.Now().After(deadline) {
+				t.Fatalf("the whole reservation stays charged: %+v", rows)
+			}
+			n.view(t, func(v storage.Snapshot) (err error) {
+				rows, err = quota.UsageRows(v, tenantID, time.Now(), time.Now(), "day", []string{"operation"})
+				return err
+			})
+			lost = len(rows) != 1 || rows[0].Group["operation"] != "chat"
+		}
+		if out := rows[0].OutputTokens; out < 2000 || out > 2000+1000 { // the interrupted call is charged by the time that it took
+			t.Errorf("recorded %+v", rows)
+		}
+	})
 }
 
 func (n *node) view(tb testing.TB, read func(storage.Snapshot) error) {
@@ -108,22 +110,24 @@ func (n *node) view(tb testing.TB, read func(storage.Snapshot) error) {
 // TestRuntime_commands pins which commands a run of one step costs besides its appends: none. When a run ends, its worker loses the
 // lease, which is no reason to settle what the last append has settled.
 func TestRuntime_commands(t *testing.T) {
-	n := newNode(t, `{}`)
-	n.work(t, "stk_a", func(o *loop.Options) { o.Workers = 8 })
-	const runs = 200
-	ids := make([]string, runs)
-	for i := range ids {
-		ids[i] = n.create(t, "hello", run.RunOptions{}).ID
-	}
-	for _, runID := range ids {
-		n.follow(t, runID)
-	}
-	if got := n.commands.count("run.append"); got != 2*runs {
-		t.Errorf("%d appends for %d runs", got, runs)
-	}
-	for _, name := range []string{"run.settle", "run.hand_back"} {
-		if got := n.commands.count(name); got > 0 {
-			t.Errorf("%d needless commands %s", got, name)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, `{}`)
+		n.work(t, "stk_a", func(o *loop.Options) { o.Workers = 8 })
+		const runs = 200
+		ids := make([]string, runs)
+		for i := range ids {
+			ids[i] = n.create(t, "hello", run.RunOptions{}).ID
 		}
-	}
+		for _, runID := range ids {
+			n.follow(t, runID)
+		}
+		if got := n.commands.count("run.append"); got != 2*runs {
+			t.Errorf("%d appends for %d runs", got, runs)
+		}
+		for _, name := range []string{"run.settle", "run.hand_back"} {
+			if got := n.commands.count(name); got > 0 {
+				t.Errorf("%d needless commands %s", got, name)
+			}
+		}
+	})
 }

@@ -14,39 +14,41 @@ import (
 
 // Requirements: P5.
 func TestForward_Deadline(t *testing.T) {
-	w, s := mustForwarding(t, globex)
-	node := w.mustOpen(t, stackID, 2)
-	waitFor(t, func() bool { return node.ID() != "" })
-	w.store.Start()
-	req := text("hi")
-	req.Options.TimeoutMS = 50
-	held, _, _, err := s.Create(t.Context(), actor(tenantID), agentID, req, meta)
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustNext(t, node.Relays())
-	waitFor(t, func() bool { return w.get(t.Context(), t, held.ID).Status == run.Failed })
-	if e := w.get(t.Context(), t, held.ID).Error; e.Code != string(fault.Unavailable) || e.Details["peer"] != "globex" || e.Details["peer_lost"] != nil {
-		t.Errorf("nobody took it: %+v", e)
-	}
-	req.Options.TimeoutMS = 2_000
-	lost, _, _, err := s.Create(t.Context(), actor(tenantID), agentID, req, meta)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := mustNext(t, node.Relays())
-	if err := s.Offer(t.Context(), l, 0, "", id.New(id.Event)); err != nil {
-		t.Fatal(err)
-	}
-	f := mustForward(t, s, l)
-	waitFor(t, func() bool { return w.get(t.Context(), t, lost.ID).Status == run.Failed })
-	got := w.get(t.Context(), t, lost.ID)
-	if got.Error.Code != string(fault.Unavailable) || got.Error.Details["peer_lost"] != true {
-		t.Errorf("it was lost: %+v", got.Error)
-	}
-	if _, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 2, Events: relayed(f, 2, draft(event.RunStarted, `{}`))}); !refusedAs(err, "final") {
-		t.Errorf("what comes late: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w, s := mustForwarding(t, globex)
+		node := w.mustOpen(t, stackID, 2)
+		waitFor(t, func() bool { return node.ID() != "" })
+		w.store.Start()
+		req := text("hi")
+		req.Options.TimeoutMS = 50
+		held, _, _, err := s.Create(t.Context(), actor(tenantID), agentID, req, meta)
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustNext(t, node.Relays())
+		waitFor(t, func() bool { return w.get(t.Context(), t, held.ID).Status == run.Failed })
+		if e := w.get(t.Context(), t, held.ID).Error; e.Code != string(fault.Unavailable) || e.Details["peer"] != "globex" || e.Details["peer_lost"] != nil {
+			t.Errorf("nobody took it: %+v", e)
+		}
+		req.Options.TimeoutMS = 2_000
+		lost, _, _, err := s.Create(t.Context(), actor(tenantID), agentID, req, meta)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := mustNext(t, node.Relays())
+		if err := s.Offer(t.Context(), l, 0, "", id.New(id.Event)); err != nil {
+			t.Fatal(err)
+		}
+		f := mustForward(t, s, l)
+		waitFor(t, func() bool { return w.get(t.Context(), t, lost.ID).Status == run.Failed })
+		got := w.get(t.Context(), t, lost.ID)
+		if got.Error.Code != string(fault.Unavailable) || got.Error.Details["peer_lost"] != true {
+			t.Errorf("it was lost: %+v", got.Error)
+		}
+		if _, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 2, Events: relayed(f, 2, draft(event.RunStarted, `{}`))}); !refusedAs(err, "final") {
+			t.Errorf("what comes late: %v", err)
+		}
+	})
 }
 
 // TestForward_DeadlineWhilePaused checks that the end of a forwarded run gets its grace period from when this cluster can hear of it.

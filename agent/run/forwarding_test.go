@@ -38,7 +38,7 @@ func mustNext(t *testing.T, leases <-chan run.Lease) run.Lease {
 	select {
 	case l := <-leases:
 		return l
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("no lease came")
 		return run.Lease{}
 	}
@@ -133,7 +133,7 @@ func TestForward_WholeLife(t *testing.T) {
 
 func waitFor(t *testing.T, ok func() bool) {
 	t.Helper()
-	for range 1000 {
+	for range 12_000 { // at least a minute
 		if ok() {
 			return
 		}

@@ -3,6 +3,7 @@ package run_test
 import (
 	"encoding/json"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -122,19 +123,21 @@ func TestLetGo(t *testing.T) {
 
 // A relay that lets go during the grace period must not postpone the end of a run whose executor is silent.
 func TestLetGo_DuringGrace(t *testing.T) {
-	r := mustWaitThere(t, "approval", globex, run.RunOptions{TimeoutMS: 60_000})
-	pass := func(d time.Duration) {
-		r.ahead.Add(int64(d))
-		if err := r.runs.Overrun(t.Context()); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		r := mustWaitThere(t, "approval", globex, run.RunOptions{TimeoutMS: 60_000})
+		pass := func(d time.Duration) {
+			r.ahead.Add(int64(d))
+			if err := r.runs.Overrun(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	pass(70 * time.Second)
-	r.letGo(true)
-	pass(6 * time.Second)
-	if got := r.get(t.Context(), t, r.runID); got.Status != run.Failed {
-		t.Errorf("16 s after its deadline, the run is %s", got.Status)
-	}
+		pass(70 * time.Second)
+		r.letGo(true)
+		pass(6 * time.Second)
+		if got := r.get(t.Context(), t, r.runID); got.Status != run.Failed {
+			t.Errorf("16 s after its deadline, the run is %s", got.Status)
+		}
+	})
 }
 
 // A run that leaves its limits to the executor's agent ends at the deadline that the executor has

@@ -3,6 +3,7 @@ package run_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -122,35 +123,37 @@ func TestConclude(t *testing.T) {
 // TestConclude_FirstRelease checks that a run whose end a node of the first release has hidden is shown with its end, and that the
 // traces of the hiding go with the origin's report or with the run's time.
 func TestConclude_FirstRelease(t *testing.T) {
-	w := mustJudged(t, tenancy.Quotas{})
-	hide := storage.Define(w.reg, "test.hide", run.Hide)
-	for _, reported := range []bool{true, false} {
-		name := map[bool]string{true: "run_1", false: "run_2"}[reported]
-		final := w.mustEnd(t, w.mustAccept(t, name))
-		if _, _, err := hide.Do(t.Context(), w.store, "", [2]string{tenantID, name}); err != nil {
-			t.Fatal(err)
-		}
-		if got := w.get(t.Context(), t, name); got.Status != run.Completed || got.Output == nil {
-			t.Errorf("%s is shown as %+v", name, got)
-		}
-		if r := w.listed(t, run.Running); len(r) != 0 {
-			t.Errorf("running are %v", r)
-		}
-		if reported {
-			w.mustReport(t, name, 4, final, true)
-		} else {
-			w.ahead.Store(int64(time.Minute + 16*time.Second))
-			if err := w.s.Overrun(t.Context()); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		w := mustJudged(t, tenancy.Quotas{})
+		hide := storage.Define(w.reg, "test.hide", run.Hide)
+		for _, reported := range []bool{true, false} {
+			name := map[bool]string{true: "run_1", false: "run_2"}[reported]
+			final := w.mustEnd(t, w.mustAccept(t, name))
+			if _, _, err := hide.Do(t.Context(), w.store, "", [2]string{tenantID, name}); err != nil {
 				t.Fatal(err)
 			}
+			if got := w.get(t.Context(), t, name); got.Status != run.Completed || got.Output == nil {
+				t.Errorf("%s is shown as %+v", name, got)
+			}
+			if r := w.listed(t, run.Running); len(r) != 0 {
+				t.Errorf("running are %v", r)
+			}
+			if reported {
+				w.mustReport(t, name, 4, final, true)
+			} else {
+				w.ahead.Store(int64(time.Minute + 16*time.Second))
+				if err := w.s.Overrun(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if c := w.listed(t, run.Completed); !slices.Contains(c, name) {
+				t.Errorf("completed are %v", c)
+			}
+			if got := w.get(t.Context(), t, name); got.Placement.Superseded == reported {
+				t.Errorf("in the end %s is shown as %+v", name, got)
+			}
 		}
-		if c := w.listed(t, run.Completed); !slices.Contains(c, name) {
-			t.Errorf("completed are %v", c)
-		}
-		if got := w.get(t.Context(), t, name); got.Placement.Superseded == reported {
-			t.Errorf("in the end %s is shown as %+v", name, got)
-		}
-	}
+	})
 }
 
 func hotOf(t *testing.T, w *world, runID string) (hot run.Hot, err error) {
@@ -165,33 +168,35 @@ func hotOf(t *testing.T, w *world, runID string) (hot run.Hot, err error) {
 // TestConclude_Silence checks that an end is superseded if the origin doesn't report its own within the run's time and the grace
 // period. A later report is still accepted.
 func TestConclude_Silence(t *testing.T) {
-	w := mustJudged(t, tenancy.Quotas{})
-	final := w.mustEnd(t, w.mustAccept(t, "run_1"))
-	for _, ahead := range []time.Duration{time.Minute - 2*time.Second, time.Minute + 10*time.Second} { // its deadline is in a minute, the grace 15 s
-		w.ahead.Store(int64(ahead))
+	synctest.Test(t, func(t *testing.T) {
+		w := mustJudged(t, tenancy.Quotas{})
+		final := w.mustEnd(t, w.mustAccept(t, "run_1"))
+		for _, ahead := range []time.Duration{time.Minute - 2*time.Second, time.Minute + 10*time.Second} { // its deadline is in a minute, the grace 15 s
+			w.ahead.Store(int64(ahead))
+			if err := w.s.Overrun(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got := w.get(t.Context(), t, "run_1"); got.Status != run.Completed || got.Placement.Superseded {
+				t.Errorf("after %v it's shown as %+v", ahead, got)
+			}
+		}
+		w.ahead.Store(int64(time.Minute + 16*time.Second))
 		if err := w.s.Overrun(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := w.get(t.Context(), t, "run_1"); got.Status != run.Completed || got.Placement.Superseded {
-			t.Errorf("after %v it's shown as %+v", ahead, got)
+		if got := w.get(t.Context(), t, "run_1"); got.Status != run.Completed || !got.Placement.Superseded || got.Placement.ForwardedFrom != "acme" {
+			t.Errorf("after its time it's shown as %+v", got)
 		}
-	}
-	w.ahead.Store(int64(time.Minute + 16*time.Second))
-	if err := w.s.Overrun(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if got := w.get(t.Context(), t, "run_1"); got.Status != run.Completed || !got.Placement.Superseded || got.Placement.ForwardedFrom != "acme" {
-		t.Errorf("after its time it's shown as %+v", got)
-	}
-	if c := w.listed(t, run.Completed); len(c) != 1 {
-		t.Errorf("completed are %v", c)
-	}
-	if done := w.mustReport(t, "run_1", 4, final, true); done.Superseded {
-		t.Errorf("told late, it answers %+v", done)
-	}
-	if got := w.get(t.Context(), t, "run_1"); got.Status != run.Completed || got.Placement.Superseded {
-		t.Errorf("its origin has it after all, and it's shown as %+v", got)
-	}
+		if c := w.listed(t, run.Completed); len(c) != 1 {
+			t.Errorf("completed are %v", c)
+		}
+		if done := w.mustReport(t, "run_1", 4, final, true); done.Superseded {
+			t.Errorf("told late, it answers %+v", done)
+		}
+		if got := w.get(t.Context(), t, "run_1"); got.Status != run.Completed || got.Placement.Superseded {
+			t.Errorf("its origin has it after all, and it's shown as %+v", got)
+		}
+	})
 }
 
 // TestConclude_Otherwise checks that a different end at the origin supersedes the run here: an ended run is marked, a run in
@@ -302,35 +307,37 @@ func TestConclude_Middle(t *testing.T) {
 // TestForward_Patience checks that each organisation on a run's path gives up those behind it sooner than the organisation before
 // it does. When both gave up at the same time, the origin considered a peer silent that just had not reported the end yet.
 func TestForward_Patience(t *testing.T) {
-	w := mustJudged(t, tenancy.Quotas{}, tellsGlobex)
-	_, f := w.mustPass(t, "run_1")
-	made, _, _, err := w.s.Create(t.Context(), actor(tenantID), agentID, text("hi"), meta)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := w.s.Offer(t.Context(), mustNext(t, w.node.Relays()), 0, "", id.New(id.Event)); err != nil {
-		t.Fatal(err)
-	}
-	for _, at := range []struct {
-		deadline time.Time
-		grace    time.Duration
-		runID    string
-		ended    bool
-	}{
-		{f.Deadline, 10 * time.Second, "run_1", false},
-		{f.Deadline, 12 * time.Second, "run_1", true},
-		{made.Deadline, 14 * time.Second, made.ID, false},
-		{made.Deadline, 16 * time.Second, made.ID, true},
-	} {
-		w.ahead.Store(int64(time.Until(at.deadline) + at.grace))
-		if err := w.s.Overrun(t.Context()); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		w := mustJudged(t, tenancy.Quotas{}, tellsGlobex)
+		_, f := w.mustPass(t, "run_1")
+		made, _, _, err := w.s.Create(t.Context(), actor(tenantID), agentID, text("hi"), meta)
+		if err != nil {
 			t.Fatal(err)
 		}
-		whole, _, err := w.s.GetForPeer(t.Context(), storage.Read{}, tenantID, at.runID)
-		if err != nil || whole.Status.Final() != at.ended {
-			t.Errorf("%v after its deadline %s is %s, %v", at.grace, at.runID, whole.Status, err)
+		if err := w.s.Offer(t.Context(), mustNext(t, w.node.Relays()), 0, "", id.New(id.Event)); err != nil {
+			t.Fatal(err)
 		}
-	}
+		for _, at := range []struct {
+			deadline time.Time
+			grace    time.Duration
+			runID    string
+			ended    bool
+		}{
+			{f.Deadline, 10 * time.Second, "run_1", false},
+			{f.Deadline, 12 * time.Second, "run_1", true},
+			{made.Deadline, 14 * time.Second, made.ID, false},
+			{made.Deadline, 16 * time.Second, made.ID, true},
+		} {
+			w.ahead.Store(int64(time.Until(at.deadline) + at.grace))
+			if err := w.s.Overrun(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			whole, _, err := w.s.GetForPeer(t.Context(), storage.Read{}, tenantID, at.runID)
+			if err != nil || whole.Status.Final() != at.ended {
+				t.Errorf("%v after its deadline %s is %s, %v", at.grace, at.runID, whole.Status, err)
+			}
+		}
+	})
 }
 
 // TestRecordAck checks that the relay of a run whose executor must still be told of the end keeps its lease, from node to node, until

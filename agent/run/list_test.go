@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -49,10 +50,11 @@ func TestFilter_Few(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRows()
 			both := run.Filter{AgentID: c.few.AgentID, Status: c.few.Status + c.many.Status, Labels: team}
-			for i := range 25_000 {
+			entries := form.Pick(5_000, 25_000)
+			for i := range entries {
 				entry := fmt.Sprintf("%013d/run_x", i)
 				r.Set(c.many.IndexKeys(tenantID, entry)[0], nil)
-				if i%5_000 == 1 {
+				if i%(entries/5) == 1 {
 					r.Set(c.few.IndexKeys(tenantID, entry)[0], nil)
 				}
 			}
@@ -71,7 +73,7 @@ func TestFilter_Few(t *testing.T) {
 func TestFilter_Model(t *testing.T) {
 	rng := seed.Rand(t)
 	f := run.Filter{AgentID: agentID, Status: run.Failed, Labels: map[string]string{"team": "a", "site": "b"}}
-	for round := range 100 {
+	for round := range form.Pick(10, 100) {
 		r := newRows()
 		share := []int{1 + rng.IntN(100), 1 + rng.IntN(100), 1 + rng.IntN(100), 1 + rng.IntN(100)}
 		var want []string

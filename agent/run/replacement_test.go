@@ -196,13 +196,15 @@ func TestReplacement_Budget(t *testing.T) {
 
 // This cluster can take over too. The agent's defaults then don't give the run more time.
 func TestReplacement_Here(t *testing.T) {
-	f := mustFailover(t, text("hi"), globex, run.Target{Local: true, Organization: "acme"})
-	f.ahead.Store(int64(10 * time.Second))
-	lost := f.lose(nil)
-	f.offer()
-	if r := f.get(t.Context(), t, lost.ReplacedBy); r.Placement.Phase != "" || !r.Deadline.Equal(lost.Deadline) || r.Replaces != lost.ID {
-		t.Errorf("the replacement of a run with the deadline %v is %+v", lost.Deadline, r)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := mustFailover(t, text("hi"), globex, run.Target{Local: true, Organization: "acme"})
+		f.ahead.Store(int64(10 * time.Second))
+		lost := f.lose(nil)
+		f.offer()
+		if r := f.get(t.Context(), t, lost.ReplacedBy); r.Placement.Phase != "" || !r.Deadline.Equal(lost.Deadline) || r.Replaces != lost.ID {
+			t.Errorf("the replacement of a run with the deadline %v is %+v", lost.Deadline, r)
+		}
+	})
 }
 
 // A peer must not lead the origin's clients to another run.
