@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -27,7 +28,8 @@ func TestHub_ReadersAtAnyMoment(t *testing.T) {
 		t.Run(fmt.Sprintf("window %d memory %d", o.Window, o.Memory), func(t *testing.T) {
 			s := mustStage(t, o)
 			defer s.close()
-			const last, readers = 400, 48
+			const last = 400
+			readers := form.Pick(12, 48)
 			s.must(t, "run_1", 1, 1, false)
 			var wg sync.WaitGroup
 			for i := range readers {

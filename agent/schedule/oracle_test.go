@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // step is the resolution of the oracle. All offsets and transitions of the zones below are
@@ -111,7 +112,7 @@ func TestLine_Oracle(t *testing.T) {
 				}
 			}
 			lines := []cronLine{{field{0}, field{9}, field{29}, field{2}, nil}, {field{0}, field{9}, field{1}, field{1}, nil}}
-			for range 12 {
+			for range form.Pick(1, 12) {
 				lines = append(lines, drawLine(r))
 			}
 			for _, line := range lines {

@@ -24,6 +24,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -266,7 +267,7 @@ func TestWebhook_Retries(t *testing.T) {
 
 // Thousands of deliveries that wait for a slow receiver cost no more than their number: each is looked up a few times, not whenever one ends.
 func TestWebhook_Backlog(t *testing.T) {
-	const count = 5000
+	count := form.Pick(1000, 5000)
 	up, all := make(chan struct{}), make(chan struct{})
 	w := newWorld(t, func(n int) (int, error) {
 		<-up
@@ -284,7 +285,7 @@ func TestWebhook_Backlog(t *testing.T) {
 	case <-time.After(5 * time.Minute):
 		t.Fatal("not all were delivered")
 	}
-	if looked := w.looked.Load(); looked > 10*count {
+	if looked := w.looked.Load(); looked > 10*int64(count) {
 		t.Errorf("%d keys were scanned for %d deliveries", looked, count)
 	}
 	seen := map[string]bool{}

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // world is a store with two tenants and Denials on it.
@@ -134,7 +135,7 @@ func TestDenials_Flood(t *testing.T) {
 func TestDenials_Varied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newWorld(t)
-		const n = 50_000
+		n := form.Pick(5_000, 50_000)
 		for i := range n {
 			r := refusal(fmt.Sprintf("tnt_%d", i), fmt.Sprintf("act.%d", i))
 			r.Resource = strings.Repeat("x", 10_000)
