@@ -2,8 +2,8 @@ package trace_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/trace"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tests/collector"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -74,8 +75,10 @@ func TestExporter_explains(t *testing.T) {
 			_, _ = w.Write([]byte("s3cret"))
 		}
 	}
-	closed := httptest.NewServer(nil)
-	closed.Close()
+	closed, err := ports.Free(1)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, tc := range []struct {
 		name, endpoint, headers string
 		answer                  func(http.ResponseWriter)
@@ -87,7 +90,7 @@ func TestExporter_explains(t *testing.T) {
 		{"web page", c.URL, "", status(200, "Content-Type", "text/html; charset=utf-8"), "that is no collector"},
 		{"busy", c.URL, "", status(503), "answered 503"},
 		{"TLS", strings.Replace(c.URL, "http", "https", 1), "", nil, "server gave HTTP response to HTTPS client"},
-		{"down", closed.URL, "", nil, "connection refused"},
+		{"down", fmt.Sprint("http://127.0.0.1:", closed), "", nil, "connection refused"},
 		{"headers", c.URL, "s3cret", nil, "line 1 of "},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/worker"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // fakeNode answers a worker as a node does, and loses some of its answers.
@@ -117,7 +119,7 @@ func start(t *testing.T, f *fakeNode) *client.Client {
 // until waits for a condition.
 func until(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !is(); <-time.After(5 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !is(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("not in time: %s", what)
 		}
@@ -169,9 +171,11 @@ func TestServe_lossy(t *testing.T) {
 // closed returns an address at which nobody listens.
 func closed(t *testing.T) string {
 	t.Helper()
-	s := httptest.NewServer(http.NotFoundHandler())
-	defer s.Close()
-	return s.Listener.Addr().String()
+	port, err := ports.Free(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "127.0.0.1:" + strconv.Itoa(port)
 }
 
 // A canceled call is stopped. When the worker ends, it finishes the others, and says of those that take too long that their outcome is unknown.

@@ -1,6 +1,7 @@
 package oidc_test
 
 import (
+	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy/oidc"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 func TestExplain(t *testing.T) {
@@ -45,15 +47,15 @@ func TestExplain_keysUnread(t *testing.T) {
 		t.Cleanup(server.Close)
 		return server.URL
 	}
-	gone := httptest.NewServer(answers(200, ""))
-	gone.Close()
+	closed, err := ports.Free(1)
+	w.ok(err)
 	strange := httptest.NewUnstartedServer(answers(200, "{}"))
 	strange.Config.ErrorLog = log.New(io.Discard, "", 0) // of this node, which doesn't trust it
 	strange.StartTLS()
 	defer strange.Close()
 	missing := filepath.Join(t.TempDir(), "token")
 	for name, c := range map[string]struct{ url, tokenFile, want string }{
-		"refused":      {gone.URL, "", "nothing listens"},
+		"refused":      {fmt.Sprint("http://127.0.0.1:", closed), "", "nothing listens"},
 		"certificate":  {strange.URL, "", "ca_certificate"},
 		"no-tls":       {strings.Replace(w.issuer.URL, "http:", "https:", 1), "", "speak TLS"},
 		"content":      {serve(answers(200, "<html>s3cret")), "", "no JSON object"},

@@ -28,6 +28,15 @@ func (i *Issuer) Judge(by *tenancy.Auth, content string) (*tenancy.Auth, error) 
 	return nil, fault.New(fault.Forbidden, "No rule fits.")
 }
 
+// CheckTimes returns an error unless a token with these claims is valid at now.
+func CheckTimes(content string, now time.Time) error {
+	c, err := parseClaims([]byte(content))
+	if err == nil {
+		_, err = checkTimes(c, now)
+	}
+	return err
+}
+
 // KeySet is a set of keys that fetch returns by their ids.
 type KeySet struct{ set *keySet }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/oidc"
 	"github.com/nexixai/agentos/tests/issuer"
 )
 
@@ -66,7 +67,7 @@ func TestAuthenticate_refuses(t *testing.T) {
 		"another audience":              w.issuer.Token(object{"groups": "admins", "aud": "account"}),
 		"another issuer":                w.issuer.Token(object{"groups": "admins", "iss": w.issuer.URL + "/"}),
 		"expired":                       w.issuer.Token(object{"groups": "admins", "exp": time.Now().Add(-61 * time.Second).Unix()}),
-		"not valid yet":                 w.issuer.Token(object{"groups": "admins", "nbf": time.Now().Add(70 * time.Second).Unix()}),
+		"not valid yet":                 w.issuer.Token(object{"groups": "admins", "nbf": time.Now().Add(3 * time.Minute).Unix()}),
 		"without an end":                w.issuer.Token(object{"groups": "admins", "exp": nil}),
 		"with an end that is no number": w.issuer.Token(object{"groups": "admins", "exp": "9999999999"}),
 		"too long":                      w.issuer.Token(object{"groups": "admins", "more": strings.Repeat("x", 24<<10)}),
@@ -77,8 +78,20 @@ func TestAuthenticate_refuses(t *testing.T) {
 			t.Errorf("%s: whoever sent it learns %q", name, text)
 		}
 	}
-	w.auth(w.issuer.Token(object{"groups": "admins", "exp": time.Now().Add(-50 * time.Second).Unix()})) // clocks differ
+	w.auth(w.issuer.Token(object{"groups": "admins", "exp": time.Now().Add(-time.Second).Unix()})) // clocks differ
 	w.auth(valid)
+}
+
+// Clocks may differ by a minute, and no more.
+func TestCheckTimes_tolerance(t *testing.T) {
+	t.Parallel()
+	for claims, valid := range map[string]bool{
+		`{"exp":950}`: true, `{"exp":939}`: false, `{"exp":5000,"nbf":1050}`: true, `{"exp":5000,"nbf":1070}`: false,
+	} {
+		if err := oidc.CheckTimes(claims, time.Unix(1000, 0)); (err == nil) != valid {
+			t.Errorf("%s at 1000: %v", claims, err)
+		}
+	}
 }
 
 // Deleting an issuer, or a rule, ends what its tokens may do, also for work that goes on without them.
