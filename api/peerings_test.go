@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -20,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // openFederation serves w's federation listener over TLS on loopback, with the certificate of creds.
@@ -304,10 +306,9 @@ func TestPeerings_InviterAway(t *testing.T) {
 	acme, globex := newWorld(t, nil), newWorldOf(t, "globex", nil)
 	acmeKey, _ := acme.key("tnt_a", tenancy.RolePlatformAdmin)
 	globexKey, _ := globex.key("tnt_a", tenancy.RolePlatformAdmin)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	closed, err := ports.Free(1)
 	acme.must(err)
-	acme.federation = ln.Addr().String()
-	acme.must(ln.Close())
+	acme.federation = fmt.Sprint("127.0.0.1:", closed)
 	token, peeringID := acme.invite(acmeKey, `{}`)
 	a := globex.refuse(503, "dependency_unavailable", request{method: "POST", path: peerings, key: globexKey, body: accepting(token)})
 	message, _ := a.body["error"].(map[string]any)["message"].(string)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/oidc"
+	"github.com/nexixai/agentos/tests/ports"
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
@@ -220,7 +222,14 @@ var samples = map[string]sample{
 const daily = `{"schedule":{"run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}},"cron":"0 8 * * *"}}`
 
 // issuerBody is an issuer on a port of loopback where nothing listens.
-const issuerBody = `{"issuer":{"url":"http://127.0.0.1:9","audiences":["a"],"rules":[{"name":"all","claims":{"sub":["*"]},"tenant_id":"tnt_a","roles":["tenant_user"]}]}}`
+var issuerBody = func() string {
+	port, err := ports.Free(1)
+	if err != nil {
+		panic(err)
+	}
+	return `{"issuer":{"url":"http://127.0.0.1:` + strconv.Itoa(port) + `",` +
+		`"audiences":["a"],"rules":[{"name":"all","claims":{"sub":["*"]},"tenant_id":"tnt_a","roles":["tenant_user"]}]}}`
+}()
 
 // params returns the names of the parameters in a template.
 func params(template string) (names []string) {

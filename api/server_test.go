@@ -260,16 +260,18 @@ func TestServer_MediumBodies(t *testing.T) {
 // A client that disconnects is no failure of the node, neither in the metrics nor in the log.
 func TestServer_Left(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, nil)
-	key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
-	ctx, cancel := context.WithCancel(t.Context())
-	r := httptest.NewRequestWithContext(ctx, "POST", "/v1/chat/completions", strings.NewReader(strings.Replace(chat, `"x"`, `"/wait 10m"`, 1)))
-	r.Header.Set("Authorization", "Bearer "+key)
-	time.AfterFunc(50*time.Millisecond, cancel)
-	w.server.Handler().ServeHTTP(httptest.NewRecorder(), r)
-	if o := w.seen[len(w.seen)-1]; o.Status != 499 || o.Code != "" {
-		t.Errorf("observed %+v", o)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, nil)
+		key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
+		ctx, cancel := context.WithCancel(t.Context())
+		r := httptest.NewRequestWithContext(ctx, "POST", "/v1/chat/completions", strings.NewReader(strings.Replace(chat, `"x"`, `"/wait 10m"`, 1)))
+		r.Header.Set("Authorization", "Bearer "+key)
+		time.AfterFunc(50*time.Millisecond, cancel)
+		w.server.Handler().ServeHTTP(httptest.NewRecorder(), r)
+		if o := w.seen[len(w.seen)-1]; o.Status != 499 || o.Code != "" {
+			t.Errorf("observed %+v", o)
+		}
+	})
 }
 
 // Ambiguous headers are rejected before they have any effect.
@@ -317,22 +319,24 @@ func TestServer_Headers(t *testing.T) {
 // valid key from that source.
 func TestServer_BruteForce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, nil)
-	key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
-	limited := false
-	for i := range 200 {
-		a := w.do(request{method: "GET", path: "/v1/runs", key: fmt.Sprintf("aos_guess%d", i)})
-		switch {
-		case a.StatusCode == 429 && a.code() == "rate_limited" && a.Header.Get("Retry-After") != "":
-			limited = true
-		case a.StatusCode != 401 || limited && i < 60:
-			t.Fatalf("guess %d: %d %s", i, a.StatusCode, a.raw)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, nil)
+		key, _ := w.key("tnt_a", tenancy.RoleTenantUser)
+		limited := false
+		for i := range 200 {
+			a := w.do(request{method: "GET", path: "/v1/runs", key: fmt.Sprintf("aos_guess%d", i)})
+			switch {
+			case a.StatusCode == 429 && a.code() == "rate_limited" && a.Header.Get("Retry-After") != "":
+				limited = true
+			case a.StatusCode != 401 || limited && i < 60:
+				t.Fatalf("guess %d: %d %s", i, a.StatusCode, a.raw)
+			}
+			w.want(200, request{method: "GET", path: "/v1/runs", key: key})
 		}
-		w.want(200, request{method: "GET", path: "/v1/runs", key: key})
-	}
-	if !limited {
-		t.Error("200 guesses, and no end")
-	}
+		if !limited {
+			t.Error("200 guesses, and no end")
+		}
+	})
 }
 
 // If the admin routes are separate, the public listener doesn't have them, and the admin listener has nothing else, except health

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/tooltest"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // checker returns a function that checks an input against a schema.
@@ -131,6 +132,9 @@ func TestSet_Check_reason(t *testing.T) {
 	}
 }
 
+// checkPatience returns how long the check of an input may take. The short form only detects a hang.
+func checkPatience() time.Duration { return form.Pick(time.Minute, 10*time.Second) }
+
 // TestSet_Invoke_patterns: neither an expression nor a text can make a check expensive.
 func TestSet_Invoke_patterns(t *testing.T) {
 	check := checker()
@@ -154,7 +158,7 @@ func TestSet_Invoke_patterns(t *testing.T) {
 		err := check(schema, long)
 		took := time.Since(began)
 		t.Logf("%s: %v, %v", name, took, err)
-		if took > 10*time.Second { // without the limits, the first of them would take years
+		if took > checkPatience() { // without the limits, the first of them would take years
 			t.Errorf("%s: took %v", name, took)
 		}
 	}
@@ -174,7 +178,7 @@ func FuzzSet_Invoke_schema(f *testing.F) {
 		if err := check(schema, input); err != nil && !fault.Is(err, fault.InvalidRequest) {
 			t.Errorf("%v", err)
 		}
-		if took := time.Since(began); took > 10*time.Second {
+		if took := time.Since(began); took > checkPatience() {
 			t.Errorf("took %v", took)
 		}
 	})

@@ -216,7 +216,7 @@ func TestBuiltin_fetch(t *testing.T) {
 			t.Errorf("%s: err %v", bad, err)
 		}
 	}
-	if _, err := fetch(`{"url":"http://127.0.0.1:1/"}`); !fault.Is(err, fault.Unavailable) {
+	if _, err := fetch(`{"url":"` + closedURL(t) + `"}`); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("err %v", err)
 	}
 	b := tool.NewBuiltin(nil, nil)

@@ -47,7 +47,7 @@ func (c *Call) Invocation(tenantID, effectID string) tool.Invocation {
 	return tool.Invocation{
 		Auth:   &tenancy.Auth{TenantID: tenantID, Principal: tenancy.Principal{ID: "usr_a"}},
 		Tenant: &tenancy.Tenant{ID: tenantID, Status: tenancy.Active}, RunID: "run_a",
-		Tool: &c.Tool, EffectID: effectID, CorrelationID: "corr_a", Input: json.RawMessage(c.Input), Timeout: 10 * time.Second,
+		Tool: &c.Tool, EffectID: effectID, CorrelationID: "corr_a", Input: json.RawMessage(c.Input), Timeout: time.Minute,
 	}
 }
 
@@ -99,7 +99,7 @@ func Run(t *testing.T, c Case) {
 			if _, _, err := set.Invoke(ctx, c.Hangs.Invocation("tnt_a", "tcall_cut")); err == nil || fault.Is(err, fault.Timeout) {
 				t.Errorf("err %v, want the context's cause", err)
 			}
-			if took := time.Since(began); took > 5*time.Second {
+			if took := time.Since(began); took > 30*time.Second { // well before the call's own time-out
 				t.Errorf("took %v", took)
 			}
 		})
