@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/tiktoken-go/tokenizer"
+	"github.com/tiktoken-go/tokenizer/codec"
 
 	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/model"
@@ -40,8 +40,9 @@ type Meter struct {
 	known func(kind, model string) (Price, bool)
 	table atomic.Pointer[Table]
 
-	mu     sync.Mutex
-	codecs map[tokenizer.Encoding]tokenizer.Codec
+	// The vocabularies are loaded on first use. Naming them here, and not through tokenizer.Get, keeps
+	// the library's other ones out of the binary.
+	o200k, cl100k func() *codec.Codec
 }
 
 var (
@@ -60,7 +61,7 @@ func New(o Options) (*Meter, error) {
 	if o.Known == nil {
 		o.Known = func(string, string) (Price, bool) { return Price{}, false }
 	}
-	m := &Meter{kind: o.Kind, known: o.Known, codecs: make(map[tokenizer.Encoding]tokenizer.Codec)}
+	m := &Meter{kind: o.Kind, known: o.Known, o200k: sync.OnceValue(codec.NewO200kBase), cl100k: sync.OnceValue(codec.NewCl100kBase)}
 	if err := m.Replace(o.Table); err != nil {
 		return nil, err
 	}
@@ -156,13 +157,13 @@ func (m *Meter) CountMessage(backend, name string, msg *model.Message) (int64, b
 
 // counter counts texts for one model.
 type counter struct {
-	codec tokenizer.Codec // nil: estimate
-	cut   bool            // some text was estimated
-	memo  *memo.Memo      // has the counts of earlier requests; only requests, which ignore cut, set it
+	codec *codec.Codec // nil: estimate
+	cut   bool         // some text was estimated
+	memo  *memo.Memo   // has the counts of earlier requests; only requests, which ignore cut, set it
 }
 
 // countKey is the memo key of a number of tokens.
-type countKey struct{ codec tokenizer.Codec }
+type countKey struct{ codec *codec.Codec }
 
 func (c *counter) text(s string) int64 {
 	if c.codec == nil {
@@ -208,50 +209,31 @@ func Estimate(s string) int64 { return estimate(len(s)) }
 
 func estimate(bytes int) int64 { return int64(bytes+2) / 3 }
 
-// counter returns a counter for a model. It loads the model's vocabulary on first use.
+// counter returns a counter for a model: an exact one for OpenAI's models, whose vocabularies are known.
 func (m *Meter) counter(name string) *counter {
-	encoding, ok := encodingOf(name)
-	if !ok {
-		return &counter{}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	codec := m.codecs[encoding]
-	if codec == nil {
-		var err error
-		if codec, err = tokenizer.Get(encoding); err != nil {
-			return &counter{}
-		}
-		m.codecs[encoding] = codec
-	}
-	return &counter{codec: codec}
-}
-
-// encodingOf returns the vocabulary that an OpenAI model uses.
-func encodingOf(name string) (tokenizer.Encoding, bool) {
 	name = strings.TrimPrefix(name, "openai/")
 	name = strings.TrimPrefix(name, "ft:")
 	for _, p := range []struct {
-		prefix   string
-		encoding tokenizer.Encoding
+		prefix string
+		codec  func() *codec.Codec
 	}{
-		{"gpt-5", tokenizer.O200kBase},
-		{"gpt-4.1", tokenizer.O200kBase},
-		{"gpt-4o", tokenizer.O200kBase},
-		{"chatgpt-4o", tokenizer.O200kBase},
-		{"gpt-4.5", tokenizer.O200kBase},
-		{"o1", tokenizer.O200kBase},
-		{"o3", tokenizer.O200kBase},
-		{"o4", tokenizer.O200kBase},
-		{"gpt-4", tokenizer.Cl100kBase},
-		{"gpt-3.5", tokenizer.Cl100kBase},
-		{"gpt-35", tokenizer.Cl100kBase},
-		{"text-embedding-3", tokenizer.Cl100kBase},
-		{"text-embedding-ada", tokenizer.Cl100kBase},
+		{"gpt-5", m.o200k},
+		{"gpt-4.1", m.o200k},
+		{"gpt-4o", m.o200k},
+		{"chatgpt-4o", m.o200k},
+		{"gpt-4.5", m.o200k},
+		{"o1", m.o200k},
+		{"o3", m.o200k},
+		{"o4", m.o200k},
+		{"gpt-4", m.cl100k},
+		{"gpt-3.5", m.cl100k},
+		{"gpt-35", m.cl100k},
+		{"text-embedding-3", m.cl100k},
+		{"text-embedding-ada", m.cl100k},
 	} {
 		if rest, ok := strings.CutPrefix(name, p.prefix); ok && (rest == "" || strings.ContainsRune("-.:", rune(rest[0]))) {
-			return p.encoding, true
+			return &counter{codec: p.codec()}
 		}
 	}
-	return "", false
+	return &counter{}
 }
