@@ -46,7 +46,8 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 			c.charge(result, m.Info, Usage{InputTokens: m.inputTokens(c.g.o.Meter), OutputTokens: m.unseen(t.abandoned), Estimated: true})
 		}
 		result.Route.Attempts = append(result.Route.Attempts, Attempt{Backend: m.Backend, Model: m.Model, Code: string(fault.CodeOf(err))})
-		another := mayFallBack(err) || fault.Is(err, fault.InvalidRequest) && len(c.req.inputs()) > 0 // which another model may take
+		refused := fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.UnsupportedCapability)
+		another := mayFallBack(err) || refused && len(c.req.inputs()) > 0 // which another model may take
 		if callCtx.Err() != nil || t.sinkErr != nil || !another {
 			break
 		}

@@ -3,8 +3,6 @@ package model
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,16 +14,18 @@ import (
 )
 
 const (
-	// probeTimeout limits one query of a backend's models or health.
+	// probeTimeout limits one query of a backend's health.
 	probeTimeout = 3 * time.Second
-	// askAgain is the least time between two queries of a backend for a model that it has not listed.
-	askAgain   = time.Second
-	tierPrefix = "tier:"
+	// listTimeout limits one query of a backend's models. It exceeds the time that a server gets
+	// when it is connected, so every list that was accepted then can be loaded.
+	listTimeout = 10 * time.Second
+	// askAgain is the least time between two queries that calls start at one backend.
+	askAgain = time.Second
 )
 
-// catalog knows the backends and caches which models each of them serves. It does nothing while there are no calls: an expired list is
-// served once more while a new one is fetched, and an old list is better than none. A caller waits only for the first list of a
-// backend, and when it names a model that no list has.
+// catalog knows the backends and caches which models each of them serves. It does nothing while
+// there are no calls: an expired list is served while a new one is loaded, and an old list is better
+// than none. Each backend is queried on its own, so a slow one delays only calls that it may serve.
 type catalog struct {
 	fixed     []*entry // those of Options.Providers
 	connected func() *Connected
@@ -34,39 +34,20 @@ type catalog struct {
 	log       *zap.Logger
 
 	shown   atomic.Pointer[listing]
-	fetch   sync.Mutex // one fetch at a time
+	mu      sync.Mutex // guards all modelLists, and changes of shown
 	running sync.WaitGroup
 	ctx     context.Context
 	cancel  context.CancelFunc
 }
 
-// listing is everything that the catalog knows at one moment. It is never modified.
-type listing struct {
-	from     *Connected
-	entries  []*entry
-	byName   map[string]*entry
-	listed   map[*entry]listed
-	backends []Backend // one for each of entries
-	tiers    map[string][]string
-	until    time.Time // zero: never expires
-}
-
-// listed is what a backend has said about its models.
-type listed struct {
-	known  bool
-	models []Info
-	asked  time.Time
-	failed bool // the last query
-}
-
-type entry struct {
-	ConnectedBackend
-	inProcess bool
-}
-
-func newEntry(b ConnectedBackend) *entry {
-	local, ok := b.Provider.(InProcess)
-	return &entry{ConnectedBackend: b, inProcess: ok && local.InProcess()}
+// modelList is what a provider has said about its models.
+type modelList struct {
+	known   bool
+	models  []Info
+	loading chan struct{} // closed when the running query ends; nil if there is none
+	asked   time.Time     // when the last query ended
+	failed  bool          // the last query failed
+	hung    bool          // the last query failed, and took longer than askAgain to do so
 }
 
 func newCatalog(providers []Provider, connected func() *Connected, ttl time.Duration, now func() time.Time, log *zap.Logger) (*catalog, error) {
@@ -87,164 +68,155 @@ func newCatalog(providers []Provider, connected func() *Connected, ttl time.Dura
 	return c, nil
 }
 
-// list returns what is known now. A backend that has just been connected is asked for its models first.
-func (c *catalog) list() *listing {
-	l, from := c.shown.Load(), c.connected()
-	if l == nil || l.from != from {
-		c.fetch.Lock()
-		defer c.fetch.Unlock()
-		if l = c.shown.Load(); l == nil || l.from != from {
-			l = c.refresh(l, func(_ *entry, was listed) bool { return was.asked.IsZero() })
-		}
+// current returns what is known now, and starts to load the lists that are missing or have expired.
+func (c *catalog) current() *listing {
+	fresh := func(l *listing) bool { return l != nil && l.from == c.connected() && !c.now().After(l.until) }
+	if l := c.shown.Load(); fresh(l) {
 		return l
 	}
-	if !l.until.IsZero() && c.now().After(l.until) && c.ctx.Err() == nil && c.fetch.TryLock() {
-		c.running.Go(func() {
-			defer c.fetch.Unlock()
-			if c.ctx.Err() == nil {
-				c.refresh(c.shown.Load(), func(*entry, listed) bool { return true })
-			}
-		})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last := c.shown.Load()
+	if fresh(last) {
+		return last
 	}
-	return l
-}
-
-// listFor is list for a call that refers to a model by ref. If nobody has listed it, the backends that may have got it since are asked
-// again, so that a model can be used as soon as its server has it. A caller that names an unknown model may have to wait until the
-// backend can be asked again.
-func (c *catalog) listFor(ref string) *listing {
-	l := c.list()
-	if l.has(ref) {
-		return l
+	next := gather(c.fixed, c.connected(), last)
+	expired := c.now().After(next.until)
+	if expired {
+		next.until = c.now().Add(c.ttl)
 	}
-	arrived := c.now()
-	next, any := l.mayAsk(ref)
-	wait := next.Sub(arrived)
-	switch {
-	case !any, wait > 0 && strings.HasPrefix(ref, tierPrefix): // a placeholder serves the tier meanwhile
-		return l
-	case wait > 0:
-		if !retry.Wait(c.ctx, nil, wait) {
-			return l
+	for _, e := range next.entries {
+		switch {
+		case e.inProcess && !e.list.known:
+			models, err := e.Provider.Models(c.ctx)
+			c.record(e, models, err)
+		case !e.inProcess && (expired || e.list.asked.IsZero()):
+			c.load(e)
 		}
 	}
-	c.fetch.Lock()
-	defer c.fetch.Unlock()
-	if l = c.shown.Load(); !l.has(ref) && c.ctx.Err() == nil {
-		l = c.refresh(l, func(e *entry, was listed) bool { return l.mayServe(e, ref) && !was.asked.After(arrived) })
-	}
-	return l
+	c.shown.Store(next.described())
+	return c.shown.Load()
 }
 
-// has reports whether a backend has listed the model that ref refers to, or a real model of the tier.
-func (l *listing) has(ref string) bool {
-	tier, isTier := strings.CutPrefix(ref, tierPrefix)
-	for _, b := range l.backends {
-		for i := range b.Models {
-			m := &b.Models[i]
-			if isTier && !m.Placeholder && slices.Contains(m.Tiers, tier) || m.Named(ref) || m.HasID(ref) {
-				return true
-			}
+// list returns what is known once the backends have answered their first query, or failed to.
+// allowed are the backends to wait for; nil means all.
+func (c *catalog) list(ctx context.Context, allowed []string) (*listing, error) {
+	l := c.current()
+	if l.allKnown {
+		return l, nil
+	}
+	var loading []chan struct{}
+	c.mu.Lock()
+	for _, e := range l.remote(allowed) {
+		if e.list.asked.IsZero() && e.list.loading != nil {
+			loading = append(loading, e.list.loading)
 		}
 	}
-	return false
+	c.mu.Unlock()
+	return c.after(ctx, loading)
 }
 
-// mayServe reports whether a backend might serve ref although it hasn't listed it.
-func (l *listing) mayServe(e *entry, ref string) bool {
-	backend, _, named := strings.Cut(ref, "/")
-	return !e.inProcess && (!named || l.byName[backend] == nil || e.Provider.Name() == backend)
-}
-
-// mayAsk returns when the backends that might serve ref may be asked again, and whether there are any.
-func (l *listing) mayAsk(ref string) (next time.Time, any bool) {
-	for _, e := range l.entries {
-		if !l.mayServe(e, ref) {
+// listFor returns the listing by which to route a call of ref. allowed are the backends that the
+// caller may use; nil means all.
+//
+// Routing, limits and the form of the request depend on a backend's list, so the call waits for
+// those that are missing. If no backend has listed ref, it also waits for newer lists, so that a
+// model can be used as soon as its server has it. It doesn't wait for a backend that hung last time.
+func (c *catalog) listFor(ctx context.Context, ref string, allowed []string) (*listing, error) {
+	l := c.current()
+	found := l.has(ref)
+	if found && l.allKnown {
+		return l, nil
+	}
+	arrived, entries := c.now(), l.mayServe(ref, allowed)
+	if !found && !isTier(ref) { // a placeholder serves a tier meanwhile
+		if wait := c.nextQuery(entries).Sub(arrived); wait > 0 && !retry.Wait(ctx, c.ctx.Done(), wait) {
+			return c.shown.Load(), ctx.Err()
+		}
+	}
+	var loading []chan struct{}
+	c.mu.Lock()
+	for _, e := range entries {
+		list := e.list
+		if list.known && found || list.asked.After(arrived) {
 			continue
 		}
-		if at := l.listed[e].asked.Add(askAgain); at.After(next) {
+		if c.now().Sub(list.asked) >= askAgain {
+			c.load(e)
+		}
+		if list.loading != nil && !list.hung {
+			loading = append(loading, list.loading)
+		}
+	}
+	c.mu.Unlock()
+	return c.after(ctx, loading)
+}
+
+// nextQuery returns when all of the backends may be queried again.
+func (c *catalog) nextQuery(entries []*entry) (next time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, e := range entries {
+		if at := e.list.asked.Add(askAgain); !e.list.hung && at.After(next) {
 			next = at
 		}
-		any = true
 	}
-	return next, any
-}
-
-// refresh queries the backends for which ask returns true, concurrently, and stores a new listing. The caller holds c.fetch.
-func (c *catalog) refresh(last *listing, ask func(*entry, listed) bool) *listing {
-	next := c.gather(last)
-	ctx, cancel := context.WithTimeout(c.ctx, probeTimeout)
-	defer cancel()
-	answers := make([]listed, len(next.entries))
-	var wg sync.WaitGroup
-	for i, e := range next.entries {
-		answers[i] = next.listed[e]
-		if !ask(e, answers[i]) || e.inProcess && answers[i].known {
-			continue
-		}
-		wg.Go(func() {
-			models, err := e.Provider.Models(ctx)
-			if answers[i].asked = c.now(); err == nil {
-				answers[i].known, answers[i].models = true, models
-			}
-			if c.ctx.Err() == nil {
-				c.tell(e.Provider.Name(), answers[i].failed, err)
-				answers[i].failed = err != nil
-			}
-		})
-	}
-	wg.Wait()
-	for i, e := range next.entries {
-		next.listed[e] = answers[i]
-		next.backends = append(next.backends, Backend{Name: e.Provider.Name(), Known: answers[i].known, Models: e.complete(answers[i].models)})
-		if !e.inProcess {
-			next.until = c.now().Add(c.ttl)
-		}
-	}
-	next.serveTiers()
-	c.shown.Store(next)
 	return next
 }
 
-// tell logs that a backend has stopped or begun to list its models: once, not at each query.
-func (c *catalog) tell(backend string, failed bool, err error) {
+// after returns the listing once the queries have ended.
+func (c *catalog) after(ctx context.Context, loading []chan struct{}) (*listing, error) {
+	for _, done := range loading {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return c.shown.Load(), ctx.Err()
+		}
+	}
+	return c.shown.Load(), nil
+}
+
+// load starts a query of a backend's models, unless one is running. The caller holds c.mu.
+func (c *catalog) load(e *entry) {
+	if e.list.loading != nil || c.ctx.Err() != nil {
+		return
+	}
+	done, began := make(chan struct{}), c.now()
+	e.list.loading = done
+	c.running.Go(func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(c.ctx, listTimeout)
+		defer cancel()
+		models, err := e.Provider.Models(ctx)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		e.list.loading, e.list.hung = nil, err != nil && c.now().Sub(began) > askAgain
+		if c.ctx.Err() == nil {
+			c.record(e, models, err)
+			c.shown.Store(c.shown.Load().described())
+		}
+	})
+}
+
+// record keeps the result of a query. It logs that a backend has stopped or begun to list its
+// models once, not at each query. The caller holds c.mu.
+func (c *catalog) record(e *entry, models []Info, err error) {
+	backend := zap.String("backend", e.Provider.Name())
 	switch {
-	case err != nil && !failed:
-		c.log.Warn("a model backend doesn't say which models it has; what is known of them is used", zap.String("backend", backend), zap.Error(err))
-	case err == nil && failed:
-		c.log.Info("a model backend says again which models it has", zap.String("backend", backend))
+	case err != nil && !e.list.failed:
+		c.log.Warn("a model backend doesn't say which models it has; what is known of them is used", backend, zap.Error(err))
+	case err == nil && e.list.failed:
+		c.log.Info("a model backend says again which models it has", backend)
 	}
-}
-
-// gather returns a listing of the current backends, with what the last one knew about their models.
-func (c *catalog) gather(last *listing) *listing {
-	next := &listing{from: c.connected(), entries: slices.Clone(c.fixed), byName: make(map[string]*entry), listed: make(map[*entry]listed)}
-	for _, e := range c.fixed {
-		next.byName[e.Provider.Name()] = e
+	e.list.asked, e.list.failed = c.now(), err != nil
+	if err == nil {
+		e.list.known, e.list.models = true, models
 	}
-	if next.from != nil {
-		next.tiers = next.from.Tiers
-		for _, b := range next.from.Backends {
-			if next.byName[b.Provider.Name()] == nil {
-				e := newEntry(b)
-				next.entries, next.byName[b.Provider.Name()] = append(next.entries, e), e
-			}
-		}
-	}
-	if last == nil {
-		return next
-	}
-	for name, e := range next.byName {
-		if old := last.byName[name]; old != nil && old.Provider == e.Provider {
-			next.listed[e] = last.listed[old]
-		}
-	}
-	return next
 }
 
 // find returns the backend with this name. It may have been disconnected since the route was chosen.
 func (c *catalog) find(name string) (*entry, error) {
-	if e := c.list().byName[name]; e != nil {
+	if e := c.current().byName[name]; e != nil {
 		return e, nil
 	}
 	return nil, fault.New(fault.NotFound, "The model backend %q is no longer connected.", name).With("param", "model")
@@ -260,18 +232,18 @@ func (c *catalog) bounded(name string) Bounded {
 	return b
 }
 
-// close cancels a running fetch and waits for it.
+// close cancels the running queries and waits for them.
 func (c *catalog) close() {
-	c.cancel()
-	c.fetch.Lock() // no fetch can start after this
-	defer c.fetch.Unlock()
+	c.mu.Lock()
+	c.cancel() // no query can start after this
+	c.mu.Unlock()
 	c.running.Wait()
 }
 
 func (c *catalog) health(ctx context.Context) map[string]error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	entries := c.gather(c.shown.Load()).entries
+	entries := gather(c.fixed, c.connected(), nil).entries
 	said := make([]error, len(entries))
 	var wg sync.WaitGroup
 	for i, e := range entries {

@@ -17,7 +17,7 @@ func (g *Gateway) CountInput(ctx context.Context, caller Caller, asked *ChatRequ
 		return 0, err
 	}
 	c := g.newCall(ctx, caller, req, rules, outcome)
-	if err := c.route(false); err != nil {
+	if err := c.route(ctx, false); err != nil {
 		return 0, err
 	}
 	first := c.candidateFor(c.decision.Candidates[0])

@@ -66,7 +66,10 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 		tokens, _ := g.o.Meter.CountTexts(m.Backend, m.Model, c.req.Texts)
 		return Usage{InputTokens: tokens, TotalTokens: tokens}, nil
 	}
-	q := g.query(caller, OpEmbed, c.req.ModelRef)
+	q, err := g.query(ctx, caller, OpEmbed, c.req.ModelRef)
+	if err != nil {
+		return c, err
+	}
 	q.Explain, q.Requirements = explain, c.req.Requirements
 	if c.decision, err = g.decide(q, usage); err != nil || blocked != nil {
 		return c, cmp.Or(err, blocked)

@@ -35,10 +35,10 @@ func (g *Gateway) Explain(ctx context.Context, caller Caller, asked *ChatRequest
 	}
 	e := &Explanation{PolicyOutcome: outcome}
 	c := g.newCall(ctx, caller, req, rules, outcome)
-	err = c.route(true)
+	err = c.route(ctx, true)
 	e.Decision = c.decision
 	switch {
-	case fault.Is(err, fault.NotFound):
+	case fault.Is(err, fault.NotFound), err != nil && ctx.Err() != nil:
 		return nil, err
 	case err != nil || blocked != nil:
 		return e, nil

@@ -246,13 +246,21 @@ func billedOnce(billing string, err error) string {
 	return billing
 }
 
-// Models returns the models that t may use.
-func (g *Gateway) Models(_ context.Context, t *tenancy.Tenant) ([]Info, error) {
-	return g.o.Routes.Visible(t, g.catalog.list().backends), nil
+// Models returns the models that t may use. It waits for the first list of each of its backends.
+func (g *Gateway) Models(ctx context.Context, t *tenancy.Tenant) ([]Info, error) {
+	l, err := g.catalog.list(ctx, t.Entitlements.ModelBackendsAllowed)
+	if err != nil {
+		return nil, err
+	}
+	return g.o.Routes.Visible(t, l.backends), nil
 }
 
-// Backends returns all backends with their models, whoever may use them. The list is shared and must not be modified.
-func (g *Gateway) Backends() []Backend { return g.catalog.list().backends }
+// Backends returns all backends with their models, whoever may use them. It waits for the first list
+// of each. The result is shared and must not be modified.
+func (g *Gateway) Backends() []Backend {
+	l, _ := g.catalog.list(context.Background(), nil) // fails only when its context ends
+	return l.backends
+}
 
 // Check applies a ruleset to a text without calling a model. If ruleset is "", the caller's own policy applies.
 func (g *Gateway) Check(ctx context.Context, caller Caller, text, ruleset string) (PolicyOutcome, string, error) {

@@ -44,7 +44,7 @@ func (g *Gateway) prepare(ctx context.Context, caller Caller, asked *ChatRequest
 		return nil, err
 	}
 	c := g.newCall(ctx, caller, req, rules, outcome)
-	if err := c.route(false); err != nil {
+	if err := c.route(ctx, false); err != nil {
 		return nil, err
 	}
 	return c, c.reserve(ctx)
@@ -65,8 +65,11 @@ func (g *Gateway) newCall(ctx context.Context, caller Caller, req *ChatRequest, 
 	return &chatCall{g: g, caller: caller, req: req, rules: rules, in: outcome, left: g.left(ctx, caller.Tenant)}
 }
 
-func (c *chatCall) route(explain bool) (err error) {
-	q := c.g.query(c.caller, OpChat, c.req.ModelRef)
+func (c *chatCall) route(ctx context.Context, explain bool) error {
+	q, err := c.g.query(ctx, c.caller, OpChat, c.req.ModelRef)
+	if err != nil {
+		return err
+	}
 	q.Explain, q.Requirements, q.Inputs = explain, c.req.Requirements, c.req.inputs()
 	c.decision, err = c.g.decide(q, func(m Info) (Usage, error) {
 		most, err := c.bound(m)
@@ -75,13 +78,16 @@ func (c *chatCall) route(explain bool) (err error) {
 	return err
 }
 
-func (g *Gateway) query(caller Caller, op, ref string) RouteQuery {
-	l := g.catalog.listFor(ref)
+func (g *Gateway) query(ctx context.Context, caller Caller, op, ref string) (RouteQuery, error) {
+	l, err := g.catalog.listFor(ctx, ref, caller.Tenant.Entitlements.ModelBackendsAllowed)
+	if err != nil {
+		return RouteQuery{}, explainEnd(ctx, ctx, err)
+	}
 	q := RouteQuery{ModelRef: ref, Operation: op, Tenant: caller.Tenant, Backends: l.backends, Tiers: l.tiers}
 	if canary := l.canary(ref); canary != nil && op == OpChat {
 		q.Canary, q.CanaryBucket = canary, canary.bucket(caller)
 	}
-	return q
+	return q, nil
 }
 
 func (g *Gateway) decide(q RouteQuery, bound func(Info) (Usage, error)) (Decision, error) {

@@ -54,7 +54,7 @@ func (g *Gateway) Room(ctx context.Context, caller Caller, modelRef string) (int
 		return 0, err
 	}
 	c := g.newCall(ctx, caller, &ChatRequest{ModelRef: modelRef}, rules, PolicyOutcome{})
-	if err := c.route(false); err != nil || len(c.decision.Candidates) == 0 {
+	if err := c.route(ctx, false); err != nil || len(c.decision.Candidates) == 0 {
 		return 0, err
 	}
 	return c.room(c.decision.Candidates[0], true), nil

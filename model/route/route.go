@@ -170,14 +170,14 @@ func (r *Router) named(q model.RouteQuery) []model.Info {
 	if backend, name, ok := strings.Cut(q.ModelRef, "/"); ok {
 		for _, b := range q.Backends {
 			if b.Name == backend {
-				return r.at(b, name)
+				return r.at(q, b, name)
 			}
 		}
 	}
 	var list []model.Info
 	for _, b := range q.Backends {
-		if b.Known {
-			list = append(list, r.at(b, q.ModelRef)...)
+		if slices.ContainsFunc(b.Models, func(m model.Info) bool { return m.Named(q.ModelRef) }) {
+			list = append(list, r.at(q, b, q.ModelRef)...)
 		}
 	}
 	return list
@@ -185,7 +185,7 @@ func (r *Router) named(q model.RouteQuery) []model.Info {
 
 // at returns the model called name at b. A backend that hasn't reported its models is assumed to serve it; it will reject unknown
 // models itself.
-func (r *Router) at(b model.Backend, name string) []model.Info {
+func (r *Router) at(q model.RouteQuery, b model.Backend, name string) []model.Info {
 	i := slices.IndexFunc(b.Models, func(m model.Info) bool { return m.Model == name })
 	if i < 0 {
 		i = slices.IndexFunc(b.Models, func(m model.Info) bool { return m.Named(name) })
@@ -199,6 +199,11 @@ func (r *Router) at(b model.Backend, name string) []model.Info {
 		return nil
 	}
 	m := model.Info{ID: b.Name + "/" + name, Backend: b.Name, Model: name}
+	for _, tier := range model.Tiers() { // entitlements to tiers bind a model that isn't listed, too
+		if slices.ContainsFunc(q.Tiers[tier], func(id string) bool { return m.HasID(id) || (&model.Info{ID: id}).HasID(m.ID) }) {
+			m.Tiers = append(m.Tiers, tier)
+		}
+	}
 	m.Tiers = r.tiersOf(m)
 	return []model.Info{m}
 }
@@ -229,7 +234,7 @@ func (r *Router) ofIDs(ids []string, q model.RouteQuery) (list []model.Info) {
 		backend, name, _ := strings.Cut(id, "/")
 		for _, b := range q.Backends {
 			if b.Name == backend {
-				list = append(list, r.at(b, name)...)
+				list = append(list, r.at(q, b, name)...)
 			}
 		}
 	}

@@ -31,6 +31,7 @@ type Server struct {
 	delay   atomic.Int64 // nanoseconds
 	ids     atomic.Int64
 	rule    atomic.Pointer[Rule]
+	onList  atomic.Pointer[func() (status int)]
 
 	mu     sync.Mutex
 	http   *http.Server // nil while stopped
@@ -138,6 +139,10 @@ func (s *Server) SetWait(d time.Duration) { s.wait.Store(int64(d / time.Second))
 
 // SetDelay changes how long a model thinks before each answer; the default is not at all.
 func (s *Server) SetDelay(d time.Duration) { s.delay.Store(int64(d)) }
+
+// OnList sets a function that is called before each list of models, and may block. Unless it returns
+// 200, the request fails with that status.
+func (s *Server) OnList(f func() (status int)) { s.onList.Store(&f) }
 
 // Calls returns the requests so far, without those for lists of models.
 func (s *Server) Calls() []Call {
@@ -344,6 +349,12 @@ func (s *Server) admits(r *http.Request, raw []byte) bool {
 
 // list answers with the models of the server.
 func (s *Server) list(w http.ResponseWriter, _ *http.Request, _ []byte) {
+	if f := s.onList.Load(); f != nil {
+		if status := (*f)(); status != http.StatusOK {
+			http.Error(w, "no list", status)
+			return
+		}
+	}
 	s.mu.Lock()
 	models := s.models
 	s.mu.Unlock()

@@ -16,6 +16,9 @@ import (
 
 // Chat implements model.Provider.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
+	if err := p.client.RefusePDFs(name, req); err != nil {
+		return nil, err
+	}
 	var names turns.Names
 	body := encode(name, req, &names)
 	if err := p.fit(body); err != nil {

@@ -29,6 +29,11 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 	}
 	for tries := 1; ; tries++ {
 		d := p.dialectOf(f)
+		if d.documents == "" {
+			if err := p.client.RefusePDFs(name, req); err != nil {
+				return nil, err
+			}
+		}
 		body := d.newRequest(name, req, f, sink != nil)
 		if f.effortNone {
 			body.ReasoningEffort = "none"

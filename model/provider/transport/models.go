@@ -3,8 +3,22 @@ package transport
 import (
 	"slices"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
+
+// RefusePDFs returns an error if req has a PDF. It is for services whose format has no place for one.
+// Routing leaves out the models that such a service has listed, but knows nothing of others.
+func (c *Client) RefusePDFs(name string, req *model.ChatRequest) error {
+	for i := range req.Messages {
+		if slices.ContainsFunc(req.Messages[i].Files, func(f model.File) bool { return f.Input() == model.InputFile }) {
+			id := c.o.Name + "/" + name
+			return fault.New(fault.UnsupportedCapability, "The model %q takes no PDFs; leave them out or name another model.", id).
+				With("missing", []string{"input:" + model.InputFile}).With("candidates", []string{id})
+		}
+	}
+	return nil
+}
 
 // Overlay returns a server's list of models as the models of the backend name, with what is known about them otherwise: what known says
 // wins, and models that the server doesn't list are added. The order is the server's.
