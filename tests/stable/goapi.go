@@ -2,6 +2,7 @@ package stable
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"go/importer"
@@ -10,7 +11,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"strings"
 )
 
 // module is the path that this module's packages begin with.
@@ -26,16 +26,10 @@ func Packages() []string {
 
 // GoAPI returns the Surface of Packages. root is the module's directory.
 func GoAPI(root string) ([]string, error) {
-	exports, err := exportData(root)
+	_, from, err := compile(root)
 	if err != nil {
 		return nil, err
 	}
-	from := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		if exports[path] == "" {
-			return nil, errors.New("no export data")
-		}
-		return os.Open(exports[path])
-	})
 	var packages []*types.Package
 	for _, name := range Packages() {
 		pkg, err := from.Import(module + name)
@@ -47,9 +41,16 @@ func GoAPI(root string) ([]string, error) {
 	return Surface(packages, from)
 }
 
-// exportData returns the compiler's description of each package that Packages needs, as a file.
-func exportData(root string) (map[string]string, error) {
-	args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}"}
+// compiled is a package as `go list` describes it.
+type compiled struct {
+	ImportPath, Dir  string
+	Export           string // the file with the compiler's description of the package
+	GoFiles, Imports []string
+}
+
+// compile returns Packages with their dependencies, and an importer of all of them.
+func compile(root string) (map[string]compiled, types.Importer, error) {
+	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles,Imports"}
 	for _, name := range Packages() {
 		args = append(args, "./"+name)
 	}
@@ -58,12 +59,20 @@ func exportData(root string) (map[string]string, error) {
 	cmd.Dir, cmd.Stderr = root, &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("go list: %w\n%s", err, stderr.Bytes())
+		return nil, nil, fmt.Errorf("go list: %w\n%s", err, stderr.Bytes())
 	}
-	exports := make(map[string]string)
-	for line := range strings.Lines(string(out)) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		exports[path] = file
+	all := make(map[string]compiled)
+	for list := json.NewDecoder(bytes.NewReader(out)); list.More(); {
+		var pkg compiled
+		if err := list.Decode(&pkg); err != nil {
+			return nil, nil, fmt.Errorf("go list: %w", err)
+		}
+		all[pkg.ImportPath] = pkg
 	}
-	return exports, nil
+	return all, importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
+		if all[path].Export == "" {
+			return nil, errors.New("no export data")
+		}
+		return os.Open(all[path].Export)
+	}), nil
 }

@@ -23,6 +23,7 @@ func TestReleased(t *testing.T) {
 	}
 	for name, now := range map[string]func(root string) ([]string, error){
 		"go": stable.GoAPI, "commands": stable.Commands, "settings": stable.Settings, "metrics": stable.Metrics,
+		"store": stable.StoreCommands,
 	} {
 		t.Run(name, func(t *testing.T) {
 			have, err := now(root)
@@ -37,7 +38,7 @@ func TestReleased(t *testing.T) {
 			kept := slices.Collect(strings.Lines(string(text)))
 			for i, line := range kept {
 				kept[i] = strings.TrimSuffix(line, "\n")
-				if !slices.Contains(have, kept[i]) {
+				if _, found := slices.BinarySearch(have, kept[i]); !found {
 					t.Errorf("released, and gone or changed: %s", kept[i])
 				}
 			}

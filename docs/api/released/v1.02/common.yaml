@@ -100,8 +100,14 @@ components:
     Stale:
       description: The answer may be older than what was acknowledged, as there is no leader or `stale` was asked for.
       schema: {type: string, enum: ["true"]}
+    AnthropicRequestId:
+      description: For Anthropic's clients, the value of `X-Request-Id`.
+      schema: {type: string}
+    ShouldRetry:
+      description: For the clients of model APIs, whether to repeat the request.
+      schema: {type: boolean}
     IgnoredFields:
-      description: The fields of the request's body that mean nothing here, by their paths; the first ten, separated by commas.
+      description: The fields of the request's body that mean nothing here, by their paths; at least the first ten, separated by commas.
       schema: {type: string}
     Edition:
       description: Names the definition as it is now, for `If-Match`. Absent if it can't be changed, or before store version 5.
@@ -120,8 +126,11 @@ components:
     BadRequest:
       description: >-
         `invalid_request`: a field is missing, of the wrong type or out of range; `details.field` names it.
+        `context_length_exceeded`: on paths in OpenAI's format, the input exceeds the tenant's `max_tokens_per_request`.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -135,6 +144,8 @@ components:
         `unauthorized`: no credential, or none that is known and valid now.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -149,6 +160,8 @@ components:
         `forbidden`: the credential lacks the scope, or names another tenant. `policy_blocked`: a policy refused the content.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -163,6 +176,8 @@ components:
         admin's `X-Tenant-Id` names a tenant that is not there.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -176,6 +191,8 @@ components:
         `method_not_allowed`: the path is known, the method is not.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -189,6 +206,8 @@ components:
         `conflict`: the state does not allow it, or the idempotency key was used for another request. `unsupported_capability`: no candidate can do what is required; `details.missing` and `details.candidates` say why.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -216,6 +235,8 @@ components:
         `payload_too_large`: the body, or a field of it, is over its bound.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -229,6 +250,8 @@ components:
         `unsupported_media_type`: the body is not JSON, or has a `Content-Encoding`.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -242,6 +265,8 @@ components:
         `rate_limited`: try again after Retry-After. `quota_exceeded`: a budget is used up; `details` hold limit, used, reserved, window and resets_at, or `quota` where no window resets it. Of a peer's quota they hold `peer` and `resets_at` alone.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -256,6 +281,8 @@ components:
         `internal_error`: the node failed in a way it did not expect.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -269,6 +296,8 @@ components:
         `dependency_unavailable`: something that the answer needs is away; `details.service` or `details.peer` names it.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -283,6 +312,8 @@ components:
         `timeout`: the answer did not come within its time.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        Request-Id: {$ref: "#/components/headers/AnthropicRequestId"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
         X-Correlation-Id: {$ref: "#/components/headers/CorrelationId"}
         X-AgentOS-Index: {$ref: "#/components/headers/Index"}
         X-Tenant-Id: {$ref: "#/components/headers/TenantId"}
@@ -434,6 +465,7 @@ components:
         - timeout
         - loop_detected
         - step_limit
+        - context_length_exceeded
     Error:
       type: object
       required: [code, message, retryable, details]
@@ -442,8 +474,8 @@ components:
         message: {type: string, description: "What happened, and what to do next."}
         retryable: {type: boolean, description: "Whether the same request may succeed later. Never true with `details.outcome: unknown`."}
         details: {type: object, additionalProperties: true, description: "`outcome: unknown`: the action may have had its effect; check first whether it did."}
-        type: {type: string, description: "OpenAI-format paths only: the kind of error as their clients know it."}
-        param: {type: string, nullable: true, description: "OpenAI-format paths only: the field at fault."}
+        type: {type: string, description: "Paths in OpenAI's or Anthropic's format only: the kind of error as their clients know it."}
+        param: {type: string, nullable: true, description: "Paths in OpenAI's or Anthropic's format only: the field at fault."}
     ErrorResponse:
       type: object
       required: [error, correlation_id]
@@ -451,6 +483,8 @@ components:
         error: {$ref: "#/components/schemas/Error"}
         correlation_id: {type: string}
         tenant_id: {$ref: "#/components/schemas/Name"}
+        type: {type: string, enum: [error], description: "For Anthropic's clients only, like `request_id`."}
+        request_id: {type: string}
     Problem:
       type: object
       description: The same error as RFC 9457 writes it, for callers that accept `application/problem+json`.
@@ -465,6 +499,16 @@ components:
         details: {type: object, additionalProperties: true}
         correlation_id: {type: string}
         tenant_id: {$ref: "#/components/schemas/Name"}
+    Terms:
+      type: object
+      description: The conditions of an offer, in US dollars with at most nine decimals. Without a fee and token prices it is free.
+      properties:
+        per_run_usd: {type: number, minimum: 0, maximum: 1000000, description: "The fee of a run."}
+        per_million_input_usd: {type: number, minimum: 0, maximum: 1000000, description: "The price of a million input tokens."}
+        per_million_output_usd: {type: number, minimum: 0, maximum: 1000000, description: "The price of a million output tokens."}
+        cap_usd: {type: number, minimum: 0, maximum: 1000000, description: "The most that one run is charged; at least the fee."}
+        subcontracts: {type: boolean, description: The seller may pass work on to other organisations.}
+        repeatable: {type: boolean, description: "Doing a run's work twice does no harm, so a buyer may replace a lost run."}
     Usage:
       type: object
       required: [input_tokens, output_tokens, total_tokens, cost_usd]
@@ -477,6 +521,52 @@ components:
         cache_write_tokens: {type: integer, format: int64, minimum: 0, description: "The part of the input that the backend wrote to its cache; absent if none."}
         reasoning_tokens: {type: integer, format: int64, minimum: 0, description: "The part of the output that the model thought; absent if none."}
         estimated: {type: boolean, description: "The backend did not count; these are estimates."}
+    ReceiptProof:
+      type: object
+      description: Leads from a line to the signatures of its page.
+      required: [line, position, path, head, signature, signers]
+      properties:
+        line: {type: string, description: The line's exact bytes.}
+        position: {type: integer, minimum: 0, maximum: 999}
+        path: {type: array, maxItems: 10, items: {$ref: "#/components/schemas/SHA256"}, description: The inclusion proof of RFC 6962.}
+        head: {type: string, description: The exact bytes of the page's head.}
+        signature: {$ref: "#/components/schemas/PageSignature"}
+        countersignature: {$ref: "#/components/schemas/PageCountersignature"}
+        signers: {type: array, items: {$ref: "#/components/schemas/PageSigner"}}
+        authorities:
+          type: array
+          description: Former CA certificates and their endorsements, in DER.
+          maxItems: 128
+          items: {type: string, format: byte}
+    SHA256: {type: string, pattern: "^[0-9a-f]{64}$"}
+    PageSigner:
+      type: object
+      description: A node's certificate and that of its CA, in DER.
+      required: [certificate, ca]
+      properties:
+        certificate: {type: string, format: byte}
+        ca: {type: string, format: byte}
+    PageSignature:
+      type: object
+      required: [signer, value]
+      properties:
+        signer: {$ref: "#/components/schemas/SHA256"}
+        value: {type: string, format: byte}
+    PageCountersignature:
+      type: object
+      required: [signer, value]
+      properties:
+        disputes:
+          type: array
+          maxItems: 1000
+          items:
+            type: object
+            required: [position, reason]
+            properties:
+              position: {type: integer, minimum: 0, maximum: 999}
+              reason: {type: string, pattern: "^[a-z0-9_]{1,32}$"}
+        signer: {$ref: "#/components/schemas/SHA256"}
+        value: {type: string, format: byte}
     PolicyOutcome:
       type: object
       required: [decision, reasons, redactions]

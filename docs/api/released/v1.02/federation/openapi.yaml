@@ -31,6 +31,7 @@ tags:
   - {name: runs, description: "Runs that go to another place, or have come from one."}
   - {name: events, description: Events that another organisation's node brings.}
   - {name: peerings, description: The relations to other organisations.}
+  - {name: offers, description: "Agents, tools and models that organisations share, and their terms."}
   - {name: routes, description: A tenant's rules of where its runs go.}
   - {name: receipts, description: Signed records of runs that crossed a boundary.}
   - {name: health, description: Whether it serves.}
@@ -51,6 +52,9 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
         - {$ref: "#/components/parameters/FederationAddresses"}
+        - {$ref: "#/components/parameters/Idle"}
+        - {$ref: "#/components/parameters/FromCluster"}
+        - {$ref: "#/components/parameters/ToCluster"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
@@ -258,7 +262,7 @@ paths:
       operationId: peersList
       summary: List the nodes that are known
       description: >-
-        Members of this cluster, nodes of paired organisations, and what gossip tells; beside it who does not answer.
+        Members of this cluster, nodes of paired organisations, and then the organisations that partners introduce; beside it who does not answer.
       tags: [peers]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: peers:read
@@ -272,7 +276,7 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
         "200":
-          description: The peers, by stack id.
+          description: The nodes by stack id, then the cards by name.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -299,6 +303,9 @@ paths:
     get:
       operationId: peersGet
       summary: Tell all that is known of one node
+      description: >-
+        The name is that of a node, or of an organisation for its most available node. If it applies to several, a member of this
+        cluster is returned with `namesakes`; without one, the answer is 409 with `details.candidates`.
       tags: [peers]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: peers:read
@@ -326,6 +333,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -363,6 +371,86 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peers/{organization}/{stack_id}:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/StackId"}
+    get:
+      operationId: peersGetOfOrganization
+      summary: Show a node, named with its organisation
+      tags: [peers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: peers:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The peer.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeerAnswer"}
+              examples:
+                one: {externalValue: examples/peers-get-of-organization.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peers/{organization}/{stack_id}:ping:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+      - {$ref: "#/components/parameters/StackId"}
+    post:
+      operationId: peersPingOfOrganization
+      summary: Ping a node, named with its organisation
+      description: >-
+        This node asks it who it is, and tells how long the answer took. A member of this cluster is no peer of it: 400.
+      tags: [peers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: peers:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: It answered.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PingAnswer"}
+              examples:
+                one: {externalValue: examples/peers-ping-of-organization.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -381,7 +469,8 @@ paths:
         A node asks a peer's federation listener with this same call, with `origin`, and with a token that has `runs:create`. It is run
         there only; the same run again is answered alike. A refusal whose `details.refused_attempt` is set holds for good for that
         attempt. An error whose `details.not_taken` is true was answered before anything was asked of the store: that request has made
-        no run. A run that has come through this cluster before, or through too many: 508.
+        no run. A run that has come through this cluster before, or through too many: 508. With `Accept: text/event-stream`
+        (feature `forward_stream`), a node may get the run's events after `origin.journal` as the answer.
       tags: [runs]
       security: [{bearer: []}, {apiKey: []}, {peer: []}]
       x-agentos-scope: runs:forward
@@ -412,6 +501,11 @@ paths:
               schema: {$ref: "#/components/schemas/ForwardAnswer"}
               examples:
                 one: {externalValue: examples/runs-forward.response.json}
+            text/event-stream:
+              x-agentos-event: EventFrame
+              schema: {type: string, description: "For a node that asks for it: the run's events, as at `events_url`."}
+              examples:
+                one: {externalValue: examples/runs-forward.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -673,6 +767,52 @@ paths:
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
         "508": {$ref: "../common.yaml#/components/responses/LoopDetected"}
 
+  /v1/federation/runs/{run_id}/files/{file_id}:
+    put:
+      operationId: federationRunsPutFile
+      summary: Send a piece of a file that a forwarded run has announced
+      description: >-
+        After a forward was answered with `details.reason: files_missing`, its origin sends the files in pieces of 256 KiB, in order,
+        and forwards the run again. Only a file's last piece is shorter. A piece that is there already changes nothing.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: runs:create
+      x-agentos-door: federation
+      parameters:
+        - {name: run_id, in: path, required: true, schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: file_id, in: path, required: true, description: The sender's id of the file., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: offset, in: query, required: true, description: The bytes of the file before this piece., schema: {type: integer, format: int64, minimum: 0}}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "200":
+          description: How many bytes of the file are there.
+          headers:
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PieceAnswer"}
+              examples:
+                one: {externalValue: examples/federation-runs-put-file.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/runs:notify:
     post:
       operationId: federationRunsNotify
@@ -707,6 +847,51 @@ paths:
               schema: {$ref: "#/components/schemas/NotifyAnswer"}
               examples:
                 one: {externalValue: examples/federation-runs-notify.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/ledger:sync:
+    post:
+      operationId: federationLedgerSync
+      summary: Fetch the pages of a ledger, and countersign earlier ones
+      description: >-
+        The origin of runs calls their executor. It needs a peering, but no grant, and reaches only the ledgers of that peering.
+        Repeating a call changes nothing.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/LedgerSyncRequest"}
+            examples:
+              one: {externalValue: examples/federation-ledger-sync.request.json}
+      responses:
+        "200":
+          description: The pages after the origin's last one.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LedgerSyncAnswer"}
+              examples:
+                one: {externalValue: examples/federation-ledger-sync.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -896,6 +1081,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1006,6 +1192,86 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/peerings/{peering_id}:check:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    post:
+      operationId: peeringsCheck
+      summary: Test a peering step by step
+      description: >-
+        Tests the path from every member and the way back, the agreement, and how the peer handles a run. It takes at most 30 s.
+        The status is 200 also if steps fail.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CheckRequest"}
+            examples:
+              one: {externalValue: examples/peerings-check.request.json}
+      responses:
+        "200":
+          description: The result of each step.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CheckAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-check.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peerings:probe:
+    post:
+      operationId: peeringsProbe
+      summary: Test the way back to the calling peer
+      description: >-
+        Every member of this cluster connects to the addresses that it has for the caller. A node serves ten calls a minute for each peering.
+      tags: [peerings]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: Whether each member reaches the caller at each address.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ProbeAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-probe.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/peerings/{peering_id}/exports:
     parameters:
       - {$ref: "#/components/parameters/PeeringId"}
@@ -1062,7 +1328,8 @@ paths:
       summary: Replace the addresses at which the other organisation is reached
       description: >-
         Those of its federation listeners, or one of a load balancer in front of them. Nothing is sent there before who answers has shown
-        a certificate of that organisation. Once it answers at an address that it names itself, its own list takes the place of this one.
+        a certificate of that organisation. Once it answers at an address that it names itself, its own list takes the place of this one,
+        unless this one contains the URL of an ingress.
       tags: [peerings]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -1099,6 +1366,58 @@ paths:
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peerings/{peering_id}:reattach:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    post:
+      operationId: peeringsReattach
+      summary: Confirm the other organisation's cluster after its restore
+      description: >-
+        Grants, offers and routes stay. Open runs between the two organisations fail with the reason `peer_restored`, the former cluster is
+        refused, and new ledgers begin. With the present `cluster_id`, only stopped ledgers are replaced. 409 if the peering isn't active or
+        suspended; 409 `unsupported_capability` below store version 9, or if the other side's cluster lacked the feature `reattach`.
+        409 `conflict` with the reason `cluster_not_seen` if the other side hasn't shown that id; `details.seen` has those that it has shown.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - {$ref: "../common.yaml#/components/parameters/IdempotencyKey"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeeringReattachRequest"}
+            examples:
+              one: {externalValue: examples/peerings-reattach.request.json}
+      responses:
+        "200":
+          description: The peering, with the new cluster.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeeringAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-reattach.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1153,6 +1472,587 @@ paths:
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peerings/{peering_id}:introduce:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    post:
+      operationId: peeringsIntroduce
+      summary: Give or withdraw the consent to introductions
+      description: >-
+        409 unless the peering is active or suspended, and 409 `unsupported_capability` below store version 9.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/IntroduceRequest"}
+            examples:
+              one: {externalValue: examples/peerings-introduce.request.json}
+      responses:
+        "200":
+          description: The peering.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/IntroduceAnswer"}
+              examples:
+                one: {externalValue: examples/peerings-introduce.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peering-requests:
+    post:
+      operationId: peeringRequestsCreate
+      summary: Ask an introduced organisation for a peering
+      description: >-
+        The introducer delivers an invitation that only the card's owner can redeem. Repeating the call replaces the invitation. 404 if there is no
+        such card, 403 if it has another fingerprint than the expected one, 409 if cards conflict or the request is refused on its way.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeeringRequestCreate"}
+            examples:
+              one: {externalValue: examples/peering-requests-create.request.json}
+      responses:
+        "201":
+          description: The request is delivered; the peering is invited.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeeringAnswer"}
+              examples:
+                one: {externalValue: examples/peering-requests-create.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peering-requests/{organization}:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+    delete:
+      operationId: peeringRequestsDecline
+      summary: Decline an organisation's request for a peering
+      description: >-
+        Its sender isn't notified, and can't repeat the request until it has expired.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {name: via, in: query, description: Only the request that this introducer has delivered., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "204":
+          description: It is declined.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/peering-requests/{organization}:accept:
+    parameters:
+      - {$ref: "#/components/parameters/Organization"}
+    post:
+      operationId: peeringRequestsAccept
+      summary: Accept an organisation's request for a peering
+      description: >-
+        If the sender can't be reached, it is invited in turn, through the introducer. 403 if no request has the fingerprint.
+      tags: [peerings]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PeeringRequestAccept"}
+            examples:
+              one: {externalValue: examples/peering-requests-accept.request.json}
+      responses:
+        "201":
+          description: The active peering.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PeeringAnswer"}
+              examples:
+                one: {externalValue: examples/peering-requests-accept.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/peer/cards:
+    get:
+      operationId: peerCards
+      summary: Fetch the cards for the calling organisation
+      description: >-
+        The answer is empty without the consent of the operator.
+      tags: [peerings]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The signed cards.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CardsAnswer"}
+              examples:
+                one: {externalValue: examples/peer-cards.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/peer/introductions:
+    post:
+      operationId: peerIntroduce
+      summary: Deliver or relay a request for a peering, or its answer
+      description: >-
+        The body is a signed message of at most 16 KiB. One for another organisation is relayed if the caller is its author.
+      tags: [peerings]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SignedText"}
+            examples:
+              one: {externalValue: examples/peer-introduce.request.json}
+      responses:
+        "204":
+          description: The recipient has taken it.
+          headers:
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/offers:
+    post:
+      operationId: offersAdd
+      summary: Offer an agent, a tool or a model to a partner
+      description: >-
+        Changes the offer for the same agent and partner, if there is one. Creates or extends the partner's grant, and leaves other grants alone.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/IfMatch"}
+        - {$ref: "../common.yaml#/components/parameters/IfNoneMatch"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OfferAddRequest"}
+            examples:
+              one: {externalValue: examples/offers-add.request.json}
+      responses:
+        "200":
+          description: The offer, changed.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferAnswer"}
+              examples:
+                one: {externalValue: examples/offers-add.response.json}
+        "201":
+          description: The offer, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferAnswer"}
+              examples:
+                one: {externalValue: examples/offers-add.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+    get:
+      operationId: offersList
+      summary: List this organisation's offers
+      description: >-
+        Those of the tenant; for a platform administrator who names no other tenant, those of all tenants.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The offers.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OffersAnswer"}
+              examples:
+                one: {externalValue: examples/offers-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/offers/{offer_id}:
+    parameters:
+      - {$ref: "#/components/parameters/OfferId"}
+    get:
+      operationId: offersGet
+      summary: Show one of this organisation's offers
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The offer.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferAnswer"}
+              examples:
+                one: {externalValue: examples/offers-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+    delete:
+      operationId: offersRemove
+      summary: Withdraw an offer
+      description: >-
+        Takes the agent out of the partner's grant. Refused while a grant for all agents would give a priced or withheld agent away.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/IfMatch"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/federation/catalog:
+    get:
+      operationId: catalogList
+      summary: List what partners offer to the tenant
+      description: >-
+        Asks the partners. The entries of one that doesn't answer are as it last reported them.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: agents:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The entries, by organisation and agent, without schemas.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CatalogAnswer"}
+              examples:
+                one: {externalValue: examples/catalog-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/catalog/{organization}/{agent_id}:
+    parameters:
+      - {$ref: "#/components/parameters/Seller"}
+      - {$ref: "#/components/parameters/OfferedAgentId"}
+    get:
+      operationId: catalogGet
+      summary: Show a partner's offer with its schemas
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: agents:read
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The entry.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CatalogEntryAnswer"}
+              examples:
+                one: {externalValue: examples/catalog-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/catalog/{organization}/{agent_id}:use:
+    parameters:
+      - {$ref: "#/components/parameters/Seller"}
+      - {$ref: "#/components/parameters/OfferedAgentId"}
+    post:
+      operationId: catalogUse
+      summary: Accept a partner's offer
+      description: >-
+        Writes a route with the accepted terms and the pinned details, and a tool if asked. Fails if the seller doesn't answer.
+      tags: [offers]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OfferUseRequest"}
+            examples:
+              one: {externalValue: examples/catalog-use.request.json}
+      responses:
+        "200":
+          description: What was written.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OfferUseAnswer"}
+              examples:
+                one: {externalValue: examples/catalog-use.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /v1/peer/offers:
+    get:
+      operationId: peerOffers
+      summary: List the offers to one of the calling organisation's tenants
+      description: >-
+        Only the response for one `agent_id` has the schemas.
+      tags: [offers]
+      security: [{peer: []}]
+      x-agentos-scope: peers:read
+      x-agentos-door: federation
+      parameters:
+        - {name: tenant_id, in: query, required: true, description: "The caller's tenant.", schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: agent_id, in: query, description: Only this agent., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/Cursor"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The offers, by agent.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PublishedOffersAnswer"}
+              examples:
+                one: {externalValue: examples/peer-offers.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
   /v1/federation/routes:
     get:
@@ -1366,14 +2266,117 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/peerings/{peering_id}/statements:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    get:
+      operationId: statementsList
+      summary: List a month's statements with a partner
+      description: >-
+        One for each ledger that has runs in the month. An organisation's name stands for all peerings with it, also for revoked ones.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: month
+          in: query
+          description: The current month when left out.
+          schema: {$ref: "#/components/schemas/StatementMonth"}
+        - name: format
+          in: query
+          description: "`csv` gives the rows alone, in the columns of FOCUS 1.2."
+          schema: {type: string, enum: [json, csv], default: json}
+        - name: manifest
+          in: query
+          description: Adds the manifest for an export.
+          schema: {type: boolean, default: false}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The statements, by ledger id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StatementsAnswer"}
+              examples:
+                one: {externalValue: examples/statements-list.response.json}
+            text/csv:
+              schema: {type: string}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peerings/{peering_id}/pages:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    get:
+      operationId: pagesList
+      summary: List the signed pages of a ledger
+      description: >-
+        A response has fewer pages than `limit` if they are large, and none after the last.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: ledger_id
+          in: query
+          required: true
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - name: after
+          in: query
+          description: The number of the page before the first that is wanted.
+          schema: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991, default: 0}
+        - {$ref: "../common.yaml#/components/parameters/Limit"}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: Consecutive pages, and the certificates of their signers.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PagesAnswer"}
+              examples:
+                one: {externalValue: examples/pages-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/federation/receipts:
     get:
       operationId: receiptsList
       summary: List the receipts of the tenant's forwarded runs
+      description: Those that it sent and those that it executed, also after the runs have been deleted. A page may be short although more follow.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
-      x-agentos-status: planned
       parameters:
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
@@ -1573,8 +2576,29 @@ components:
       in: path
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    Organization:
+      name: organization
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringId:
       name: peering_id
+      in: path
+      description: The peering's id, or the other organisation's name.
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferId:
+      name: offer_id
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    Seller:
+      name: organization
+      in: path
+      required: true
+      schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferedAgentId:
+      name: agent_id
       in: path
       required: true
       schema: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -1593,12 +2617,31 @@ components:
       in: header
       description: The `ETag` of an answer that the caller has; when it still holds, the answer is 304.
       schema: {type: string}
+    FromCluster:
+      name: X-AgentOS-From-Cluster
+      in: header
+      description: >-
+        In any call at the federation listener, with `X-AgentOS-To-Cluster`: the id of the caller's cluster. Another one than the peering's is
+        refused with 401 and `details.reason: other_cluster`.
+      schema: {type: string}
+    ToCluster:
+      name: X-AgentOS-To-Cluster
+      in: header
+      description: The id of the cluster that the caller is paired with. Another one than the node's is refused in the same way.
+      schema: {type: string}
     FederationAddresses:
       name: X-AgentOS-Federation-Addresses
       in: header
       description: >-
         At the federation listener: HOST:PORT of the federation listeners of the caller's own cluster, separated by commas, at most 16. The
         node then tries them, so that a cluster that has moved is found again.
+      schema: {type: string}
+    Idle:
+      name: X-AgentOS-Idle
+      in: header
+      description: >-
+        At the federation listener: `true` if the peering is idle at the caller, which asks to be polled once a minute; `false` asks for
+        the normal interval. Other values are ignored.
       schema: {type: string}
     AfterSequence:
       name: after_sequence
@@ -1678,7 +2721,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `run_waiting` and `input_messages` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals`, `chat_input` and `input_messages` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
@@ -1698,6 +2741,13 @@ components:
       properties:
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
         version: {type: string}
+    ExhaustedBudget:
+      type: object
+      description: The grant for this tenant of the caller has no room for another run until its budget is reset.
+      required: [tenant_id, resets_at]
+      properties:
+        tenant_id: {type: string}
+        resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
     ToolOffered:
       type: object
       required: [tool_id]
@@ -1718,7 +2768,9 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, description: "All agents that the caller may run; absent where that isn't told.", items: {$ref: "#/components/schemas/AgentOffered"}}
+        routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
+        exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants:
           type: array
@@ -1732,6 +2784,8 @@ components:
           type: array
           description: "At the federation listener: the stack_ids of all of the cluster's nodes."
           items: {type: string}
+        offers: {type: array, description: "At the federation listener: the offers to the calling organisation, without details.", items: {$ref: "#/components/schemas/OfferSummary"}}
+        cards: {$ref: "#/components/schemas/CardDigests"}
         cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string, description: "Of all the rest: the same digest, the same capabilities."}
     PeerCAs:
@@ -1763,11 +2817,15 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, items: {$ref: "#/components/schemas/AgentOffered"}}
+        routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
+        exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
         contract: {$ref: "#/components/schemas/ContractRange"}
         grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
         members: {type: array, items: {type: string}}
         nodes: {type: array, items: {type: string}}
+        offers: {type: array, items: {$ref: "#/components/schemas/OfferSummary"}}
+        cards: {$ref: "#/components/schemas/CardDigests"}
         cas: {$ref: "#/components/schemas/PeerCAs"}
         digest: {type: string}
     Agreement:
@@ -1830,10 +2888,13 @@ components:
         capabilities: {$ref: "#/components/schemas/KnownCapabilities"}
         agreement: {$ref: "#/components/schemas/Agreement"}
         peering_id: {type: string, description: The relation through which it is known; absent for members.}
-        address: {type: string, description: "HOST:PORT of its federation listener."}
+        address: {type: string, description: "HOST:PORT of its federation listener, or the URL of its ingress; `tunnel.invalid:1` if it only dials out."}
         ready: {type: boolean, description: "It takes new runs, as far as it has said so lately."}
         free_slots: {type: integer, minimum: 0, description: How many runs it said it could begin at once.}
+        idle: {type: boolean, description: "Present if the peering is idle: the peer is polled only once a minute."}
         reason: {type: string, description: Why it is not reachable or not usable.}
+        card: {$ref: "#/components/schemas/SeenCard"}
+        namesakes: {type: array, items: {type: string}, description: "The other peers, as `ORG/NODE`, to which the requested name applies."}
     Unreachable:
       type: object
       description: A listener that does not answer.
@@ -1883,7 +2944,7 @@ components:
       type: object
       description: Where the caller wants the run to go. What is left out does not narrow.
       properties:
-        stack_id: {type: string}
+        stack_id: {type: string, description: "`NODE` or `ORG/NODE`."}
         region: {type: string}
         organization: {type: string}
         required_capabilities: {type: array, items: {type: string}, description: "Names of `supports`, in either spelling."}
@@ -1892,8 +2953,12 @@ components:
       type: object
       required: [text]
       properties:
-        type: {type: string, enum: [text], default: text}
+        type: {type: string, enum: [text, messages], default: text}
         text: {type: string, maxLength: 262144, description: At most 256 KiB.}
+        messages: {description: "Of type `messages`: the list of messages, as in a create."}
+        tools: {$ref: "../stack-a/openapi.yaml#/components/schemas/ClientTools"}
+        tool_choice: {type: string, description: As in a create.}
+        parameters: {$ref: "../stack-a/openapi.yaml#/components/schemas/InputParameters"}
     RunContext:
       type: object
       properties:
@@ -1923,9 +2988,13 @@ components:
             timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000}
             max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
             stream_events: {type: boolean, default: true}
+            max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many further organisations the run may cross; it is the consent to subcontracting."}
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+            max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
             dry_run: {type: boolean, enum: [false], description: "`true` is refused: routes:explain says where a run would go."}
         idempotency_key: {type: string, maxLength: 256, description: "When the header is sent too, both must be the same."}
         policy_context: {$ref: "#/components/schemas/TighterPolicy"}
+        output_schema: {description: "The JSON Schema that the answer has to fit, as in a create."}
     TighterPolicy:
       type: object
       description: Tightens that of the credential; what would widen it is 403.
@@ -1948,11 +3017,36 @@ components:
         remaining_ms: {type: integer, format: int64, description: "Of the run's time, above 0."}
         correlation_id: {type: string}
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
+        receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none."}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
+        files:
+          type: array
+          maxItems: 20
+          description: Each file that the input names, once.
+          items: {$ref: "#/components/schemas/FileDescription"}
+        multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
+        check_approvals: {description: "`true`: the run is refused if an entry of `tooling.require_approval` names no tool."}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
           type: array
           description: "The run's events so far, from the first."
           items: {description: An event envelope of Stack A.}
+    FileDescription:
+      type: object
+      required: [file_id, name, media_type, bytes, sha256]
+      properties:
+        file_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        name: {type: string, minLength: 1, maxLength: 255}
+        media_type: {type: string, maxLength: 100}
+        bytes: {type: integer, format: int64, minimum: 1, maximum: 16777216}
+        sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+    PieceAnswer:
+      type: object
+      required: [received]
+      properties:
+        received: {type: integer, format: int64, description: Bytes of the file that are there.}
+        tenant_id: {type: string}
+        correlation_id: {type: string}
     ForwardRequest:
       type: object
       required: [forward]
@@ -2055,6 +3149,111 @@ components:
               tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
               run_id: {$ref: "../common.yaml#/components/schemas/Name"}
               sequence: {type: integer, format: int64, minimum: 0, description: Of the last event at the executor.}
+    CheckRequest:
+      type: object
+      properties:
+        stack_id: {type: string, description: Test only the address of this node of the peer.}
+        agent_id: {type: string, description: "Also run this agent of the peer, unless it has a price."}
+        local_tenant_id: {type: string, description: Our tenant whose grant the runs use; any suitable grant when left out.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    CheckAnswer:
+      type: object
+      required: [check, correlation_id]
+      properties:
+        check:
+          type: object
+          required: [peering_id, organization, passed, failed, skipped, took_ms, steps]
+          properties:
+            peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            organization: {type: string}
+            passed: {type: integer, minimum: 0}
+            failed: {type: integer, minimum: 0}
+            skipped: {type: integer, minimum: 0}
+            took_ms: {type: number, minimum: 0}
+            steps: {type: array, items: {$ref: "#/components/schemas/CheckStep"}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    CheckStep:
+      type: object
+      required: [group, name, status, took_ms]
+      properties:
+        group: {type: string, enum: [path, agreement, behavior]}
+        name: {type: string}
+        status: {type: string, enum: [ok, failed, skipped]}
+        member: {type: string, description: "The node that made the test; `ORG/NODE` on the way back."}
+        protocol: {type: string, enum: [tcp, websocket, tunnel]}
+        address: {type: string}
+        took_ms: {type: number, minimum: 0}
+        reason: {type: string, description: "Why it failed or was skipped, or what it found. It may quote the peer."}
+        remedy: {type: string, description: How to fix a failure.}
+    ProbeAnswer:
+      type: object
+      required: [paths, correlation_id]
+      properties:
+        paths:
+          type: array
+          items:
+            type: object
+            required: [stack_id, address, reached]
+            properties:
+              stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
+              address: {type: string}
+              reached: {type: boolean}
+        correlation_id: {type: string}
+    LedgerSyncRequest:
+      type: object
+      required: [ledger]
+      properties:
+        ledger:
+          type: object
+          required: [peering_id, origin_cluster_id, executor_cluster_id]
+          properties:
+            peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            origin_cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            executor_cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+            generation: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        after: {type: integer, format: int64, minimum: 0, description: "The origin's last page, or 0."}
+        head_hash: {$ref: "../common.yaml#/components/schemas/SHA256"}
+        countersignatures:
+          type: array
+          maxItems: 16
+          items:
+            type: object
+            required: [signature, countersignature]
+            properties:
+              number: {type: integer, format: int64}
+              signature: {$ref: "../common.yaml#/components/schemas/PageSignature"}
+              countersignature: {$ref: "../common.yaml#/components/schemas/PageCountersignature"}
+        signers: {type: array, maxItems: 32, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
+        statement:
+          type: object
+          required: [month]
+          properties:
+            month: {$ref: "#/components/schemas/StatementMonth"}
+            missing: {type: array, maxItems: 1001, items: {$ref: "#/components/schemas/StatementRow"}, description: Rows with the state missing.}
+        stopped: {type: string, description: Why the origin has stopped the ledger.}
+        returned: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
+        authorities: {$ref: "#/components/schemas/SyncAuthorities"}
+    SyncAuthorities:
+      type: array
+      maxItems: 128
+      items: {type: string}
+      description: Only for a ledger that a restore has closed. Former CAs and their endorsements, as DER in base64.
+    LedgerSyncAnswer:
+      type: object
+      required: [head, countersigned, pages, signers, correlation_id]
+      properties:
+        head: {type: integer, format: int64, minimum: 0, description: "The executor's last page, or 0."}
+        countersigned: {type: integer, format: int64, minimum: 0, description: The last page whose countersignature it has.}
+        pages: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
+        signers: {type: array, maxItems: 32, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
+        stopped: {type: boolean, description: The ledger takes no more pages.}
+        authorities: {$ref: "#/components/schemas/SyncAuthorities"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     NotifyAnswer:
       type: object
       required: [found, correlation_id]
@@ -2157,10 +3356,36 @@ components:
         quotas: {$ref: "#/components/schemas/GrantQuotas"}
         agents: {type: array, items: {type: string}, description: The agents that may be run; absent sets no bound.}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        journal: {type: string, description: "`full` or `withheld`: what the caller sees of its runs. Absent means `full`."}
     GrantQuotas:
       type: object
       properties:
         max_concurrent_runs: {type: integer, format: int64, minimum: 0}
+        budget:
+          type: object
+          description: What all runs under the grant may cost per calendar window, in UTC.
+          required: [max_cost_usd, window]
+          properties:
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+            window: {type: string, enum: [minute, hour, day, month]}
+        max_run_cost_usd:
+          type: number
+          minimum: 0
+          maximum: 1000000
+          description: What one run may cost. With a budget, the default is the offer's cap, or else a hundredth of the budget.
+    GrantBudgetStatus:
+      type: object
+      description: The budget of an exported grant in its current window. `spent` doesn't include `reserved`.
+      required: [tenant_id, level, unit, window, limit, spent, reserved, resets_at]
+      properties:
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        level: {type: string, enum: [grant]}
+        unit: {type: string, enum: [usd]}
+        window: {type: string, enum: [minute, hour, day, month]}
+        limit: {type: number, minimum: 0}
+        spent: {type: number, minimum: 0}
+        reserved: {type: number, minimum: 0}
+        resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
     GrantGiven:
       type: object
       description: >-
@@ -2197,6 +3422,11 @@ components:
           description: The agents that may be run; left out it sets no bound, empty it allows none.
           items: {$ref: "../common.yaml#/components/schemas/Name"}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        journal:
+          type: string
+          enum: [full, withheld]
+          default: full
+          description: With `withheld`, the caller gets the result of its runs, but not the host's tool calls, intermediate answers, models or costs.
     Peering:
       type: object
       required: [peering_id, organization, trust_domain, state, fingerprints, exports, imports, addresses, gossip, created_at, updated_at]
@@ -2205,7 +3435,9 @@ components:
         organization: {type: string, description: "The other side's, as are the three below; empty until the invitation is accepted."}
         trust_domain: {type: string}
         cluster_id: {type: string, description: Absent until then.}
-        addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners."}
+        former_cluster_ids: {type: array, maxItems: 16, items: {type: string}, description: "Those that reattachments have replaced, the latest first."}
+        detached: {type: string, description: "Only while the called node sees that the two sides don't accept each other's cluster: why, and the remedy."}
+        addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress; `tunnel.invalid:1` if it only dials out."}
         state: {type: string, enum: [invited, active, suspended, revoked]}
         fingerprints:
           type: object
@@ -2216,15 +3448,151 @@ components:
             theirs: {type: string}
         exports: {type: array, description: What the other side may do here., items: {$ref: "#/components/schemas/Grant"}}
         imports: {type: array, description: What this side may do there., items: {$ref: "#/components/schemas/Grant"}}
+        budgets: {type: array, description: Only when one peering is read., items: {$ref: "#/components/schemas/GrantBudgetStatus"}}
         gossip: {type: boolean}
+        introduce:
+          type: object
+          description: This side's consent to introductions; absent if there is none.
+          required: [me, others]
+          properties:
+            me: {type: boolean}
+            others: {type: boolean}
+        introduction:
+          type: object
+          description: The organisation to which this side has bound its invitation.
+          required: [organization, fingerprint, via, verified]
+          properties:
+            organization: {type: string}
+            fingerprint: {type: string}
+            via: {type: string, description: The introducer.}
+            verified: {type: boolean, description: The operator has named the fingerprint.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
         invitation_expires_at: {type: string, format: date-time, pattern: "Z$", description: "Only while the invitation is open."}
+    IntroduceRequest:
+      type: object
+      description: What is left out stays.
+      properties:
+        me: {type: boolean, description: "The partner gets our card, and may pass it on."}
+        others: {type: boolean, description: The partner gets the cards of our other partners.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    IntroduceAnswer:
+      type: object
+      required: [peering, tenant_id, correlation_id]
+      properties:
+        peering: {$ref: "#/components/schemas/Peering"}
+        warnings: {type: array, items: {type: string}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    PeeringRequestCreate:
+      type: object
+      required: [organization, via]
+      properties:
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        via: {$ref: "../common.yaml#/components/schemas/Name"}
+        expect_fingerprint: {type: string, description: The fingerprint that the card must have.}
+        url: {type: string, description: "The URL of this cluster's ingress, as for an invitation."}
+        ttl_seconds: {type: integer, format: int64, minimum: 0, maximum: 604800, default: 604800, description: 0 is the default.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    PeeringRequestAccept:
+      type: object
+      required: [expect_fingerprint]
+      properties:
+        expect_fingerprint: {type: string, description: "The sender's fingerprint, as it has told it in another way; hex, with or without colons."}
+        url: {type: string, description: "The URL of the sender's ingress, which replaces what its invitation names."}
+        own_url: {type: string, description: "The URL of this cluster's ingress, for a sender that can't be reached."}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    OpenPeeringRequest:
+      type: object
+      required: [peering_id, organization, trust_domain, fingerprint, via, via_peering_id, issued_at, expires_at]
+      properties:
+        peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        trust_domain: {type: string}
+        fingerprint: {type: string, description: "As the request claims it; the introducer could have invented it."}
+        via: {$ref: "../common.yaml#/components/schemas/Name"}
+        via_peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        issued_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    Card:
+      type: object
+      description: The payload of a signed card.
+      required: [organization, trust_domain, cluster_id, fingerprint, addresses, offers, issued_at, expires_at]
+      properties:
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        trust_domain: {type: string}
+        cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        fingerprint: {type: string, description: SHA-256 of its CA certificate.}
+        addresses: {type: array, items: {type: string}}
+        offers: {type: array, items: {type: string}, description: "The titles of its listed offers; a stranger's text."}
+        issued_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    SeenCard:
+      type: object
+      description: The card of an organisation that is only introduced.
+      required: [organization, trust_domain, cluster_id, fingerprint, addresses, offers, issued_at, expires_at, introduced_by, conflict]
+      properties:
+        organization: {$ref: "../common.yaml#/components/schemas/Name"}
+        trust_domain: {type: string}
+        cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        fingerprint: {type: string, description: SHA-256 of its CA certificate.}
+        addresses: {type: array, items: {type: string}}
+        offers: {type: array, items: {type: string}, description: "The titles of its listed offers; a stranger's text."}
+        issued_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        introduced_by: {type: array, items: {type: string}}
+        conflict: {type: boolean, description: The same name is known with another fingerprint.}
+    CardDigests:
+      type: object
+      description: The cards that the calling organisation can fetch. A digest is absent if there are none.
+      properties:
+        own: {type: string}
+        others: {type: string}
+    NodeSignature:
+      type: object
+      required: [value, certificate, ca]
+      properties:
+        value: {type: string, format: byte, description: ECDSA in ASN.1.}
+        certificate: {type: string, format: byte, description: "The node's, DER."}
+        ca: {type: string, format: byte, description: "The certificate of its CA, DER."}
+    SignedText:
+      type: object
+      description: A card or a message.
+      required: [payload, signature]
+      properties:
+        payload: {type: string, format: byte, description: JSON.}
+        signature: {$ref: "#/components/schemas/NodeSignature"}
+    CardsAnswer:
+      type: object
+      required: [cards, correlation_id]
+      properties:
+        cards:
+          type: object
+          required: [others, digests]
+          properties:
+            card: {$ref: "#/components/schemas/SignedText"}
+            others: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/SignedText"}}
+            digests: {$ref: "#/components/schemas/CardDigests"}
+        correlation_id: {type: string}
     PeeringWish:
       type: object
       description: An invitation, when there is no token, or its acceptance.
       properties:
-        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint alone."}
+        token: {type: string, description: "The text of an invitation, to accept it; goes with expect_fingerprint and url alone."}
+        url:
+          type: string
+          description: >-
+            The URL at which an ingress passes WebSockets to the inviter's web listeners: http or https, at most 512 bytes, without user, query
+            or fragment. It is dialled instead of the inviter's addresses. With a token, it replaces the URL in the invitation.
         expect_fingerprint:
           type: string
           description: "What the inviter's CA must be, as its operator has told by another way; hex, with or without colons."
@@ -2269,6 +3637,7 @@ components:
       required: [peerings, next_cursor, tenant_id, correlation_id]
       properties:
         peerings: {type: array, items: {$ref: "#/components/schemas/Peering"}}
+        requests: {type: array, description: "All open requests for a peering, on every page.", items: {$ref: "#/components/schemas/OpenPeeringRequest"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -2285,6 +3654,7 @@ components:
       type: object
       required: [exports, peering, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: "Probable mistakes, such as an agent that doesn't exist."}
         exports: {type: array, items: {$ref: "#/components/schemas/Grant"}}
         peering: {$ref: "#/components/schemas/Peering"}
         correlation_id: {type: string}
@@ -2294,6 +3664,16 @@ components:
       required: [addresses]
       properties:
         addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string, description: HOST:PORT}}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    PeeringReattachRequest:
+      type: object
+      required: [cluster_id]
+      properties:
+        cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        unseen: {type: boolean, description: "Accept an id that the other side hasn't shown, as while the peering is suspended."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -2332,9 +3712,10 @@ components:
         cluster_id: {$ref: "../common.yaml#/components/schemas/Name"}
         fingerprint: {type: string, pattern: "^[0-9a-f]{64}$", description: SHA-256 of its CA certificate.}
         bundle: {type: string, description: "Its CA certificate, PEM."}
-        addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners."}
+        addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress."}
         nonce: {type: string, minLength: 1, maxLength: 128}
         proof: {type: string, description: "HMAC-SHA-256 in hex, with the invitation's key, over all of the above."}
+        signature: {$ref: "#/components/schemas/NodeSignature"}
     PeeringJoinAnswer:
       type: object
       required: [peering, correlation_id]
@@ -2355,6 +3736,175 @@ components:
         correlation_id: {type: string}
 
     # A tenant's rules of where its runs go.
+    AnnouncedTerms:
+      type: object
+      description: Terms that replace those of an offer at a later time.
+      required: [terms, from]
+      properties:
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        from: {$ref: "../common.yaml#/components/schemas/Time"}
+    Offer:
+      type: object
+      required: [offer_id, tenant_id, agent_id, peering_id, organization, partner_tenant_id, terms, journal, granted, created_at, updated_at]
+      properties:
+        offer_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        peering_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        organization: {type: string}
+        partner_tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        journal: {type: string, enum: [withheld, full]}
+        share_memory: {type: boolean}
+        keep_grant: {type: boolean}
+        listed: {type: boolean, description: The agent's name is on this organisation's card.}
+        granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
+        created_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    OfferAddRequest:
+      type: object
+      required: [offer]
+      properties:
+        offer:
+          type: object
+          description: With `agent_id`, `tool_id` or `model_ref`. For an existing offer, what is left out stays.
+          required: [organization]
+          properties:
+            tenant_id: {type: string, description: "Our tenant; when left out, the one that the call acts for."}
+            agent_id: {type: string, description: "The agent; with `tool_id` or `model_ref`, the id of the agent that is created."}
+            tool_id: {type: string}
+            model_ref: {type: string}
+            organization: {$ref: "../common.yaml#/components/schemas/Name"}
+            partner_tenant_id: {type: string, description: "The partner's tenant; when left out, the one with the id of ours."}
+            terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+            from: {type: string, format: date-time, description: Announces the terms for this time.}
+            journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
+            budget:
+              type: object
+              description: Is set in the grant.
+              required: [max_cost_usd, window]
+              properties:
+                max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+                window: {type: string, enum: [minute, hour, day, month]}
+            max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
+            share_memory: {type: boolean, default: false, description: Confirms that the partner's runs may use memory that other runs use.}
+            listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
+            keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    OfferAnswer:
+      type: object
+      required: [offer, tenant_id, correlation_id]
+      properties:
+        offer: {$ref: "#/components/schemas/Offer"}
+        warnings: {type: array, items: {type: string}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OffersAnswer:
+      type: object
+      required: [offers, next_cursor, tenant_id, correlation_id]
+      properties:
+        offers: {type: array, items: {$ref: "#/components/schemas/Offer"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferDetails:
+      type: object
+      description: The seller's text, which has to be escaped for display.
+      required: [kind, name, description]
+      properties:
+        kind: {type: string, enum: [agent, tool, model]}
+        name: {type: string, maxLength: 256}
+        description: {type: string, maxLength: 4096}
+        input_schema: {type: object, additionalProperties: true}
+        output_schema: {type: object, additionalProperties: true}
+    OfferSummary:
+      type: object
+      description: An offer to the tenant `tenant_id` of the calling organisation.
+      required: [tenant_id, agent_id, terms, journal, digest]
+      properties:
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        journal: {type: string, enum: [withheld, full]}
+        digest: {type: string, description: Identifies the details.}
+        details: {$ref: "#/components/schemas/OfferDetails"}
+    PublishedOffersAnswer:
+      type: object
+      required: [offers, next_cursor, correlation_id]
+      properties:
+        offers: {type: array, items: {$ref: "#/components/schemas/OfferSummary"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    CatalogEntry:
+      type: object
+      required: [organization, agent_id, terms, journal, digest, stale, seen_at, state]
+      properties:
+        organization: {type: string}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        journal: {type: string, enum: [withheld, full]}
+        digest: {type: string, description: Identifies the details.}
+        details: {$ref: "#/components/schemas/OfferDetails"}
+        stale: {type: boolean, description: "The seller did not answer: the entry is as it was at `seen_at`, and has no details."}
+        seen_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        state: {type: string, enum: [available, in_use, price_changed, details_changed]}
+        route_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
+    CatalogAnswer:
+      type: object
+      required: [entries, next_cursor, tenant_id, correlation_id]
+      properties:
+        entries: {type: array, items: {$ref: "#/components/schemas/CatalogEntry"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    CatalogEntryAnswer:
+      type: object
+      required: [entry, tenant_id, correlation_id]
+      properties:
+        entry: {$ref: "#/components/schemas/CatalogEntry"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    OfferUseRequest:
+      type: object
+      properties:
+        use:
+          type: object
+          properties:
+            as_tool: {type: string, description: The id of a tool of kind `agent` to create.}
+            no_files: {type: boolean, default: false, description: The tool doesn't send the calling run's files.}
+            history: {type: boolean, default: false, description: The tool's calls in one run are a conversation.}
+            also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
+            announced: {type: boolean, default: false, description: Also accepts the announced terms.}
+            policy_id: {type: string, description: The ruleset that redacts what is sent; `pol_default` for a new route.}
+            no_redact: {type: boolean, default: false}
+            expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+            expect_announced: {$ref: "../common.yaml#/components/schemas/Terms"}
+            expect_digest: {type: string}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    OfferUseAnswer:
+      type: object
+      required: [used, tenant_id, correlation_id]
+      properties:
+        used:
+          type: object
+          required: [entry, route]
+          properties:
+            entry: {$ref: "#/components/schemas/CatalogEntry"}
+            route: {$ref: "#/components/schemas/Route"}
+            tool: {type: object, additionalProperties: true, description: A tool of Stack A.}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     RouteMatch:
       type: object
       description: Which runs the route is for; what is left out matches every run.
@@ -2371,13 +3921,16 @@ components:
           items: {$ref: "../common.yaml#/components/schemas/Name"}
     RouteTarget:
       type: object
-      description: Exactly one of a node, an organisation, or this cluster.
+      description: A node, an organisation, a node of an organisation (both members), or this cluster.
       required: [weight]
       properties:
         stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
         organization: {$ref: "../common.yaml#/components/schemas/Name"}
         local: {type: boolean, enum: [true]}
         weight: {type: integer, minimum: 0, maximum: 1000, description: The share of runs that go here. With 0 it takes what no other can.}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        pinned: {$ref: "#/components/schemas/OfferDetails"}
+        tool_id: {type: string, description: The tool that has the pinned details.}
     Route:
       type: object
       required: [route_id, tenant_id, match, targets, lost_after_ms, on_lost, created_at, updated_at]
@@ -2393,6 +3946,7 @@ components:
           maximum: 86400000
           description: How long a peer may be silent before a run there is given up; 0 waits for the run's own deadline.
         on_lost: {type: string, enum: [fail, replace]}
+        redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
     RoutePutRequest:
@@ -2412,14 +3966,18 @@ components:
               maxItems: 16
               items:
                 type: object
-                description: Exactly one of a node, an organisation, or this cluster. No two targets are the same.
+                description: A node, an organisation, a node of an organisation (both members), or this cluster. No two targets are the same.
                 properties:
-                  stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
+                  stack_id: {type: string, description: "`NODE`, or `ORG/NODE`, which also sets `organization`."}
                   organization: {$ref: "../common.yaml#/components/schemas/Name"}
                   local: {type: boolean}
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
+                  terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+                  pinned: {$ref: "#/components/schemas/OfferDetails"}
+                  tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
-            on_lost: {type: string, enum: [fail, replace], default: fail, description: "`replace` is refused in this version: no two clusters may run one run."}
+            on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
+            redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -2455,7 +4013,14 @@ components:
                 type: {type: string, enum: [text], default: text}
                 text: {type: string, maxLength: 262144}
             context: {$ref: "#/components/schemas/RunContext"}
+            run_options:
+              type: object
+              properties:
+                max_hops: {type: integer, minimum: 0, maximum: 3}
+                max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+                max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
             policy_context: {$ref: "#/components/schemas/TighterPolicy"}
+        called_for: {type: string, description: "A paired organisation: explain a run that an agent calls while it works for that one."}
         target_selector: {$ref: "#/components/schemas/TargetSelector"}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
@@ -2487,6 +4052,8 @@ components:
           properties:
             target: {type: string, nullable: true, description: The node's stack id; null is nowhere.}
             route_id: {type: string, nullable: true, description: The route that decided; null when none matches.}
+        redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
+        on_lost: {type: string, enum: [replace], description: "Present if the run would be replaced when its peer is lost, so that its work may be done twice."}
         candidates: {type: array, items: {$ref: "#/components/schemas/Candidate"}}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -2494,8 +4061,8 @@ components:
     # Receipts.
     SignedReceipt:
       type: object
-      description: A receipt, and signatures over its RFC 8785 bytes.
-      required: [receipt, signatures]
+      description: A receipt. Its readable members and its signatures repeat what the proof proves.
+      required: [receipt, signatures, proof]
       properties:
         receipt:
           type: object
@@ -2529,7 +4096,9 @@ components:
             started_at: {$ref: "../common.yaml#/components/schemas/Time"}
             completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
             status: {type: string, enum: [completed, failed, canceled]}
-            prev: {type: string, description: The hash of the receipt before.}
+            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
+            dispute: {type: string, description: Why the origin disputes the line.}
+            prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
           type: array
           items:
@@ -2540,6 +4109,113 @@ components:
               kid: {type: string}
               alg: {type: string}
               sig: {type: string}
+        proof: {$ref: "../common.yaml#/components/schemas/ReceiptProof"}
+    NanoDollars: {type: string, pattern: "^(0|[1-9][0-9]{0,18})$"}
+    SignedPage:
+      type: object
+      required: [head, lines, sums, signature]
+      properties:
+        head: {type: string}
+        lines: {type: array, minItems: 1, maxItems: 1000, items: {type: string}}
+        sums: {type: string}
+        signature: {$ref: "../common.yaml#/components/schemas/PageSignature"}
+        countersignature: {$ref: "../common.yaml#/components/schemas/PageCountersignature"}
+    PagesAnswer:
+      type: object
+      required: [pages, signers, tenant_id, correlation_id]
+      properties:
+        pages: {type: array, items: {$ref: "#/components/schemas/SignedPage"}}
+        signers: {type: array, items: {$ref: "../common.yaml#/components/schemas/PageSigner"}}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+    StatementMonth: {type: string, pattern: "^[0-9]{4}-(0[1-9]|1[0-2])$", description: A month in UTC.}
+    StatementParty:
+      type: object
+      required: [organization, trust_domain, cluster_id]
+      properties:
+        organization: {type: string}
+        trust_domain: {type: string}
+        cluster_id: {type: string}
+    StatementTotal:
+      type: object
+      required: [runs, input_tokens, output_tokens, amount]
+      properties:
+        runs: {type: integer, format: int64, minimum: 0}
+        input_tokens: {type: integer, format: int64, minimum: 0}
+        output_tokens: {type: integer, format: int64, minimum: 0}
+        amount: {$ref: "#/components/schemas/NanoDollars"}
+    StatementRow:
+      type: object
+      description: A row of an earlier month than the statement's is a correction.
+      required: [state, month, origin_tenant, executor_tenant, agent_id, runs, input_tokens, output_tokens, amount]
+      properties:
+        state: {type: string, enum: [agreed, disputed, missing, unsettled]}
+        month: {$ref: "#/components/schemas/StatementMonth"}
+        origin_tenant: {type: string}
+        executor_tenant: {type: string}
+        agent_id: {type: string, description: Empty in a row that adds up the groups beyond the first 1000.}
+        terms:
+          type: object
+          description: Absent for free runs.
+          required: [per_run, per_million_input, per_million_output, cap]
+          properties:
+            per_run: {$ref: "#/components/schemas/NanoDollars"}
+            per_million_input: {$ref: "#/components/schemas/NanoDollars"}
+            per_million_output: {$ref: "#/components/schemas/NanoDollars"}
+            cap: {$ref: "#/components/schemas/NanoDollars"}
+        runs: {type: integer, format: int64, minimum: 1}
+        input_tokens: {type: integer, format: int64, minimum: 0}
+        output_tokens: {type: integer, format: int64, minimum: 0}
+        amount: {$ref: "#/components/schemas/NanoDollars"}
+    Statement:
+      type: object
+      description: What both sides sign.
+      required: [ledger, origin, executor, month, first_page, last_page, previous_statement, countersigned, rows]
+      properties:
+        ledger: {type: string}
+        origin: {$ref: "#/components/schemas/StatementParty"}
+        executor: {$ref: "#/components/schemas/StatementParty"}
+        month: {$ref: "#/components/schemas/StatementMonth"}
+        first_page: {type: integer, format: int64, minimum: 1}
+        last_page: {type: integer, format: int64, minimum: 0}
+        previous_statement: {type: integer, format: int64, minimum: 0}
+        countersigned: {type: integer, format: int64, minimum: 0}
+        rows: {type: array, items: {$ref: "#/components/schemas/StatementRow"}}
+    StatementsAnswer:
+      type: object
+      required: [month, statements, tenant_id, correlation_id]
+      properties:
+        month: {$ref: "#/components/schemas/StatementMonth"}
+        statements:
+          type: array
+          items:
+            type: object
+            required: [peering_id, role, state, sha256, totals, problems, statement]
+            properties:
+              peering_id: {type: string}
+              role: {type: string, enum: [origin, executor], description: This cluster's side of the ledger.}
+              state: {type: string, enum: [provisional, unsettled, agreed, disputed]}
+              sha256: {$ref: "../common.yaml#/components/schemas/SHA256"}
+              totals:
+                type: object
+                required: [agreed, disputed, missing, unsettled]
+                properties:
+                  agreed: {$ref: "#/components/schemas/StatementTotal"}
+                  disputed: {$ref: "#/components/schemas/StatementTotal"}
+                  missing: {$ref: "#/components/schemas/StatementTotal"}
+                  unsettled: {$ref: "#/components/schemas/StatementTotal"}
+              problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
+              statement: {$ref: "#/components/schemas/Statement"}
+        manifest:
+          type: object
+          description: The file manifest.json of an export, signed by the node that responds.
+          required: [manifest, signature, signer]
+          properties:
+            manifest: {type: string}
+            signature: {$ref: "../common.yaml#/components/schemas/PageSignature"}
+            signer: {$ref: "../common.yaml#/components/schemas/PageSigner"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     ReceiptsAnswer:
       type: object
       required: [receipts, next_cursor, tenant_id, correlation_id]

@@ -36,6 +36,8 @@ tags:
     description: These documents themselves, and a page to read them.
   - name: a2a
     description: Agents that clients of the Agent2Agent protocol can use.
+  - name: mcp
+    description: Agents as tools for clients of the Model Context Protocol.
   - name: reserved
     description: Paths that are kept for what is still to come.
 paths:
@@ -460,13 +462,22 @@ paths:
       tags: [runs]
       summary: Give the signed receipt of a run that was forwarded
       description: >-
-        Receipts are not written yet, so every run is answered with 404. Later a run that ran in this organisation has none.
+        Only a run that another organisation sent or executed has one, a few seconds after its end. It stays after the run has been
+        deleted. A 404 says in `details.reason` why there is none.
       security:
         - bearer: []
         - apiKey: []
       x-agentos-scope: runs:read
       parameters:
         - $ref: "#/components/parameters/RunId"
+        - name: content
+          in: query
+          description: Adds the salt, input and output, while the run is kept.
+          schema: {type: boolean, default: false}
+        - name: role
+          in: query
+          description: Chooses the hop of a run that was received and sent on. Without it, the hop that this cluster is the origin of.
+          schema: {type: string, enum: [origin, executor]}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -1022,9 +1033,9 @@ paths:
     post:
       operationId: toolsRefresh
       tags: [tools]
-      summary: Take over what an MCP server offers now
+      summary: Take over what an MCP server offers now, or the card of an outside agent
       description: >-
-        Until then, runs use the definitions of its tools as they were. A tool that is no server is 409.
+        Until then, runs use the definitions of its tools as they were. A tool of another kind than `mcp` or `a2a` is 409.
       security:
         - bearer: []
         - apiKey: []
@@ -1051,6 +1062,106 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:login:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsLogin
+      tags: [tools]
+      summary: Begin the OAuth login to an MCP server
+      description: >-
+        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolLoginBegin"}
+            examples:
+              login: {externalValue: examples/tools-login.request.json}
+      responses:
+        "200":
+          description: The login, which has to be completed within 10 minutes.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolLoginAnswer"}
+              examples:
+                login: {externalValue: examples/tools-login.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:complete-login:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsCompleteLogin
+      tags: [tools]
+      summary: Complete the OAuth login to an MCP server
+      description: >-
+        Redeems the code and stores the tokens. It reads the server's definitions if there are none yet.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolLoginComplete"}
+            examples:
+              login: {externalValue: examples/tools-complete-login.request.json}
+      responses:
+        "200":
+          description: The server with its tools.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolAnswer"}
+              examples:
+                login: {externalValue: examples/tools-complete-login.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1486,7 +1597,7 @@ paths:
       tags: [webhooks]
       summary: Remove a webhook
       description: >-
-        What it has not been told yet is dropped.
+        Its deliveries are deleted with it, also the pending ones.
       security:
         - bearer: []
         - apiKey: []
@@ -1686,7 +1797,7 @@ paths:
       tags: [schedules]
       summary: Make a schedule, or replace it
       description: >-
-        Its runs belong to whoever put it last.
+        Its runs belong to whoever put it last. The overlap `cancel` also needs the scope `runs:cancel`.
       security:
         - bearer: []
         - apiKey: []
@@ -1919,6 +2030,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
@@ -1944,6 +2056,8 @@ paths:
         - apiKey: []
       x-agentos-scope: memory:write
       parameters:
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -1961,6 +2075,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
@@ -1974,6 +2089,7 @@ paths:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
           content:
@@ -1985,6 +2101,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -2000,6 +2118,7 @@ paths:
         - apiKey: []
       x-agentos-scope: memory:write
       parameters:
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -2015,6 +2134,8 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -2458,7 +2579,10 @@ paths:
       tags: [admin]
       summary: Copy what a tenant has
       description: >-
-        Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `usage`, `agent`, `run`, `event` or `audit_record`. The
+        Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `key`, `usage`, `sale`, `agent`,
+        `agent_revision`, `tool`, `run`, `event`, `call`, `conversation`, `memory`, `file`, `file_content`, `response`, `response_content`,
+        `schedule`, `webhook`, `delivery`,
+        `ruleset`, `route`, `offer`, `audit_retention` or `audit_record`; `unreadable` names a damaged record. Secrets are left out. The
         last line is the `audit_head`; without it, the copy broke off, and an `error` in the last line says why. The audit log records the export.
       security:
         - bearer: []
@@ -4653,6 +4777,7 @@ paths:
       description: >-
         JSON-RPC 2.0 with the methods of version 1.0 or, without the header `A2A-Version`, of 0.3. A body holds at most 32 MiB. What a
         method does needs the same scopes as its call under `/v1`. An agent that its tenant doesn't offer answers 404.
+        The path may end in a slash. A malformed body or a wrong `Content-Type` gets an error of JSON-RPC with status 200.
       security:
         - bearer: []
         - apiKey: []
@@ -4717,9 +4842,11 @@ paths:
       operationId: agentCardGet
       tags: [a2a]
       summary: Give the card of an agent that the tenant offers
+      description: Without a credential, the card of the only public agent with this id; 401 if there is none, or several.
       security:
         - bearer: []
         - apiKey: []
+        - {}
       x-agentos-scope: runs:create
       parameters:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
@@ -4734,11 +4861,23 @@ paths:
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/AgentCard"}
               examples:
                 card: {externalValue: examples/agent-card-get.response.json}
+        "304":
+          description: The client has this card already.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -4773,13 +4912,160 @@ paths:
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/AgentCard"}
               examples:
                 card: {externalValue: examples/agent-card.response.json}
+        "304":
+          description: The client has this card already.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+
+  /a2a/{tenant_id}/{agent_id}/.well-known/agent-card.json:
+    parameters:
+      - {name: tenant_id, in: path, required: true, schema: {type: string}, example: tnt_demo}
+      - $ref: "#/components/parameters/AgentId"
+    get:
+      operationId: agentCardPublic
+      tags: [a2a]
+      summary: Give the card of a public agent below its base URL
+      description: Any other agent answers 404, as one that doesn't exist.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The card.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentCard"}
+              examples:
+                card: {externalValue: examples/agent-card-public.response.json}
+        "304":
+          description: The client has this card already.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+
+  # The Model Context Protocol.
+  /mcp:
+    post:
+      operationId: mcpCall
+      tags: [mcp]
+      summary: Use the tenant's agents as tools of the Model Context Protocol
+      description: >-
+        One message of JSON-RPC 2.0 over stateless streamable HTTP. The credential also needs `runs:read`. The path may end in a slash.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - name: wait_seconds
+          in: query
+          description: How long a tool call waits for its run before it returns the run's id.
+          schema: {type: integer, minimum: 1, maximum: 3600, default: 50}
+        - name: Mcp-Protocol-Version
+          in: header
+          description: The revision of the protocol.
+          schema: {type: string}
+        - name: Mcp-Session-Id
+          in: header
+          description: The value from the response to `initialize`. It tells the calls of clients with the same credential apart.
+          schema: {type: string}
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MCPRequest"}
+            examples:
+              call: {externalValue: examples/mcp-call.request.json}
+      responses:
+        "200":
+          description: The result or the error of the method. For a request with a progress token, a stream of notifications that ends with it.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Mcp-Session-Id: {description: 'A random id, in the response to `initialize`.', schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MCPMessage"}
+              examples:
+                result: {externalValue: examples/mcp-call.response.json}
+            text/event-stream:
+              schema:
+                type: string
+                description: Frames with one message each.
+                x-agentos-event: MCPMessage
+              examples:
+                stream: {externalValue: examples/mcp-call.response.sse}
+        "202":
+          description: A notification was accepted.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400":
+          description: An error of JSON-RPC for a malformed message, or `invalid_request` for the query or a header of this API.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/MCPRefusal"}}
+            application/problem+json: {schema: {$ref: "../common.yaml#/components/schemas/Problem"}}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404":
+          description: "`not_found` for the tenant in `X-Tenant-Id`, or the error -32601 in revision 2026-07-28."
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/MCPRefusal"}}
+            application/problem+json: {schema: {$ref: "../common.yaml#/components/schemas/Problem"}}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
   # Kept for what is to come.
   /console/:
@@ -4937,10 +5223,13 @@ components:
             text: {type: string, maxLength: 262144, description: "Of type `text`: at most 256 KiB; more is 413."}
             messages:
               type: array
-              description: "Of type `messages`: at most 512 KiB of JSON, the last one the user's."
+              description: "Of type `messages`: at most 512 KiB of JSON, the last one the user's or a tool's."
               minItems: 1
               maxItems: 1024
               items: {$ref: "#/components/schemas/InputMessage"}
+            tools: {$ref: "#/components/schemas/ClientTools"}
+            tool_choice: {type: string, description: "`auto`, `none`, `required`, or a name in `tools`."}
+            parameters: {$ref: "#/components/schemas/InputParameters"}
         context: {$ref: "#/components/schemas/RunContext"}
         tooling: {$ref: "#/components/schemas/Tooling"}
         run_options:
@@ -4956,6 +5245,9 @@ components:
             stream_events: {type: boolean, default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
             max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
             max_parallel_calls: {type: integer, minimum: 1, maximum: 16, default: 1, description: How many tool calls of one answer may go on at a time.}
+            max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: What the run and all runs below it may cost.}
+            max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: How many tokens they may use.}
             dry_run: {type: boolean, default: false, description: Only tell what would happen.}
         conversation:
           type: object
@@ -5077,6 +5369,8 @@ components:
         placement: {$ref: "#/components/schemas/Placement"}
         conversation_id: {$ref: "../common.yaml#/components/schemas/Name"}
         parent_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        replaced_by: {type: string, description: "The run that has replaced this one, because its peer was lost. A cancel applies to that run, and answers with it."}
+        replaces: {type: string, description: The run that this one replaces.}
         children:
           type: array
           description: The runs that its calls of agents created, oldest first; not in lists.
@@ -5094,28 +5388,64 @@ components:
         status: {$ref: "#/components/schemas/RunStatus"}
         organization: {type: string, description: Which executes it.}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        waiting: {$ref: "#/components/schemas/Waiting"}
         children: {type: array, items: {$ref: "#/components/schemas/ChildRun"}}
     InputMessage:
       type: object
       required: [role, content]
       properties:
-        role: {type: string, enum: [user, assistant]}
-        content: {type: array, minItems: 1, items: {$ref: "#/components/schemas/InputPart"}}
+        role: {type: string, enum: [user, assistant, system, tool]}
+        content: {type: array, minItems: 1, items: {$ref: "#/components/schemas/InputPart"}, description: Only a tool's message and one with tool calls may have an empty text.}
+        tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: Of the assistant.}
+        tool_call_id: {type: string, description: "Of a tool's message: the call that it answers."}
+    ClientTools:
+      type: array
+      description: Tools that the run's creator executes. The run ends with their calls.
+      maxItems: 512
+      items:
+        type: object
+        required: [name]
+        properties:
+          name: {type: string, minLength: 1, maxLength: 128}
+          description: {type: string}
+          input_schema: {type: object, additionalProperties: true}
+          strict: {type: boolean}
+    ClientCall:
+      type: object
+      required: [tool_call_id, name, arguments]
+      properties:
+        tool_call_id: {type: string, minLength: 1, maxLength: 1024}
+        name: {type: string, minLength: 1, maxLength: 128}
+        arguments: {description: What the tool is to be called with.}
+    InputParameters:
+      type: object
+      description: Settings for each model call of the run. The agent's own take precedence.
+      properties:
+        temperature: {type: number, minimum: 0, maximum: 2}
+        top_p: {type: number, minimum: 0, maximum: 1}
+        max_output_tokens: {type: integer, format: int64, minimum: 1}
+        stop: {type: array, maxItems: 16, items: {type: string, maxLength: 256}}
+        seed: {type: integer, format: int64}
+        reasoning_effort: {type: string, maxLength: 128}
+        parallel_tool_calls: {type: boolean}
     InputPart:
       type: object
       required: [type]
       properties:
         type: {type: string, enum: [text, image, file]}
         text: {type: string, description: Of a text.}
-        file_id: {type: string, minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9._-]+$", description: "Of an image or a file, in a message of the user."}
+        file_id: {type: string, minLength: 1, maxLength: 128, pattern: "^[A-Za-z0-9._-]+$", description: "Of an image or a file, in a message of the user or of a tool."}
     RunInput:
       type: object
       description: What it works on; not in lists.
       required: [type, text]
       properties:
         type: {type: string, enum: [text, messages]}
-        text: {type: string, description: "Of messages: that of the last one."}
+        text: {type: string, description: "Of messages: that of the user's last one."}
         messages: {type: array, items: {$ref: "#/components/schemas/InputMessage"}}
+        tools: {$ref: "#/components/schemas/ClientTools"}
+        tool_choice: {type: string, description: "`auto`, `none`, `required`, or a name in `tools`."}
+        parameters: {$ref: "#/components/schemas/InputParameters"}
     RunOptions:
       type: object
       required: [priority, timeout_ms, max_steps, stream_events, dry_run]
@@ -5126,6 +5456,9 @@ components:
         stream_events: {type: boolean}
         max_wait_ms: {type: integer, format: int64, minimum: 0}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
+        max_hops: {type: integer, minimum: 0, maximum: 3}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
         dry_run: {type: boolean}
     CallNeeds:
       type: string
@@ -5144,7 +5477,19 @@ components:
         requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
         until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "In lists: when any outcome comes too late, since the call or its run has ended."}
+        requested_by:
+          type: object
+          description: "In lists: who created the run, or the topmost run above it."
+          required: [organization, principal_id]
+          properties:
+            organization: {type: string, description: "The peer that forwarded the run, or this organisation."}
+            principal_id: {type: string, description: "Of a peer's run: with `@` and the peer's trust domain."}
+            user_id: {type: string, description: "From the run's `context`, as its creator states it."}
+        first: {type: boolean, description: "In lists with `run_id`: no other approval, or no other question, has had its outcome in that run or below it."}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        separate_approver: {type: boolean, description: The requester may not approve the call.}
+        editable: {type: boolean, description: "In lists: an approval may replace the input."}
+        refused: {$ref: "#/components/schemas/CallError"}
         resolved:
           type: object
           description: The outcome; not in lists.
@@ -5154,6 +5499,7 @@ components:
             at: {$ref: "../common.yaml#/components/schemas/Time"}
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string}
+            input: {description: "Of an approval: the input as the approver has edited it."}
             output: {description: "Of an answer: what was answered."}
             error: {$ref: "#/components/schemas/CallError"}
     CallError:
@@ -5187,8 +5533,11 @@ components:
           properties:
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string, maxLength: 4096, description: "With a decision: why."}
+            input: {description: "With `approve`: replaces the call's whole input. It has to fit the tool's schema; at most 128 KiB."}
             output: {description: "Any JSON, at most 256 KiB."}
             error: {$ref: "#/components/schemas/CallError"}
+            session_lost: {type: boolean, description: "From a tool worker: the call was made in a new session, because the run's former one is gone."}
+            images: {type: array, items: {type: string, format: byte}, description: "From a tool worker: the images that `output` describes."}
     WaitingCall:
       type: object
       required: [tool_call_id, tool_id, needs]
@@ -5199,7 +5548,9 @@ components:
         until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         peer: {type: string, description: "The organisation that gives the outcome, if another one does."}
-        input: {description: "In events: what the tool's server asks."}
+        parent_call_id: {type: string, description: "In events, of a call of a run below this one: the call that leads there."}
+        input: {description: "In events: what the tool's server asks, or the input of a call below."}
+        separate_approver: {type: boolean, description: "In events: the requester may not approve the call."}
     Waiting:
       type: object
       description: What a run that has not ended waits for before it goes on; left out when it waits for nothing.
@@ -5208,6 +5559,7 @@ components:
         for: {type: string, enum: [worker, quota, model, peer, call, conversation]}
         run_id: {type: string, description: "Of a conversation: its unfinished run."}
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}, description: "Of calls: those that have no outcome yet."}
+        deadline: {type: string, format: date-time, pattern: "Z$", description: "Of calls: when the run ends at the latest, if that is known."}
         limit: {type: string, description: "Of a quota: which one."}
         region: {type: string, description: "Of a worker: the region that the run is bound to."}
         peer: {type: string, description: "Of a peer: its organisation."}
@@ -5222,6 +5574,15 @@ components:
           properties:
             messages: {type: array, items: {$ref: "#/components/schemas/RunMessage"}}
             history_dropped: {type: integer, format: int64, minimum: 1, description: How many of the oldest runs of the conversation are left out.}
+            left_out:
+              type: object
+              description: What the model didn't get of the other runs.
+              properties:
+                messages: {type: integer, minimum: 1, description: Messages that are left out at the beginning of the oldest run.}
+                tool_calls: {type: integer, minimum: 1, description: Tool calls that are left out with their results.}
+                shortened: {type: integer, minimum: 1, description: Messages whose text or arguments are cut.}
+                refused: {type: integer, minimum: 1, description: Messages whose text or files are replaced by a note.}
+                summarized: {type: boolean, description: The first message is a summary of what is left out.}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     RunMessage:
@@ -5264,6 +5625,7 @@ components:
         type: {type: string, enum: [text, json]}
         text: {type: string}
         value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
+        tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
         artifacts: {description: What it made beside the text.}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunOutputOrNull:
@@ -5275,6 +5637,7 @@ components:
         type: {type: string, enum: [text, json]}
         text: {type: string}
         value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
+        tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
         artifacts: {description: What it made beside the text.}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunError:
@@ -5285,6 +5648,15 @@ components:
         message: {type: string}
         retryable: {type: boolean}
         details: {type: object, additionalProperties: true}
+    RestoredValues:
+      type: array
+      description: The values that a reversible ruleset has put in place of their placeholders. Absent when there are none.
+      items:
+        type: object
+        required: [placeholder, value]
+        properties:
+          placeholder: {type: string}
+          value: {type: string}
     RunErrorOrNull:
       type: object
       nullable: true
@@ -5302,6 +5674,16 @@ components:
       properties:
         stack_id: {type: string, description: The node that works on it; empty while a peer has yet to choose one.}
         organization: {type: string}
+        priced: {type: boolean, description: "The run has the price of an offer, which is then its cost."}
+        path:
+          type: array
+          description: The organisations of a run that a partner has passed on. The last one executes it.
+          items:
+            type: object
+            required: [organization, stack_id]
+            properties:
+              organization: {type: string}
+              stack_id: {type: string}
         forwarded_from: {type: string, description: The organisation that forwarded it here.}
         route_id: {type: string, description: The route that it was sent by.}
         phase: {type: string, enum: [held, offered, accepted], description: "How far the forwarding has come: not yet asked, asked, taken."}
@@ -5314,7 +5696,9 @@ components:
             stack_id: {type: string}
             code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
             message: {type: string}
+            reason: {type: string, description: "`file_quota` if the run's files don't fit the peer's quota; `price_changed` or `terms_not_accepted` if the terms of an offer are why; `ledger_stopped` or `not_countersigned` if the peer takes no priced runs because of their receipts."}
             permanent: {type: boolean, description: Asking it again would not help.}
+            resets_at: {$ref: "../common.yaml#/components/schemas/Time"}
         late_result:
           type: object
           description: What a peer that was given up as lost had made of the run. It does not count.
@@ -5357,6 +5741,7 @@ components:
           properties:
             target: {type: string, description: "The stack_id of the node that would be asked first; empty when no place is left, and the candidates say why."}
             route_id: {type: string, nullable: true}
+        redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
         candidates:
           type: array
           items:
@@ -5403,7 +5788,7 @@ components:
       example: "2026-11-25T08:00:00Z"
     ReceiptAnswer:
       type: object
-      required: [receipt, signatures, tenant_id, correlation_id]
+      required: [receipt, signatures, proof, tenant_id, correlation_id]
       properties:
         receipt:
           type: object
@@ -5437,10 +5822,12 @@ components:
             started_at: {$ref: "../common.yaml#/components/schemas/Time"}
             completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
             status: {type: string, enum: [completed, failed, canceled]}
-            prev: {type: string, description: The hash of the receipt before.}
+            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
+            dispute: {type: string, description: Why the origin disputes the line.}
+            prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
           type: array
-          description: Over the receipt's RFC 8785 bytes.
+          description: The executor's signature of the page, then the origin's. They repeat those of the proof.
           items:
             type: object
             required: [trust_domain, kid, alg, sig]
@@ -5449,6 +5836,15 @@ components:
               kid: {type: string}
               alg: {type: string}
               sig: {type: string}
+        proof: {$ref: "../common.yaml#/components/schemas/ReceiptProof"}
+        content:
+          type: object
+          description: What the hashes of input and output are of.
+          required: [salt, output]
+          properties:
+            salt: {type: string, format: byte}
+            input: {type: string, description: Absent if earlier turns of its conversation have been deleted.}
+            output: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -5762,6 +6158,9 @@ components:
         trace: {$ref: "#/components/schemas/EventTrace"}
         payload: {$ref: "#/components/schemas/RunCanceledPayload"}
     # Payloads of events.
+    Withheld:
+      type: boolean
+      description: True if the organisation that executes the run has left its own work out of this payload.
     RunCreatedPayload:
       type: object
       required: [status]
@@ -5771,6 +6170,7 @@ components:
       type: object
       required: [status, stack_id, attempt]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [running]}
         stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
         attempt: {type: integer, format: int64, minimum: 1, description: How often a worker has begun it.}
@@ -5780,6 +6180,7 @@ components:
           description: The tools that the agent or the request names and that the run can't call.
           items: {$ref: "#/components/schemas/ToolOmission"}
         history_dropped: {type: integer, format: int64, minimum: 1, description: How many of the oldest runs of the conversation its model doesn't get.}
+        terms: {$ref: "../common.yaml#/components/schemas/Terms"}
     ToolOmission:
       type: object
       required: [tool_id, reason]
@@ -5787,14 +6188,15 @@ components:
         tool_id: {type: string}
         reason:
           type: string
-          enum: [unknown, not_entitled, not_allowed, not_of_agent, unsupported]
+          enum: [unknown, not_entitled, not_allowed, not_of_agent, unsupported, policy]
           description: >-
             There is no such tool, the tenant may not use it, the request's `tooling` excludes it, the request allows it and the
-            agent doesn't have it, or the run can't wait for its calls.
+            agent doesn't have it, the run can't wait for its calls, or its data class or region excludes an outside agent.
     StepStartedPayload:
       type: object
       required: [step_kind, name]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         step_kind: {type: string, enum: [plan, model, tool]}
         name: {type: string, description: "The model's reference, or the tool's id."}
         message: {type: string}
@@ -5802,26 +6204,41 @@ components:
       type: object
       required: [status, duration_ms]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [ok, error]}
         duration_ms: {type: integer, format: int64, minimum: 0}
     ToolCallRequestedPayload:
       type: object
       required: [tool_call_id, tool_id, input, timeout_ms]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
         input: {description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        price_usd: {type: number, minimum: 0, description: What is reserved for the call of an outside agent.}
     ToolCallCompletedPayload:
       type: object
       required: [tool_call_id, tool_id, status, output, duration_ms, error]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
         status: {type: string, enum: [ok, error, timeout, denied]}
         output: {description: Any JSON; null when there is none.}
         truncated: {type: boolean, description: The output was longer than 256 KiB; here is its beginning.}
+        session_lost: {type: boolean, description: "The call was made in a new session with its MCP server, because the run's former one is gone."}
+        images:
+          type: array
+          description: Files with the images that the output describes. They are deleted when the run ends.
+          items:
+            type: object
+            required: [file_id]
+            properties:
+              file_id: {$ref: "../common.yaml#/components/schemas/Id"}
+              media_type: {type: string}
+              bytes: {type: integer, format: int64}
         duration_ms: {type: integer, format: int64, minimum: 0}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         by: {type: string, description: Who gave the outcome when it came from outside.}
@@ -5829,14 +6246,17 @@ components:
       type: object
       required: [tool_call_id, decision, by, reason]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         decision: {type: string, enum: [approve, deny]}
         by: {type: string, description: The principal who decided.}
+        input: {description: "The input with which the call is made, if the approver has edited it."}
         reason: {type: string, nullable: true}
     ToolCallAnsweredPayload:
       type: object
       required: [tool_call_id, by, output]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         by: {type: string, description: The principal who answered.}
         output: {description: "The answer, any JSON value. The call goes on with it."}
@@ -5844,11 +6264,14 @@ components:
       type: object
       required: [calls]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}}
+        deadline: {type: string, format: date-time, pattern: "Z$", description: "Of a run from another organisation: when it ends at the latest."}
     ModelRequestedPayload:
       type: object
       required: [model_ref, operation, requirements, input_summary]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         model_ref: {type: string}
         operation: {type: string, enum: [chat, embed]}
         requirements:
@@ -5857,6 +6280,8 @@ components:
           properties:
             max_latency_ms: {type: integer, format: int64, nullable: true}
             max_cost_usd: {type: number, nullable: true}
+        purpose: {type: string, description: "`summary` for a call that summarises what is trimmed from the context."}
+        correction: {type: string, description: What the model is told about its previous answer that didn't fit the output schema.}
         input_summary:
           type: object
           required: [messages, has_tools]
@@ -5873,6 +6298,7 @@ components:
       type: object
       required: [model_ref, operation, status, usage, latency_ms, policy_outcome, route, output, error]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         model_ref: {type: string}
         operation: {type: string, enum: [chat, embed]}
         status: {type: string, enum: [ok, error]}
@@ -5912,6 +6338,7 @@ components:
               properties:
                 role: {type: string}
                 content: {type: string}
+                restored: {$ref: "#/components/schemas/RestoredValues"}
             tool_calls:
               type: array
               items:
@@ -5923,41 +6350,58 @@ components:
                   name: {type: string, description: As models see the tool.}
                   arguments: {description: Any JSON; null when they could not be used.}
                   unfit: {type: string, description: Why they could not be used.}
+                  restored: {$ref: "#/components/schemas/RestoredValues"}
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         retry_in_ms: {type: integer, format: int64, minimum: 0, description: The model is asked again after so long.}
+        summary: {type: string, description: "The answer of a call with the purpose `summary`, which has no `output`."}
+        summary_restored: {$ref: "#/components/schemas/RestoredValues"}
+        context: {type: object, additionalProperties: true, description: Where the history was trimmed for this call. Its members are the node's own; read the run's context instead.}
         lost: {type: boolean, description: "Its worker was lost, so nobody knows what the model said."}
     RunForwardedPayload:
       type: object
       required: [stack_id, organization, route_id, remote_run_id]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         stack_id: {type: string}
         organization: {type: string}
         route_id: {type: string}
         remote_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        hop: {type: integer, minimum: 1, description: "Of a run that is passed on: which border it crosses."}
+        approvals_elsewhere: {type: boolean, description: "With `hop`: the grant for this border lacks `calls:approve`."}
     CancelRequestedPayload:
       type: object
       required: [by]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         by: {type: string, nullable: true, description: Who asked.}
     RunCompletedPayload:
       type: object
       required: [status, output]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
+        total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunFailedPayload:
       type: object
       required: [status, error]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
+        total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunCanceledPayload:
       type: object
       required: [status, by]
       properties:
+        withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
+        total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
 
     # Agents.
     RunDefaults:
@@ -5970,6 +6414,9 @@ components:
         stream_events: {type: boolean}
         max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
+        max_hops: {type: integer, minimum: 0, maximum: 3}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
     AgentPut:
       type: object
       required: [agent]
@@ -6000,12 +6447,22 @@ components:
               items: {$ref: "#/components/schemas/ToolId"}
             run_defaults: {$ref: "#/components/schemas/RunDefaults"}
             policy_id: {type: string, nullable: true, pattern: "^[A-Za-z0-9._-]{0,128}$", description: The ruleset of its runs; the tenant's default when it is left out.}
+            input_schema:
+              type: object
+              nullable: true
+              additionalProperties: true
+              description: JSON Schema that the inputs of its runs have to fit, at most 64 KiB.
+            only_tool: {type: string, description: "The tool that each run calls once with its input, without asking a model."}
             output_schema:
               type: object
               nullable: true
               additionalProperties: true
               description: JSON Schema that the answers of its runs have to fit, at most 64 KiB.
-            memory_owner: {type: string, enum: [run, user, agent, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
+            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: The temperature of its model calls; the model's default when it is left out.}
+            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: How long its model thinks; the model's default when it is left out.}
+            timezone: {type: string, description: "An IANA time zone, such as Europe/Berlin. If it is set, the model is told the date in this zone."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
+            summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
               type: string
@@ -6042,8 +6499,14 @@ components:
         tool_ids: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
         run_defaults: {$ref: "#/components/schemas/RunDefaults"}
         policy_id: {type: string, nullable: true}
+        input_schema: {type: object, additionalProperties: true}
+        only_tool: {type: string}
         output_schema: {type: object, additionalProperties: true}
-        memory_owner: {type: string, enum: [run, user, agent], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
+        temperature: {type: number, minimum: 0, maximum: 2}
+        reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max]}
+        timezone: {type: string, description: The time zone in which its model is told the date.}
+        memory_owner: {type: string, enum: [run, user, agent, partner], description: Whose memory the built-in tools of its runs use; the tenant's when it is left out.}
+        summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
@@ -6078,6 +6541,34 @@ components:
               type: array
               description: "A `google.rpc.ErrorInfo`; its `metadata.code` is the code that the API has for the error."
               items: {type: object, additionalProperties: true}
+    MCPRequest:
+      type: object
+      description: A request of JSON-RPC 2.0, or without `id` a notification. The protocol describes its parameters.
+      required: [jsonrpc, method]
+      properties:
+        jsonrpc: {type: string, enum: ["2.0"]}
+        id: {description: A string or a number.}
+        method: {type: string}
+        params: {type: object, additionalProperties: true}
+    MCPMessage:
+      type: object
+      description: A response of JSON-RPC 2.0 with `result` or `error`, or a notification with `method` and `params`.
+      required: [jsonrpc]
+      properties:
+        jsonrpc: {type: string, enum: ["2.0"]}
+        id: {description: That of the request.}
+        result: {type: object, additionalProperties: true}
+        error: {type: object, additionalProperties: true}
+        method: {type: string}
+        params: {type: object, additionalProperties: true}
+    MCPRefusal:
+      type: object
+      description: An error response of JSON-RPC 2.0, which has `jsonrpc`, or the usual error of this API.
+      additionalProperties: true
+      required: [error]
+      properties:
+        jsonrpc: {type: string, enum: ["2.0"]}
+        error: {type: object, additionalProperties: true}
     AgentCard:
       type: object
       description: The agent card of the Agent2Agent protocol, which describes its members. Those of the versions 1.0 and 0.3 stand beside each other.
@@ -6167,7 +6658,7 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp]}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a], description: "A node that is part of another program may know further kinds."}
             description: {type: string, maxLength: 4096}
             input_schema:
               type: object
@@ -6176,6 +6667,7 @@ components:
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "The tool keeps `Idempotency-Key`, so that a call may be made again."}
             approval: {type: string, enum: [never, always], default: never, description: Whether each call waits for an approval.}
+            separate_approver: {description: "`true`, beside `approval: always`: the requester of a call may not approve it."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: How long a call waits for its outcome at most.}
             config: {$ref: "#/components/schemas/ToolConfig"}
     ToolQueue:
@@ -6184,10 +6676,14 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
+      description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. Of kind `a2a`: an outside agent, by its `url`. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
       properties:
         queue: {description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
         agent_id: {description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
+        files: {description: "Of kind `agent`: `true` gives the agent the files of the calling run and its conversation."}
+        history: {description: "Of kind `agent`: `true` makes the tool's calls in one run the turns of one conversation."}
+        organization: {description: "Of kind `agent`: the only organisation that may execute the agent."}
+        output_schema: {description: "Of kind `agent`: the JSON Schema that the agent's answer has to fit. It may have 64 KiB beside the rest."}
         url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "Absolute, http or https, without user and password."}
         signing_secret: {type: string, description: "What the calls are signed with. It is shown as `********`."}
         headers:
@@ -6195,6 +6691,13 @@ components:
           description: Sent with each call. Their values are shown as `********`, since any may be a credential.
           additionalProperties: {type: string}
         timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take, with `worker` from the fetch on; 0 is 30 s. With a `url`, at most 10 minutes count."}
+        oauth:
+          description: "Of kind `mcp` with a `url`: an object with `grant` (`authorization_code`, the default, or `client_credentials`), `client_id`, `client_secret` or `private_key` (shown as `********`), `scopes` and `issuer`, all optional. Other kinds ignore it."
+        max_data_classification: {description: "Of kind `a2a`, where it is required: the highest class of runs that have the tool; `public`, `internal`, `confidential` or `restricted`."}
+        region: {description: "Of kind `a2a`: where the agent keeps data. Runs that are bound to any other region lack the tool."}
+        allowed_hosts: {description: "Of kind `a2a`: a list of other hosts that the card may name, each as `host` or `host:port`."}
+        card_key: {description: "Of kind `a2a`: public keys, in PEM or as a JWK or JWK set, of which one must have signed the card."}
+        per_call_usd: {description: "Of kind `a2a`: the amount that each call counts against limits and budgets."}
         tools:
           description: "Of kind `mcp`: an object with the server's names of tools; each has `idempotent` and `approval` where they differ from those of the server. Other kinds ignore it."
     Tool:
@@ -6204,7 +6707,7 @@ components:
         tool_id: {$ref: "#/components/schemas/ToolId"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string, description: "As models see it: the id without `tool.`, with `_` for dots."}
-        kind: {type: string, enum: [builtin, http, agent, mcp, worker]}
+        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a]}
         description: {type: string}
         input_schema:
           type: object
@@ -6214,6 +6717,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
+        separate_approver: {type: boolean}
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
@@ -6242,6 +6746,19 @@ components:
             properties:
               name: {type: string}
               reason: {type: string}
+        card:
+          type: object
+          description: The pinned card of an outside agent, with the interface that is used.
+          required: [name, description, version, url, binding, protocol_version]
+          properties:
+            name: {type: string}
+            description: {type: string}
+            version: {type: string}
+            skills: {type: array, maxItems: 32, items: {type: string}}
+            url: {type: string}
+            binding: {type: string, description: "`JSONRPC` or `HTTP+JSON`."}
+            protocol_version: {type: string, description: "`1.0` or `0.3`."}
+            tenant: {type: string}
         server: {$ref: "#/components/schemas/ToolId"}
     ToolRefresh:
       type: object
@@ -6258,12 +6775,48 @@ components:
             changed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ToolLoginBegin:
+      type: object
+      required: [login]
+      properties:
+        login:
+          type: object
+          required: [redirect_uri]
+          properties:
+            redirect_uri: {type: string, description: "Where the browser is sent afterwards: an https URL, or an http URL of loopback."}
+    ToolLoginAnswer:
+      type: object
+      required: [login, tenant_id, correlation_id]
+      properties:
+        login:
+          type: object
+          required: [authorization_url, state, attempt, expires_at]
+          properties:
+            authorization_url: {type: string, description: The page to open in a browser.}
+            state: {type: string, description: Comes back as a parameter of the redirect.}
+            attempt: {type: string, description: "Opaque; `:complete-login` needs it."}
+            expires_at: {type: string, format: date-time}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolLoginComplete:
+      type: object
+      required: [login]
+      properties:
+        login:
+          type: object
+          description: The attempt of `:login`, and the parameters of the redirect.
+          required: [attempt, code, state]
+          properties:
+            attempt: {type: string}
+            code: {type: string}
+            state: {type: string}
+            iss: {type: string}
     ToolAnswer:
       type: object
       required: [tool, tenant_id, correlation_id]
       properties:
         tool: {$ref: "#/components/schemas/Tool"}
-        warnings: {type: array, items: {type: string}, description: "After a put: the parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "After a put: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -6325,6 +6878,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:
@@ -6346,6 +6900,7 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string}
         media_type: {type: string}
+        charset: {type: string, description: "The encoding of a text that isn't in UTF-8 and has no byte order mark, such as `windows-1252`."}
         bytes: {type: integer, format: int64, minimum: 1}
         sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
         expires_at: {type: string, format: date-time, description: "30 days after its last use. It stays longer while an unfinished run names it."}
@@ -6429,6 +6984,7 @@ components:
             status: {type: string}
             labels: {type: object, additionalProperties: {type: string}}
             conversation_id: {type: string}
+            replaced_by: {type: string, description: The run that has replaced the failed one.}
         attempts:
           type: array
           description: The latest 20, the newest last.
@@ -6482,6 +7038,12 @@ components:
               description: The tools of the MCP server behind the worker, sent at the start and after a change.
               maxItems: 128
               items: {$ref: "#/components/schemas/ToolOffer"}
+            sessions:
+              type: array
+              nullable: true
+              description: The runs for which the worker keeps a session. A worker that sends this gets all further calls of its runs.
+              maxItems: 1000
+              items: {$ref: "../common.yaml#/components/schemas/Id"}
     ToolOffer:
       type: object
       required: [name]
@@ -6506,6 +7068,7 @@ components:
       properties:
         calls: {type: array, items: {$ref: "#/components/schemas/FetchedCall"}}
         canceled: {type: array, description: Which of `holding` nobody waits for any more., items: {$ref: "../common.yaml#/components/schemas/Id"}}
+        ended: {type: array, description: Which of `sessions` have ended., items: {$ref: "../common.yaml#/components/schemas/Id"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -6845,6 +7408,10 @@ components:
               runs: {type: integer, minimum: 1}
               peer: {type: string, description: "The organisation that works on them, or has to be told how they ended."}
               until: {type: string, format: date-time, description: When that organisation isn't waited for any more.}
+        waits_for_audit_until:
+          type: string
+          format: date-time
+          description: While `ending_runs` waits only for the copy of the audit log in PostgreSQL, when it stops waiting.
     TenantDeletionAnswer:
       type: object
       required: [tenant_deletion, tenant_id, correlation_id]
@@ -7068,7 +7635,7 @@ components:
         version: {type: string, description: Of this node's binary.}
         can_sign: {type: boolean, description: This node can sign the certificates of those who join.}
         members: {type: array, items: {$ref: "#/components/schemas/ClusterMember"}}
-        warnings: {type: array, items: {type: string}}
+        warnings: {type: array, items: {type: string}, description: "About the cluster, the leader's background tasks, and the node that is asked."}
         upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
         run_storage: {$ref: "#/components/schemas/RunStorage"}
         ca: {$ref: "#/components/schemas/ClusterCA"}
@@ -7283,8 +7850,11 @@ components:
         url: {type: string}
         region: {type: string}
         source: {type: string, enum: [connected, settings], description: "`settings`: from the settings of this node, which alone has it."}
-        key: {type: string, enum: [sealed, file, none], description: "Where the key is: encrypted in the store, in a file on each node, or nowhere. The key itself is never shown."}
+        key: {type: string, enum: [sealed, file, command, none], description: "Where the key is: encrypted in the store, in a file on each node, printed by a command of each node, or nowhere. The key itself is never shown."}
         key_file: {type: string}
+        key_command: {type: string, description: The name of the command that prints the key.}
+        header_names: {type: array, items: {type: string}, description: The names of the extra headers. Their values are never shown.}
+        ca_pem: {type: string, description: The certificates of the backend's private CA.}
         idle_timeout_ms: {type: integer, format: int64, minimum: 1}
         model_settings: {type: object, additionalProperties: {$ref: "#/components/schemas/ModelSettings"}}
         models: {type: array, items: {$ref: "#/components/schemas/BackendModel"}}
@@ -7301,6 +7871,7 @@ components:
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         tiers: {type: array, items: {type: string}, description: The tiers that it serves.}
+        unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
     ModelSettings:
       type: object
       description: What an operator says about a model. It wins over what the server and the public lists say.
@@ -7308,6 +7879,7 @@ components:
         capabilities: {type: array, items: {type: string, enum: [chat, embed]}}
         context_window_tokens: {type: integer, format: int64, minimum: 0}
         max_output_tokens: {type: integer, format: int64, minimum: 0}
+        api: {type: string, enum: [chat, responses], description: "Which of OpenAI's APIs the model is called through; chosen automatically when it is left out."}
     BackendPut:
       type: object
       required: [backend]
@@ -7320,6 +7892,13 @@ components:
             region: {type: string}
             key: {type: string, nullable: true, description: "Is encrypted and never shown. Left out: the key before it, if the server is the same; an empty text removes it."}
             key_file: {type: string, description: "In the place of `key`: the absolute path of a file with the key, on every node."}
+            key_command: {type: string, description: "In the place of `key`: the name of a command in the nodes' `model-key-commands-file`, which also lists the URLs that may receive its key."}
+            headers:
+              type: object
+              maxProperties: 32
+              additionalProperties: {type: string}
+              description: "Sent with every request. The values are encrypted and never shown. Left out: the headers before it, if the server is the same; an empty object removes them."
+            ca_pem: {type: string, nullable: true, description: "Certificates of authorities that are trusted for this backend beside the node's. Left out: those before it, if the server is the same; an empty text removes them."}
             idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
             model_settings:
               type: object
@@ -7363,6 +7942,15 @@ components:
         tier: {type: string}
         set: {type: boolean, description: "An operator has decided on the models. Otherwise each connected backend serves the tier by one model."}
         models: {type: array, items: {type: string}, description: "With their backends, in the order in which they are tried."}
+        canary: {$ref: "#/components/schemas/Canary"}
+    Canary:
+      type: object
+      description: A model that is tried first for a share of the tier's chat calls.
+      required: [model, percent]
+      properties:
+        model: {type: string, description: With its backend.}
+        percent: {type: integer, minimum: 1, maximum: 100}
+        by: {type: string, enum: [tenant, agent], default: tenant, description: "What the share is of. With `agent`, a call outside a run counts by its principal."}
     IssuerRule:
       type: object
       description: What tokens with certain claims may do.
@@ -7547,6 +8135,7 @@ components:
           required: [models]
           properties:
             models: {type: array, items: {type: string}, description: "As in `openai/gpt-4o`, in the order in which they are tried. An empty list lets nobody use the tier."}
+            canary: {$ref: "#/components/schemas/Canary"}
     TierAnswer:
       type: object
       required: [tier, tenant_id, correlation_id]
@@ -7574,14 +8163,18 @@ components:
             directory: {type: string, maxLength: 1024, description: "An absolute path, the same directory on every node that may lead. It has to exist."}
             s3:
               type: object
-              required: [endpoint, bucket, access_key_id]
+              required: [endpoint, bucket]
               properties:
                 endpoint: {type: string, maxLength: 1024, description: "`https://HOST` or `https://HOST:PORT`."}
-                region: {type: string, default: us-east-1}
+                region: {type: string, default: us-east-1, description: "With the default, the region that the endpoint or the server names is used."}
                 bucket: {type: string}
                 prefix: {type: string, maxLength: 512, default: "", description: "What the names of the backups begin with, such as `acme/`."}
                 access_key_id: {type: string}
                 secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Left out, the stored one is kept, unless endpoint or access_key_id change."}
+                session_token: {type: string, maxLength: 8192, description: "Of a temporary access key. It goes with `secret_access_key`, and is treated like it."}
+                credentials: {type: string, enum: [environment, web_identity], description: "The leader's own credentials, in place of an access key."}
+                encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+                kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
             every_seconds: {type: integer, format: int64, minimum: 60, maximum: 2678400, default: 86400}
             at: {type: string, default: "00:00", description: The time of day in UTC from which the intervals are counted.}
             keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. Without `keep_last` and `keep_days`, 14."}
@@ -7601,6 +8194,9 @@ components:
             bucket: {type: string}
             prefix: {type: string}
             access_key_id: {type: string}
+            credentials: {type: string, enum: [environment, web_identity], description: "The leader's own credentials, in place of an access key."}
+            encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+            kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
         every_seconds: {type: integer, format: int64}
         at: {type: string}
         keep_last: {type: integer}
@@ -7620,6 +8216,7 @@ components:
             bytes: {type: integer, format: int64}
             index: {type: integer, format: int64}
             duration_ms: {type: integer, format: int64}
+            expiry_failure: {type: string, description: Why older backups could not be deleted afterwards.}
         last_failure:
           type: object
           nullable: true

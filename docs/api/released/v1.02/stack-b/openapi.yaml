@@ -39,6 +39,8 @@ paths:
         an error before the first piece is an ordinary answer; after it, it is the stream's last frame, and no `[DONE]` follows.
         After 15 s of silence, and every 15 s from then on, the stream has a comment (`: keep-alive`); an error after a comment is
         in the stream as well.
+        The model `agent/{agent_id}` is answered by a run of that agent, and needs `runs:create` too; see "Agents as models" in
+        the Schemas Appendix.
         The builtin model's directive `/error CODE` makes it fail with any code of the contract: 405, 409 and 508 come of
         nothing else here.
       security:
@@ -69,6 +71,7 @@ paths:
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
             X-AgentOS-Route: {$ref: "#/components/headers/Route"}
             X-AgentOS-Policy: {$ref: "#/components/headers/Policy"}
+            X-AgentOS-Run-Id: {$ref: "#/components/headers/RunId"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ChatCompletion"}
@@ -152,12 +155,266 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/messages:
+    post:
+      operationId: messages
+      tags: [chat]
+      summary: Answer a conversation, whole or streamed, in Anthropic's format
+      description: >-
+        Each member is honoured, dropped and named in `X-AgentOS-Ignored-Fields`, or refused by name; the appendix has the table.
+        Errors also have Anthropic's `type` and `error.type`, and the headers `Request-Id` and `X-Should-Retry`. With
+        `stream: true` an error before the first event is an ordinary response; after it, it is the event `error`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: models:invoke
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - {$ref: "#/components/parameters/BillOnceKey"}
+      requestBody:
+        required: true
+        description: At most 32 MiB.
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MessagesRequest"}
+            examples:
+              message: {externalValue: examples/messages.request.json}
+      responses:
+        "200":
+          description: 'The answer; with `stream: true` its events.'
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            Request-Id: {$ref: "../common.yaml#/components/headers/AnthropicRequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Route: {$ref: "#/components/headers/Route"}
+            X-AgentOS-Policy: {$ref: "#/components/headers/Policy"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Message"}
+              examples:
+                message: {externalValue: examples/messages.response.json}
+            text/event-stream:
+              schema:
+                type: string
+                description: Frames with `event:`, which repeats the `type` of their JSON. The last one is `message_stop` or `error`.
+              x-agentos-event: MessageStreamEvent
+              examples:
+                message: {externalValue: examples/messages.response.sse}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/messages/count_tokens:
+    post:
+      operationId: messagesCountTokens
+      tags: [chat]
+      summary: Count the input tokens of a request in Anthropic's format
+      description: Policy applies. No backend is called, and nothing is charged.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: models:invoke
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        description: At most 32 MiB.
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MessagesRequest"}
+            examples:
+              message: {externalValue: examples/messages-count-tokens.request.json}
+      responses:
+        "200":
+          description: The count.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            Request-Id: {$ref: "../common.yaml#/components/headers/AnthropicRequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenCount"}
+              examples:
+                count: {externalValue: examples/messages-count-tokens.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/responses:
+    post:
+      operationId: responsesCreate
+      tags: [chat]
+      summary: Answer a conversation, whole or as events, in OpenAI's Responses format
+      description: >-
+        Each field is honoured, ignored and named in `X-AgentOS-Ignored-Fields`, or refused by name with 400. A stored response or
+        item that doesn't exist is 404. So that clients don't repeat them, `policy_blocked` and other final errors are 400, and the header
+        `X-Should-Retry` is set. With `stream: true`, an error before the first event is an ordinary answer, and after it the
+        event `response.failed`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: models:invoke
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - {$ref: "#/components/parameters/BillOnceKey"}
+      requestBody:
+        required: true
+        description: At most 32 MiB.
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ResponseRequest"}
+            examples:
+              response: {externalValue: examples/responses-create.request.json}
+      responses:
+        "200":
+          description: 'The response; with `stream: true` its events.'
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-AgentOS-Route: {$ref: "#/components/headers/Route"}
+            X-AgentOS-Policy: {$ref: "#/components/headers/Policy"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Response"}
+              examples:
+                response: {externalValue: examples/responses-create.response.json}
+            text/event-stream:
+              schema:
+                type: string
+                description: 'Frames with `event: <type>` and `data: <JSON on one line>`.'
+              x-agentos-event: ResponseEvent
+              examples:
+                response: {externalValue: examples/responses-create.response.sse}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "405": {$ref: "../common.yaml#/components/responses/MethodNotAllowed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/responses/{response_id}:
+    parameters:
+      - name: response_id
+        in: path
+        required: true
+        description: The `id` of a stored response.
+        schema: {$ref: "../common.yaml#/components/schemas/Name"}
+    get:
+      operationId: responsesGet
+      tags: [chat]
+      summary: Read a stored response
+      description: It has no `policy_outcome`, `route` and `latency_ms`, and can't be streamed.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: models:invoke
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+      responses:
+        "200":
+          description: The response.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Response"}
+              examples:
+                response: {externalValue: examples/responses-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: responsesDelete
+      tags: [chat]
+      summary: Delete a stored response
+      description: Responses that continue it keep their conversations.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: models:invoke
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: Deleted.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ResponseDeleted"}
+              examples:
+                deleted: {externalValue: examples/responses-delete.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/models:
     get:
       operationId: models
       tags: [models]
       summary: List the models that the tenant may use
-      description: One answer for two kinds of readers, `models` for AgentOS's own and `data` for OpenAI's clients.
+      description: >-
+        One answer for two kinds of readers, `models` for AgentOS's own and `data` for OpenAI's clients. With the header
+        `anthropic-version` it also has Anthropic's members, and takes `after_id`, `before_id` and a `limit` of up to 1,000.
       security:
         - bearer: []
         - apiKey: []
@@ -438,7 +695,7 @@ paths:
       operationId: rulesetsList
       tags: [policy]
       summary: List the tenant's rulesets, by id
-      description: '`pol_default`, which every tenant has, is among them.'
+      description: '`pol_default` and `pol_reversible`, which every tenant has, are among them.'
       security:
         - bearer: []
         - apiKey: []
@@ -587,7 +844,7 @@ paths:
       tags: [policy]
       summary: Remove a ruleset
       description: >-
-        `pol_default` and the tenant's default policy are 409. A call under a policy that is gone is refused, so agents that name
+        The built-in rulesets and the tenant's default policy are 409. A call under a policy that is gone is refused, so agents that name
         it have to be changed first.
       security:
         - bearer: []
@@ -644,11 +901,15 @@ paths:
           schema: {type: string, format: date-time}
         - name: group_by
           in: query
-          description: What tells rows apart; several by commas, or by repeating. Left out, there is one row.
+          description: What tells rows apart; several by commas, or by repeating. Left out, there is one row. `organization` adds `executor`.
           explode: true
           schema:
             type: array
             items: {$ref: "#/components/schemas/UsageGroup"}
+        - name: format
+          in: query
+          description: "`csv` gives the rows alone, after a line of column names."
+          schema: {type: string, enum: [json, csv], default: json}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
@@ -668,6 +929,8 @@ paths:
               schema: {$ref: "#/components/schemas/UsageResponse"}
               examples:
                 usage: {externalValue: examples/usage-get.response.json}
+            text/csv:
+              schema: {type: string}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -722,6 +985,9 @@ components:
       description: The full name of the model that answered. Not on streams, where the last piece tells it.
       schema: {type: string}
       example: builtin/echo-1
+    RunId:
+      description: The run that answers, if the model is an agent.
+      schema: {type: string}
     Policy:
       description: What policy decided. Not on streams, where the last piece tells it.
       schema: {type: string, enum: [allowed, blocked, redacted]}
@@ -911,13 +1177,27 @@ components:
         - $ref: "#/components/schemas/ChatContentParts"
     ChatContentParts:
       type: array
-      description: Parts of a text, joined without anything between them. Images, sound and files are refused by their type.
+      description: >-
+        Texts are joined without anything between them. A part has the member that its type names. Only messages of the user and of
+        tools may have images and files.
       items:
         type: object
-        required: [type, text]
+        required: [type]
         properties:
-          type: {type: string, enum: [text]}
+          type: {type: string, enum: [text, image_url, file]}
           text: {type: string}
+          image_url:
+            type: object
+            required: [url]
+            properties:
+              url: {type: string, description: "A data URL of a PNG, JPEG, GIF or WebP."}
+              detail: {type: string, nullable: true, description: "Ignored."}
+          file:
+            type: object
+            properties:
+              file_id: {type: string, nullable: true, description: "An uploaded file. It needs the scope `runs:read`."}
+              file_data: {type: string, nullable: true, description: "An image, a PDF or a text, as a data URL or in base64."}
+              filename: {type: string, nullable: true}
     ChatRequestToolCall:
       type: object
       required: [id, function]
@@ -1009,7 +1289,7 @@ components:
       properties:
         role: {type: string, enum: [assistant]}
         content: {type: string, nullable: true, description: "Null when there is nothing but tool calls."}
-        refusal: {type: string, nullable: true, description: "Always null."}
+        refusal: {type: string, nullable: true, description: "Why the model declines to answer, if its vendor says so; `content` has the same text."}
         reasoning_content: {type: string, description: "What the model thought before it answered, if its vendor shows that."}
         tool_calls:
           type: array
@@ -1107,6 +1387,7 @@ components:
         role: {type: string, enum: [assistant]}
         content: {type: string}
         reasoning_content: {type: string, description: "To be appended."}
+        refusal: {type: string, description: "At the end, the whole text once more if the model declines to answer."}
         tool_calls:
           type: array
           items:
@@ -1196,6 +1477,329 @@ components:
         - type: string
           format: byte
 
+    MessagesRequest:
+      type: object
+      description: >-
+        Anthropic's Messages format. Refused by name: `thread`, `container`, `mcp_servers`, `inference_geo`, `compaction`,
+        `resumption`.
+      required: [model, messages]
+      properties:
+        model: {$ref: "#/components/schemas/ModelRef"}
+        max_tokens: {type: integer, format: int64, minimum: 1, nullable: true, description: "Required, except for counting tokens."}
+        stream: {type: boolean, default: false, nullable: true}
+        system: {$ref: "#/components/schemas/MessageContent"}
+        messages:
+          type: array
+          minItems: 1
+          items:
+            type: object
+            required: [role, content]
+            properties:
+              role: {type: string, enum: [user, assistant, system]}
+              content: {$ref: "#/components/schemas/MessageContent"}
+        tools:
+          type: array
+          nullable: true
+          maxItems: 512
+          description: No two of one name.
+          items:
+            type: object
+            required: [name, input_schema]
+            properties:
+              type: {type: string, enum: [custom], nullable: true}
+              name: {type: string, pattern: "^[a-zA-Z0-9_-]{1,128}$"}
+              description: {type: string, nullable: true}
+              input_schema: {type: object, additionalProperties: true}
+              strict: {type: boolean, nullable: true}
+              cache_control: {$ref: "#/components/schemas/MessageCacheMark"}
+        tool_choice:
+          type: object
+          nullable: true
+          required: [type]
+          properties:
+            type: {type: string, enum: [auto, any, tool, none]}
+            name: {type: string, nullable: true, description: "For the type `tool`."}
+            disable_parallel_tool_use: {type: boolean, nullable: true}
+        temperature: {type: number, minimum: 0, maximum: 1, nullable: true}
+        top_p: {type: number, minimum: 0, maximum: 1, nullable: true}
+        stop_sequences: {type: array, nullable: true, maxItems: 16, items: {type: string, minLength: 1}}
+        thinking:
+          type: object
+          nullable: true
+          required: [type]
+          properties:
+            type: {type: string, enum: [enabled, adaptive, between_tools, disabled]}
+            budget_tokens: {type: integer, format: int64, minimum: 1024, nullable: true, description: "Required for `enabled`."}
+            display: {type: string, nullable: true, description: "`summarized`, or `omitted` for an answer without thinking blocks."}
+        output_config:
+          type: object
+          nullable: true
+          properties:
+            effort: {type: string, enum: [low, medium, high, xhigh, max], nullable: true}
+            format:
+              type: object
+              nullable: true
+              required: [type, schema]
+              properties:
+                type: {type: string, enum: [json_schema]}
+                schema: {type: object, additionalProperties: true}
+        cache_control: {$ref: "#/components/schemas/MessageCacheMark"}
+    MessageContent:
+      description: A text, or blocks. `system` has only texts.
+      oneOf:
+        - {type: string}
+        - type: array
+          items:
+            type: object
+            additionalProperties: true
+            description: A block with the members that Anthropic's format gives its type.
+            required: [type]
+            properties:
+              type: {type: string, enum: [text, image, document, tool_use, tool_result, thinking, redacted_thinking]}
+              cache_control: {$ref: "#/components/schemas/MessageCacheMark"}
+    MessageCacheMark:
+      type: object
+      nullable: true
+      required: [type]
+      properties:
+        type: {type: string, enum: [ephemeral]}
+        ttl: {type: string, enum: [5m, 1h], nullable: true}
+    Message:
+      type: object
+      description: An answer. In `message_start` it has no content, no stop reason, and none of the members after `usage`.
+      required: [id, type, role, model, content, stop_reason, stop_sequence, usage]
+      properties:
+        id: {type: string}
+        type: {type: string, enum: [message]}
+        role: {type: string, enum: [assistant]}
+        model: {type: string}
+        content: {type: array, items: {$ref: "#/components/schemas/MessageBlock"}}
+        stop_reason: {type: string, nullable: true, description: "`end_turn`, `max_tokens`, `stop_sequence`, `tool_use` or `refusal`."}
+        stop_sequence: {type: string, nullable: true}
+        usage: {$ref: "#/components/schemas/MessageUsage"}
+        policy_outcome: {$ref: "../common.yaml#/components/schemas/PolicyOutcome"}
+        route: {$ref: "#/components/schemas/Route"}
+        latency_ms: {type: integer, format: int64, minimum: 0}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    MessageBlock:
+      type: object
+      required: [type]
+      properties:
+        type: {type: string, enum: [text, thinking, redacted_thinking, tool_use]}
+        text: {type: string}
+        thinking: {type: string}
+        signature: {type: string, description: "Of `thinking`; opaque."}
+        data: {type: string, description: "Of `redacted_thinking`; opaque."}
+        id: {type: string, description: "Of `tool_use`, like `name` and `input`."}
+        name: {type: string}
+        input: {type: object, additionalProperties: true, description: "What a model wrote that is no JSON object is the text `invalid_arguments` in it."}
+    MessageUsage:
+      type: object
+      required: [input_tokens, cache_creation_input_tokens, cache_read_input_tokens, output_tokens]
+      properties:
+        input_tokens: {type: integer, format: int64, minimum: 0, description: "Without the next two."}
+        cache_creation_input_tokens: {type: integer, format: int64, minimum: 0}
+        cache_read_input_tokens: {type: integer, format: int64, minimum: 0}
+        output_tokens: {type: integer, format: int64, minimum: 0}
+        output_tokens_details:
+          type: object
+          properties:
+            thinking_tokens: {type: integer, format: int64, minimum: 0}
+    MessageStreamEvent:
+      type: object
+      description: The JSON of one frame. Its type says which members it has.
+      required: [type]
+      properties:
+        type:
+          type: string
+          enum: [message_start, content_block_start, content_block_delta, content_block_stop, message_delta, message_stop, ping, error]
+        message: {$ref: "#/components/schemas/Message"}
+        index: {type: integer, minimum: 0}
+        content_block: {$ref: "#/components/schemas/MessageBlock"}
+        delta:
+          type: object
+          properties:
+            type: {type: string, enum: [text_delta, thinking_delta, signature_delta, input_json_delta]}
+            text: {type: string}
+            thinking: {type: string}
+            signature: {type: string}
+            partial_json: {type: string}
+            stop_reason: {type: string}
+            stop_sequence: {type: string, nullable: true}
+        usage: {$ref: "#/components/schemas/MessageUsage"}
+        error: {$ref: "../common.yaml#/components/schemas/Error"}
+        policy_outcome: {$ref: "../common.yaml#/components/schemas/PolicyOutcome"}
+        route: {$ref: "#/components/schemas/Route"}
+        latency_ms: {type: integer, format: int64, minimum: 0}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TokenCount:
+      type: object
+      required: [input_tokens, tenant_id, correlation_id]
+      properties:
+        input_tokens: {type: integer, format: int64, minimum: 0}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+
+    ResponseRequest:
+      type: object
+      description: OpenAI's Responses format. The Schemas Appendix lists what is honoured, ignored and refused.
+      x-agentos-refused: [conversation, prompt, messages]
+      required: [model]
+      properties:
+        model: {$ref: "#/components/schemas/ModelRef"}
+        input:
+          description: A message of the user, or items. It may be left out with `previous_response_id` or `instructions`.
+          oneOf:
+            - type: string
+              nullable: true
+            - type: array
+              items: {$ref: "#/components/schemas/ResponseItem"}
+        instructions: {type: string, nullable: true, description: "A system message before all others, for this response only."}
+        previous_response_id: {type: string, nullable: true, description: "The stored response whose conversation this one continues."}
+        store: {type: boolean, default: true, nullable: true}
+        stream: {type: boolean, default: false, nullable: true}
+        metadata: {type: object, nullable: true, maxProperties: 16, additionalProperties: {type: string}, description: "Keys of 64 and values of 512 characters at most."}
+        tools:
+          type: array
+          nullable: true
+          description: At most 512, including those in namespaces.
+          items: {$ref: "#/components/schemas/ResponseTool"}
+        tool_choice:
+          description: 'An object has the `type` `function` or `custom` and a `name`, or the `type` `allowed_tools` with `mode` and `tools`.'
+          oneOf:
+            - type: string
+              nullable: true
+              enum: [auto, none, required]
+            - type: object
+              additionalProperties: true
+        parallel_tool_calls: {type: boolean, nullable: true}
+        temperature: {type: number, minimum: 0, maximum: 2, nullable: true, description: "Left out, the model's own."}
+        top_p: {type: number, minimum: 0, maximum: 1, nullable: true, description: "Left out, the model's own."}
+        max_output_tokens: {type: integer, format: int64, minimum: 1, nullable: true}
+        reasoning:
+          type: object
+          nullable: true
+          properties:
+            effort: {type: string, nullable: true, description: "How long the model should think, in its vendor's words, such as `low`."}
+        text:
+          type: object
+          nullable: true
+          properties:
+            format: {$ref: "#/components/schemas/ResponseFormat"}
+        include: {type: array, nullable: true, items: {type: string}, description: "`reasoning.encrypted_content` is always included."}
+        background: {type: boolean, enum: [false], nullable: true}
+        top_logprobs: {type: integer, enum: [0], nullable: true}
+        presence_penalty: {type: number, enum: [0], nullable: true}
+        frequency_penalty: {type: number, enum: [0], nullable: true}
+        request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
+        auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
+        correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
+        traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    ResponseItem:
+      type: object
+      description: >-
+        An item of the input or the output, with the members that OpenAI's format gives its type. Outputs have `reasoning`, `message`,
+        `function_call` and `custom_tool_call`. An input item without a type is a message.
+      additionalProperties: true
+      properties:
+        type:
+          type: string
+          nullable: true
+          enum: [message, reasoning, function_call, function_call_output, custom_tool_call, custom_tool_call_output, item_reference, additional_tools,
+            web_search_call, tool_search_call, tool_search_output]
+        id: {type: string, nullable: true}
+    ResponseTool:
+      type: object
+      description: A tool of the type `function`, `custom` or `namespace`, with the members that OpenAI's format gives its type.
+      additionalProperties: true
+      required: [type]
+      properties:
+        type: {type: string}
+    ResponseFormat:
+      type: object
+      nullable: true
+      description: With the type `json_schema`, it has `name` and `schema`, and may have `description` and `strict`.
+      additionalProperties: true
+      required: [type]
+      properties:
+        type: {type: string, enum: [text, json_object, json_schema]}
+    Response:
+      type: object
+      description: Its other members repeat the request's settings, or their defaults in OpenAI's format.
+      additionalProperties: true
+      required: [id, object, created_at, completed_at, status, incomplete_details, error, model, output, usage, previous_response_id, store]
+      properties:
+        id: {type: string}
+        object: {type: string, enum: [response]}
+        created_at: {type: integer, format: int64, description: "Unix seconds."}
+        completed_at: {type: integer, format: int64, nullable: true}
+        status: {type: string, enum: [in_progress, completed, incomplete, failed]}
+        incomplete_details:
+          type: object
+          nullable: true
+          required: [reason]
+          properties:
+            reason: {type: string, enum: [max_output_tokens, content_filter]}
+        error: {$ref: "#/components/schemas/ResponseFailure"}
+        model: {type: string, description: "The full name of the model that answered; until then, the name that was asked for."}
+        output:
+          type: array
+          items: {$ref: "#/components/schemas/ResponseItem"}
+        usage:
+          type: object
+          nullable: true
+          required: [input_tokens, output_tokens, total_tokens, input_tokens_details, output_tokens_details]
+          properties:
+            input_tokens: {type: integer, format: int64, minimum: 0}
+            output_tokens: {type: integer, format: int64, minimum: 0}
+            total_tokens: {type: integer, format: int64, minimum: 0}
+            input_tokens_details:
+              type: object
+              properties:
+                cached_tokens: {type: integer, format: int64, minimum: 0}
+                cache_write_tokens: {type: integer, format: int64, minimum: 0}
+            output_tokens_details:
+              type: object
+              properties:
+                reasoning_tokens: {type: integer, format: int64, minimum: 0}
+        previous_response_id: {type: string, nullable: true}
+        store: {type: boolean, description: "Whether the response is stored. If it isn't although the request asked for that, `store_error` says why."}
+        store_error: {$ref: "#/components/schemas/ResponseFailure"}
+        policy_outcome: {$ref: "../common.yaml#/components/schemas/PolicyOutcome"}
+        route: {$ref: "#/components/schemas/Route"}
+        latency_ms: {type: integer, format: int64, minimum: 0}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ResponseFailure:
+      type: object
+      nullable: true
+      required: [code, message]
+      properties:
+        code: {type: string}
+        message: {type: string}
+    ResponseEvent:
+      type: object
+      description: One event of a stream, with the members that OpenAI's format gives its type.
+      additionalProperties: true
+      required: [type, sequence_number]
+      properties:
+        type: {type: string, pattern: "^response[.]"}
+        sequence_number: {type: integer, format: int64, minimum: 0}
+        response: {$ref: "#/components/schemas/Response"}
+        item: {$ref: "#/components/schemas/ResponseItem"}
+    ResponseDeleted:
+      type: object
+      required: [id, object, deleted, tenant_id, correlation_id]
+      properties:
+        id: {type: string}
+        object: {type: string, enum: [response]}
+        deleted: {type: boolean, enum: [true]}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+
     Model:
       type: object
       required: [model_id, provider, capabilities]
@@ -1206,6 +1810,7 @@ components:
         unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
+        unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
         tiers:
           type: array
           description: Of the tiers that the tenant may use, those that the model serves; absent when it serves none.
@@ -1220,6 +1825,11 @@ components:
         object: {type: string, enum: [model]}
         created: {type: integer, format: int64, description: "Unix seconds."}
         owned_by: {type: string}
+        type: {type: string, enum: [model], description: "With the header `anthropic-version`, like the next four."}
+        display_name: {type: string}
+        created_at: {type: string, format: date-time}
+        max_input_tokens: {type: integer, format: int64}
+        max_tokens: {type: integer, format: int64}
     ModelList:
       type: object
       required: [models, object, data, next_cursor, tenant_id, correlation_id]
@@ -1231,6 +1841,9 @@ components:
           description: The same models, in the same order.
           items: {$ref: "#/components/schemas/OpenAIModel"}
         next_cursor: {type: string, nullable: true, description: "Always null."}
+        has_more: {type: boolean, description: "With the header `anthropic-version`, like the next two."}
+        first_id: {type: string, nullable: true}
+        last_id: {type: string, nullable: true}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ModelResponse:
@@ -1243,6 +1856,11 @@ components:
         object: {type: string, enum: [model]}
         created: {type: integer, format: int64, description: "Unix seconds."}
         owned_by: {type: string}
+        type: {type: string, enum: [model], description: "With the header `anthropic-version`, like the next four."}
+        display_name: {type: string}
+        created_at: {type: string, format: date-time}
+        max_input_tokens: {type: integer, format: int64}
+        max_tokens: {type: integer, format: int64}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -1572,6 +2190,11 @@ components:
               maxItems: 256
               description: What is left alone, such as an organisation's own addresses.
               items: {$ref: "#/components/schemas/Exception"}
+            reversible:
+              type: boolean
+              nullable: true
+              default: false
+              description: Models get stable placeholders, which are restored in answers and in the arguments of tool calls.
             report_only:
               type: boolean
               nullable: true
@@ -1597,6 +2220,7 @@ components:
         custom: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
         deny: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Expression"}}
         allow: {type: array, description: "Absent when there are none.", items: {$ref: "#/components/schemas/Exception"}}
+        reversible: {type: boolean, description: "Absent is false."}
         report_only: {type: boolean, description: "Absent is false."}
         files: {type: string, enum: [allow, refuse], description: "Whether models may get images and PDFs. Absent, `deny` decides."}
         limits:
@@ -1611,7 +2235,7 @@ components:
       type: string
       format: date-time
       pattern: "Z$"
-      description: RFC 3339 in UTC. Absent on `pol_default`, which nobody made.
+      description: RFC 3339 in UTC. Absent on the built-in rulesets.
     RulesetResponse:
       type: object
       required: [ruleset, tenant_id, correlation_id]
@@ -1631,7 +2255,7 @@ components:
     UsageGroup:
       type: string
       description: '`window` is the day (`2026-11-25`) or the month (`2026-11`).'
-      enum: [window, principal, agent, model, operation]
+      enum: [window, principal, agent, model, operation, organization, executor]
     UsageResponse:
       type: object
       required: [usage, tenant_id, correlation_id]
@@ -1645,6 +2269,19 @@ components:
             window: {type: string, enum: [day, month]}
             group_by: {type: array, items: {$ref: "#/components/schemas/UsageGroup"}}
             rows: {type: array, description: "Sorted by their groups.", items: {$ref: "#/components/schemas/UsageRow"}}
+            sales:
+              type: array
+              description: What partners were charged for priced runs. It is no part of `rows`.
+              items:
+                type: object
+                required: [organization, partner_tenant_id, agent_id, runs, charged_usd]
+                properties:
+                  window: {type: string, description: "The day or month, in a report by window."}
+                  organization: {type: string}
+                  partner_tenant_id: {type: string}
+                  agent_id: {type: string}
+                  runs: {type: integer, format: int64, minimum: 0}
+                  charged_usd: {type: number, minimum: 0}
             budgets: {type: array, items: {$ref: "#/components/schemas/Budget"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
