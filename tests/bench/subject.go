@@ -45,7 +45,7 @@ func (b *bench) binaryOf(build string) string {
 		return b.build.Binary(b.stage)
 	}
 	if b.baseBinary == "" {
-		b.baseBinary = harness.ReleasedBinary(b.stage, build)
+		b.baseBinary = harness.Compile(b.stage, harness.Checkout(b.stage, build), "./cmd/agentos", "agentos-base", "")
 	}
 	return b.baseBinary
 }

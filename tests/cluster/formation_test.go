@@ -200,7 +200,7 @@ func waitsFor(t *testing.T, n *harness.Node, reason string) {
 func TestFormation_EarlierRelease(t *testing.T) {
 	t.Parallel()
 	current := suite.Binary(t)
-	c := harness.NewCluster(t, released(t), &starter, 1)
+	c := harness.NewCluster(t, compile(t, harness.Checkout(t, harness.FirstRelease), "1.01.9", 1), &starter, 1)
 	other := harness.NewSecretCluster(t, current, &starter, "stk_late")
 	late := other.Nodes[0]
 	late.Join = c.Addresses()

@@ -21,7 +21,17 @@ import (
 // Requirements: N5.
 func TestRolling_LatestRelease(t *testing.T) {
 	t.Parallel()
-	old, current := harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t)
+	rollWaitingRuns(t, harness.LatestRelease)
+}
+
+// TestRolling_SecondRelease is the same for a release of an earlier store version.
+func TestRolling_SecondRelease(t *testing.T) {
+	t.Parallel()
+	rollWaitingRuns(t, harness.SecondRelease)
+}
+
+func rollWaitingRuns(t *testing.T, commit string) {
+	old, current := harness.ReleasedBinary(t, commit), suite.Binary(t)
 	hook := newHookLog(t)
 	c := harness.NewCluster(t, old, &starter, 3, "--tool-networks="+hook.Listener.Addr().String())
 	busy, tn := harness.NewTenant(t, c.Admin(t, 0), nil), harness.NewTenant(t, c.Admin(t, 0), nil)

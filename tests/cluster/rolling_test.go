@@ -26,10 +26,10 @@ func stamped(t *testing.T, version string, storeVersion int) string {
 	return compile(t, root, version, storeVersion)
 }
 
-// released builds the binary of the first release.
+// released returns the binary of the first release.
 func released(t *testing.T) string {
 	t.Helper()
-	return compile(t, harness.Checkout(t, harness.FirstRelease), "1.01.9", 1)
+	return harness.ReleasedBinary(t, harness.FirstRelease)
 }
 
 func compile(t *testing.T, root, version string, storeVersion int) string {

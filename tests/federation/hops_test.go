@@ -19,7 +19,7 @@ func TestHops(t *testing.T) {
 	t.Parallel()
 	today := suite.Binary(t)
 	acme, globex, initech := newCompany(t, today, "acme"), newCompany(t, today, "globex"), newCompany(t, today, "initech")
-	hooli := newCompany(t, harness.ReleasedBinary(t, harness.LatestRelease), "hooli")
+	hooli := newCompany(t, harness.ReleasedBinary(t, harness.SecondRelease), "hooli")
 	in, out := newBorder(t, acme, globex), newBorder(t, globex, initech)
 	toReleased, fromReleased := newBorder(t, globex, hooli), newBorder(t, hooli, initech)
 	releasedOrigin := toReleased.reversed() // once, since a border holds all grants of its direction

@@ -179,7 +179,7 @@ func stricterJournal(t *testing.T, c *couple) {
 // Released origins accept a withheld journal.
 func TestPrivacy_ReleasedOrigin(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{harness.FirstRelease, harness.LatestRelease} {
+	for _, commit := range harness.Releases() {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			c := pairOf(t, harness.ReleasedBinary(t, commit), suite.Binary(t), 1)
@@ -193,7 +193,7 @@ func TestPrivacy_ReleasedOrigin(t *testing.T) {
 			if a := await(t, c.here.Client, c.create(t, 0, "/error invalid_request"), final); a.Str("run.error.code") != "invalid_request" {
 				t.Errorf("a failed run ends as %s", a.Body)
 			}
-			if commit == harness.LatestRelease {
+			if commit != harness.FirstRelease {
 				runID = c.createWith(t, asking, nil)
 				call := awaitCall(t, c.here.Client, runID, "answer")
 				wantAll(t, string(c.here.Want(t, 200, "GET", "/v1/calls", nil).Body), "Which order?")

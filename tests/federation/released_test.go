@@ -9,11 +9,12 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestReleased checks that today's nodes and those of each release tell each other how forwarded
-// runs have ended. tests/released checks the rest of their work together.
+// TestReleased checks that today's nodes and those of the first two releases tell each other how
+// forwarded runs have ended, and do without the features that those lack. tests/released checks
+// the rest of their work together.
 func TestReleased(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{harness.FirstRelease, harness.LatestRelease} {
+	for _, commit := range []string{harness.FirstRelease, harness.SecondRelease} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
@@ -43,6 +44,31 @@ func TestReleased(t *testing.T) {
 			t.Run("a member is one", func(t *testing.T) { t.Parallel(); upgrades(t, pairOf(t, today, released, 1), today) })
 		})
 	}
+}
+
+// TestReleased_Latest checks that the features of the latest release work between it and today's
+// nodes, in both directions, and while its members are upgraded.
+func TestReleased_Latest(t *testing.T) {
+	t.Parallel()
+	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
+	for name, binaries := range map[string][2]string{"it executes": {today, released}, "it forwards": {released, today}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := pairOf(t, binaries[0], binaries[1], 1)
+			filesDelivered(t, c)
+			schemaCrosses(t, c)
+			c.equip(t, "tool.ask", "tool.wait")
+			answeredFromHome(t, c)
+			endsLate(t, c)
+
+			m := c.market(t)
+			putAgent(t, m.seller, "agt_priced", offeredAgent{Instructions: "Answer."})
+			m.add(t, true, "agt_priced", "--per-run", "0.02")
+			m.offers(t, true, "use", "globex/agt_priced")
+			m.agreed(t, m.buyer.Ask(t, "agt_priced", "/say hello"))
+		})
+	}
+	t.Run("a member is one", func(t *testing.T) { t.Parallel(); upgrades(t, pairOf(t, today, released, 1), today) })
 }
 
 // endsLate checks that what a lost peer has done meanwhile is shown at both ends.

@@ -1,7 +1,10 @@
 package harness
 
 import (
+	"os"
 	"path/filepath"
+	"runtime"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -10,13 +13,36 @@ import (
 // (docs/stability.md).
 const (
 	FirstRelease  = "1402a29"
-	LatestRelease = "7bed3b09"
+	SecondRelease = "7bed3b09"
+	LatestRelease = "f8dd628b"
 )
 
-// ReleasedBinary builds a commit of the repository's history and returns the path of the binary.
+// Releases returns all released commits, the oldest first.
+func Releases() []string { return []string{FirstRelease, SecondRelease, LatestRelease} }
+
+// ReleasedBinary returns the path of a release's binary. It is built once, for all tests and
+// suites, and kept in bin/releases.
 func ReleasedBinary(tb testing.TB, commit string) string {
 	tb.Helper()
-	return Compile(tb, Checkout(tb, commit), "./cmd/agentos", "agentos-"+commit, "")
+	must := func(err error) {
+		tb.Helper()
+		if err != nil {
+			tb.Fatalf("build the release %s: %v", commit, err)
+		}
+	}
+	root, err := Root()
+	must(err)
+	path := filepath.Join(root, "bin", "releases", runtime.Version(), "agentos-"+commit)
+	must(os.MkdirAll(filepath.Dir(path), 0o755))
+	lock, err := os.Create(path + ".lock")
+	must(err)
+	defer lock.Close()
+	must(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	if _, err := os.Stat(path); err != nil {
+		build(tb, Checkout(tb, commit), "./cmd/agentos", path+".new", "")
+		must(os.Rename(path+".new", path))
+	}
+	return path
 }
 
 // Checkout writes the source of a commit of the repository's history into a new directory.
@@ -43,9 +69,14 @@ func Checkout(tb testing.TB, commit string) string {
 func Compile(tb testing.TB, root, command, name, ldflags string) string {
 	tb.Helper()
 	out := filepath.Join(tb.TempDir(), name)
+	build(tb, root, command, out, ldflags)
+	return out
+}
+
+func build(tb testing.TB, root, command, out, ldflags string) {
+	tb.Helper()
 	built := Command(tb, 10*time.Minute, root, []string{"CGO_ENABLED=0"}, "go", "build", "-trimpath", "-ldflags", "-s -w "+ldflags, "-o", out, command)
 	if built.Code != 0 {
-		tb.Fatalf("build %s: %s", name, built.Stderr)
+		tb.Fatalf("build %s: %s", filepath.Base(out), built.Stderr)
 	}
-	return out
 }

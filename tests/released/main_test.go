@@ -20,14 +20,13 @@ func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 // release is a released commit, the directory of its source, and its binary.
 type release struct{ commit, source, binary string }
 
-// TestReleased builds each release once, for all that has to go on working with it.
+// TestReleased checks all that has to go on working with each release.
 //
 // Requirements: N5, P2, V3.
 func TestReleased(t *testing.T) {
-	for _, commit := range []string{harness.FirstRelease, harness.LatestRelease} {
+	for _, commit := range harness.Releases() {
 		t.Run(commit, func(t *testing.T) {
-			source := harness.Checkout(t, commit)
-			r := release{commit, source, harness.Compile(t, source, "./cmd/agentos", "agentos-released", "")}
+			r := release{commit, harness.Checkout(t, commit), harness.ReleasedBinary(t, commit)}
 			for name, test := range map[string]func(*testing.T, release){
 				"examples": examples, "client": program, "upgrade": upgrade, "pairing": pairing,
 			} {

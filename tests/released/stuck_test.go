@@ -14,7 +14,7 @@ import (
 // then stops all timers, or postpones some runs by an hour. After an upgrade, all go on at once.
 func TestStuckDeadlines(t *testing.T) {
 	t.Parallel()
-	released := harness.ReleasedBinary(t, "7bed3b09")
+	released := harness.ReleasedBinary(t, harness.SecondRelease)
 	for name, c := range map[string]struct {
 		sizes   []int
 		symptom string
