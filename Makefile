@@ -12,28 +12,27 @@ LDFLAGS := -s -w -X main.version=$(VERSION) -X main.gitSHA=$(SHA) -X main.timest
 # One set of flags for everything but the race detector, so that no package is compiled twice.
 export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
 export CGO_ENABLED := 0
+# The compiler and the linker collect less garbage, which saves time and changes no result. Tests run without this setting.
+TOOLCHAIN := GOGC=400
 
 GOFUMPT     := mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
 
-# The race detector needs a C compiler with its headers. Elsewhere than in CI, the tests can do without.
-RACE = $(if $(CI)$(shell $$($(GO) env CC) -fsyntax-only -include stdlib.h -xc /dev/null 2>/dev/null && echo yes),-race)
-
-# Flags of every test run: no test may depend on another's order, and none may hang. -p 2 keeps two packages at work on a
-# small machine without starving the suites that watch the clock.
-TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m -p 2
+# `go test` with a shorter report that ends with the slowest tests. `check` runs vet.
+GOTEST = $(TOOLCHAIN) $(GO) run ./tests/report -vet=off -exec 'env -u GOGC'
+# Flags of every test run: no test may depend on another's order, and none may hang.
+TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m
 
 # `test` has a fixed seed, so that its result depends on the code alone. `faults` and `soak` draw fresh ones, and print them.
 # SEED=N sets it for all three. SEEDS hands the shell variable seed to tests/seed and to the rapid library.
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
-# The packages with randomized tests.
-RANDOMIZED = $(patsubst %/,./%,$(dir $(shell git grep -lE '"(pgregory.net/rapid|.*/tests/seed)"' -- '*_test.go')))
 
-.PHONY: build release image binaries up nuke quick test test-slow check fmt release-contract bench coding-clients faults soak clean
+.PHONY: build release image binaries up nuke quick test test-race test-slow check govulncheck fmt release-contract bench coding-clients faults soak clean
 
 build:
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
+	$(TOOLCHAIN) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
 
 # What people install, in dist: for each processor a deb, an rpm and a tar, one container image for all, and SHA256SUMS. Built again, they are
 # the same bytes.
@@ -57,7 +56,7 @@ up: build
 nuke: build
 	$(BIN) nuke --yes-really --hard
 
-# The packages of the product run with the race detector. The suites in tests/ run the built binary, which has none.
+# The packages of the product. The suites in tests/ run the built binary.
 PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
 # The slowest suites, the longest first.
 SLOW    = cluster federation mcpconformance clients conformance deploy onenode faults released tools monitoring llamacpp
@@ -73,25 +72,34 @@ export $(SEEDS) AGENTOS_TEST_MISSING=$$missing AGENTOS_TEST_BINARY=$(CURDIR)/$(B
 $(1); \
 if [ -s $$missing ]; then echo 'Not tested, because this machine lacks'; sort -u $$missing; fi; rm -f $$missing; exit $$code
 endef
-DETECTOR = $(if $(RACE),CGO_ENABLED=1,echo 'a C compiler: the race detector' >>$$missing;)
 
 quick:
-	$(call run-tests,$(GO) test -shuffle=$$seed $$(printf '%s\n' $(PRODUCT) | grep -vE '$(STARTERS)') || code=1)
+	$(call run-tests,$(GOTEST) -shuffle=$$seed $$(printf '%s\n' $(PRODUCT) | grep -vE '$(STARTERS)') || code=1)
 
+# One package more than there are processors, because some mostly wait.
 test: build
-	$(call run-tests,$(DETECTOR) $(GO) test $(RACE) $(TESTFLAGS) $(PRODUCT) || code=1; $(GO) test $(TESTFLAGS) $(SUITES) || code=1)
+	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT) || code=1)
 
+# The race detector needs a C compiler, and compiles everything again.
+test-race: build
+	$(call run-tests,CGO_ENABLED=1 $(GOTEST) -race $(TESTFLAGS) -p 2 $(PRODUCT) || code=1)
+
+# Two suites at a time, because more would starve those that watch the clock.
 test-slow: build
-	$(call run-tests,$(GO) test $(TESTFLAGS) $(SLOW:%=./tests/%/...) || code=1)
+	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p 2 $(SLOW:%=./tests/%/...) || code=1)
 
 check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet ./...
-	$(GO) run $(STATICCHECK) ./...
-	GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l' -o /dev/null ./cmd/agentos
+	$(TOOLCHAIN) $(GO) vet ./...
+	$(TOOLCHAIN) $(GO) run $(STATICCHECK) ./...
+	$(TOOLCHAIN) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l' -o /dev/null ./cmd/agentos
 	$(GO) test -count=1 ./internal/imports
 	$(GO) mod tidy -diff
 	$(GO) mod verify
+
+# It downloads the Go vulnerability database, so CI doesn't run it. VULNDB=file:///PATH names a copy.
+govulncheck:
+	$(GO) run $(GOVULNCHECK) $(if $(VULNDB),-db $(VULNDB)) ./...
 
 fmt:
 	$(GO) run $(GOFUMPT) -l -w .
@@ -113,20 +121,54 @@ coding-clients: build
 	npm install --no-save --silent --ignore-scripts --prefix tests/js/coding
 	AGENTOS_TEST_CODING=1 AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
-# The longest suites come first, so that the short ones fill the gaps.
-FAULTS = ./tests/cluster ./tests/conformance ./storage/replica ./tests/faults ./tests/desk ./tests/federation ./tests/monitoring ./tests/models
-# They measure delays, so they run before the others and not beside them.
-ALONE = 'TestNoisyNeighbour|TestManyWaiting'
+# The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
+PARTS = alone packages store lifecycle linearizable kills upgrades cluster onenode federation suites race
 
-faults: build
-	@$(FRESH_SEED); \
-	export $(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full; \
-	$(GO) test -count=1 -v -p 1 -run $(ALONE) ./tests/cluster ./tests/desk && \
-	$(GO) test -count=1 -v -timeout 90m -skip $(ALONE) $(FAULTS) $(filter-out $(FAULTS),$(sort $(RANDOMIZED)))
+# These measure delays, so no other test runs beside them.
+ALONE        = TestNoisyNeighbour|TestManyWaiting
+LINEARIZABLE = TestLinear_|TestSeededBugs$$
+KILLS        = TestKill_|TestCluster_|TestSchedules_|TestWaiting_|TestWorkers_
+UPGRADES     = TestRolling_|TestRounds_|TestRetention
+# The packages of the product whose tests are randomized or have a long form.
+LONG = $(patsubst %/,./%,$(sort $(dir $(shell git grep -lE '"(pgregory.net/rapid|.*/tests/(seed|form))"' -- '*_test.go' ':!tests'))))
+
+part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk
+part.packages     = $(filter-out ./storage/replica,$(LONG))
+part.store        = ./storage/replica
+part.lifecycle    = -run TestSeededBugs_Lifecycle ./tests/cluster
+part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
+part.kills        = -run '$(KILLS)' ./tests/cluster
+part.upgrades     = -run '$(UPGRADES)' ./tests/cluster
+part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
+part.onenode      = ./tests/faults
+part.federation   = ./tests/federation
+part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk monitoring models browser bench)
+part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
+
+comma  := ,
+CHOSEN  = $(or $(subst $(comma), ,$(PART)),$(PARTS))
+UNKNOWN = $(filter-out $(PARTS),$(CHOSEN))
+
+faults:
+	$(if $(UNKNOWN),$(error There is no part $(UNKNOWN); there are $(PARTS)))
+	@$(FRESH_SEED); failed=; \
+	for part in $(CHOSEN); do $(MAKE) --no-print-directory SEED=$$seed faults.$$part || failed="$$failed $$part"; done; \
+	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
+
+faults.%: build
+	@seed=$(SEED); $(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GOTEST) -count=1 -v -timeout 45m $(part.$*)
+
+# Short forms, on a binary with the race detector. A process that finds a race writes a file, whatever its test makes of it.
+faults.race:
+	$(TOOLCHAIN) CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o $(BIN)-race ./cmd/agentos
+	@seed=$(SEED); races=$$(mktemp -d); code=0; \
+	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
+	$(GOTEST) -count=1 -v -timeout 45m $(part.race) || code=1; \
+	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; exit $$code
 
 soak: build
 	@for round in $$(seq 20); do $(FRESH_SEED); \
-	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m -skip $(ALONE) ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
+	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m -skip '$(ALONE)' ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
 
 clean:
 	rm -rf bin dist
