@@ -134,7 +134,7 @@ func (o benchLoad) run(m benchMember) (a benchResponse, err error) {
 	for w := range o.Callers {
 		wg.Go(func() {
 			var mine []time.Duration
-			for i := 0; time.Now().Before(until); i++ {
+			for i := 0; i == 0 || time.Now().Before(until); i++ {
 				asked := time.Now()
 				if failed := m.put(fmt.Sprintf("bench/%d/%d/%d", began.UnixNano(), w, i), value); failed != nil {
 					mu.Lock()

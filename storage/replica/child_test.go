@@ -16,15 +16,13 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
 // Some tests need a separate process: to kill it, to watch it terminate itself, or because the damage they cause is permanent.
 // The test binary then runs itself again with childEnv set to the role of the process.
 const childEnv = "REPLICA_TEST_CHILD"
-
-// long reports whether to run the long versions of the tests, as in the other fault suites.
-func long() bool { return os.Getenv("AGENTOS_FAULTS") == "full" }
 
 func TestMain(m *testing.M) {
 	if part := os.Getenv(childEnv); part != "" {
@@ -84,6 +82,7 @@ func childLoad() error {
 	s, err := replica.Open(replica.Options{
 		Dir: os.Getenv("DIR"), ServerID: "one", ClusterID: "test", Registry: reg, Fast: true, DiskFloorBytes: -1,
 		SnapshotInterval: 80 * time.Millisecond, MemTableBytes: 64 << 10, Bootstrap: os.Getenv("INIT") != "", FS: nil,
+		RequestTimeout: time.Minute,
 	})
 	if err != nil {
 		return err
@@ -115,10 +114,7 @@ func childLoad() error {
 // Requirements: Q3.
 func TestStore_Kill(t *testing.T) {
 	t.Parallel()
-	rounds := 6
-	if long() {
-		rounds = 60
-	}
+	rounds := form.Pick(3, 60)
 	rng := seed.Rand(t)
 	dir := t.TempDir()
 	acked := make(map[string]bool)

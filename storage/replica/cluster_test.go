@@ -10,8 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // node is one member. Its store can be closed and reopened.
@@ -20,6 +24,7 @@ type node struct {
 	address string
 	o       replica.Options
 	w       *wire
+	pipe    *pipeListener // nil if the node listens on a socket; guarded by w.mu
 
 	mu    sync.Mutex
 	store *replica.Store
@@ -42,13 +47,19 @@ func (n *node) set(s *replica.Store) (before *replica.Store) {
 // cluster is a set of nodes that share one log.
 type cluster struct {
 	*wire
-	nodes []*node
+	nodes  []*node
+	steady bool
 }
 
-// mustCluster starts n voters. change may modify the options of each.
+// mustCluster starts n voters in a simulated test. change may modify the options of each.
 func mustCluster(tb testing.TB, n int, reg *storage.Registry, change func(i int, o *replica.Options)) *cluster {
 	tb.Helper()
-	c := newCluster(tb)
+	return newCluster(tb).mustVoters(tb, n, reg, change)
+}
+
+// mustVoters starts n voters. change may modify the options of each.
+func (c *cluster) mustVoters(tb testing.TB, n int, reg *storage.Registry, change func(i int, o *replica.Options)) *cluster {
+	tb.Helper()
 	for i := range n {
 		c.mustNode(tb, i, reg, change)
 	}
@@ -56,9 +67,19 @@ func mustCluster(tb testing.TB, n int, reg *storage.Registry, change func(i int,
 	return c
 }
 
+// newSteadyCluster returns a cluster without nodes for a test on the real clock. Its first node stays
+// the leader however busy the machine is.
+func newSteadyCluster(tb testing.TB) *cluster {
+	c := newCluster(tb)
+	c.steady, c.latency = true, 0
+	return c
+}
+
+// newCluster returns a cluster without nodes for a simulated test.
 func newCluster(tb testing.TB) *cluster {
 	c := &cluster{wire: newWire()}
-	tb.TempDir() // ensures that directories are removed after the nodes have stopped
+	c.latency = form.Pick(time.Millisecond, 0) // without it, virtual time would stand still under load
+	tb.TempDir()                               // ensures that directories are removed after the nodes have stopped
 	tb.Cleanup(func() {
 		c.mend()
 		for _, n := range c.nodes {
@@ -71,7 +92,7 @@ func newCluster(tb testing.TB) *cluster {
 // mustJoin starts all nodes. The first becomes the leader, the first voters nodes are voters, and the others non-voters.
 func (c *cluster) mustJoin(tb testing.TB, voters int) {
 	tb.Helper()
-	first := c.nodes[0]
+	leader := func() *replica.Store { n, _ := c.leader(tb); return n.store }
 	for i, n := range c.nodes {
 		if err := n.store.Start(tb.Context()); err != nil {
 			tb.Fatal(err)
@@ -80,9 +101,9 @@ func (c *cluster) mustJoin(tb testing.TB, voters int) {
 		case i == 0:
 			c.mustWait(tb, n, n.store.Ready)
 		case i < voters:
-			c.mustWait(tb, first, func(ctx context.Context) error { return first.store.AddVoter(ctx, n.id, n.address) })
+			c.mustWait(tb, n, func(ctx context.Context) error { return leader().AddVoter(ctx, n.id, n.address) })
 		default:
-			c.mustWait(tb, first, func(ctx context.Context) error { return first.store.AddNonvoter(ctx, n.id, n.address) })
+			c.mustWait(tb, n, func(ctx context.Context) error { return leader().AddNonvoter(ctx, n.id, n.address) })
 		}
 	}
 	for _, n := range c.nodes {
@@ -97,6 +118,12 @@ func (c *cluster) mustNode(tb testing.TB, i int, reg *storage.Registry, change f
 	n.o = replica.Options{
 		Dir: tb.TempDir(), ServerID: n.id, ClusterID: "test", Registry: reg, Bootstrap: i == 0, Fast: true, DiskFloorBytes: -1,
 		Forward: wireForward{c.wire, n.id}, RequestTimeout: 30 * time.Second, Fatal: func(err error) { panic(err) },
+	}
+	if !form.Long() {
+		n.o.Dir, n.o.FS = "node", vfs.NewMem()
+	}
+	if c.steady {
+		n.o.Patient()
 	}
 	if change != nil {
 		change(i, &n.o)
@@ -119,24 +146,39 @@ func (c *cluster) mustStart(tb testing.TB, n *node) {
 
 func (c *cluster) mustOpen(tb testing.TB, n *node) *replica.Store {
 	tb.Helper()
-	listen := n.address
-	if listen == "" {
-		listen = "127.0.0.1:0"
-	}
-	l, err := net.Listen("tcp", listen)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	n.address = l.Addr().String()
-	c.mu.Lock()
-	c.wire.nodes[n.address] = n
-	c.mu.Unlock()
-	n.o.Stream = &wireStream{Listener: l, w: c.wire, id: n.id}
+	n.o.Stream = &wireStream{Listener: c.mustListen(tb, n), w: c.wire, id: n.id}
 	s, err := replica.Open(n.o)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	return s
+}
+
+// mustListen listens at the address of n: in memory in the short form, on loopback in the long form.
+func (c *cluster) mustListen(tb testing.TB, n *node) net.Listener {
+	tb.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !form.Long() {
+		if n.address == "" {
+			n.address = n.id + ":1"
+		}
+		n.pipe, c.wire.nodes[n.address] = newPipeListener(n.address), n
+		return n.pipe
+	}
+	if n.address == "" {
+		port, err := ports.Free(1) // it stays free while the node is stopped
+		if err != nil {
+			tb.Fatal(err)
+		}
+		n.address = fmt.Sprint("127.0.0.1:", port)
+	}
+	l, err := net.Listen("tcp", n.address)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	c.wire.nodes[n.address] = n
+	return l
 }
 
 func (c *cluster) mustStop(tb testing.TB, n *node) {
@@ -149,6 +191,9 @@ func (c *cluster) mustStop(tb testing.TB, n *node) {
 		tb.Error(err)
 	}
 }
+
+// pollEvery is the pause between two checks of a condition. It yields the processor, and lets virtual time pass.
+const pollEvery = 2 * time.Millisecond
 
 // mustWait calls f until it succeeds, for at most a minute.
 func (c *cluster) mustWait(tb testing.TB, n *node, f func(context.Context) error) {
@@ -163,7 +208,7 @@ func (c *cluster) mustWait(tb testing.TB, n *node, f func(context.Context) error
 		select {
 		case <-ctx.Done():
 			tb.Fatalf("%s: %v", n.id, err)
-		case <-time.After(2 * time.Millisecond): // yields the processor to the nodes being waited for
+		case <-time.After(pollEvery):
 		}
 	}
 }
@@ -171,8 +216,7 @@ func (c *cluster) mustWait(tb testing.TB, n *node, f func(context.Context) error
 // leader waits until there is a leader, and returns it and the other nodes.
 func (c *cluster) leader(tb testing.TB) (leader *node, others []*node) {
 	tb.Helper()
-	deadline := time.Now().Add(60 * time.Second)
-	for time.Now().Before(deadline) {
+	for deadline := time.Now().Add(60 * time.Second); time.Now().Before(deadline); <-time.After(pollEvery) {
 		for i, n := range c.nodes {
 			s := n.get()
 			if s == nil || s.Status().Role != storage.Leader {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
@@ -108,7 +109,9 @@ func TestCopies(t *testing.T) {
 		tx.Set(a.Key, []byte(a.Value))
 		return struct{}{}, nil
 	})
-	s, err := replica.Open(replica.Options{Dir: t.TempDir(), ServerID: "one", ClusterID: "x", Registry: reg, Bootstrap: true, Fast: true})
+	s, err := replica.Open(replica.Options{
+		Dir: t.TempDir(), ServerID: "one", ClusterID: "x", Registry: reg, Bootstrap: true, RequestTimeout: time.Minute,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

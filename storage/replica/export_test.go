@@ -69,7 +69,8 @@ func (s *Store) LastIndex() uint64 { return s.raft.LastIndex() }
 
 // Patient sets raft timeouts that do not expire just because the machine is busy.
 func (o *Options) Patient() {
-	o.times = &timeouts{heartbeat: 3 * time.Second, election: 3 * time.Second, lease: 2 * time.Second, commit: 50 * time.Millisecond}
+	const long = 30 * time.Second
+	o.times = &timeouts{heartbeat: long, election: long, lease: long, commit: 20 * time.Millisecond}
 }
 
 // TransferUnchecked transfers leadership to id without first checking that it responds, which Store.Transfer always does.

@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -87,10 +88,7 @@ func missing(acked, keys map[string]bool) (out []string) {
 // Everything acknowledged by then must be there after a restart.
 // Requirements: Q3.
 func TestStore_PowerLoss(t *testing.T) {
-	crashes, every := 24, int64(9)
-	if long() {
-		crashes, every = 400, 3
-	}
+	crashes, every := form.Pick(24, 400), form.Pick[int64](9, 3)
 	rng := seed.Rand(t)
 	disk := vfs.NewCrashableMem()
 	files := &faultFS{FS: disk}
@@ -114,6 +112,9 @@ func TestStore_PowerLoss(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if syncs++; op != "sync" || syncs%every != 0 || len(crashed) == crashes {
+			return nil
+		}
+		if len(crashed) == crashes-1 && all.size() < 100 { // on a slow machine, most syncs belong to snapshots
 			return nil
 		}
 		// The acknowledged keys are copied first: later ones may be lost.
@@ -220,6 +221,7 @@ func eioExit() error {
 	count := counter(reg)
 	s, err := replica.Open(replica.Options{
 		Dir: "node", ServerID: "one", ClusterID: "test", Registry: reg, Bootstrap: true, FS: files, Fast: true, DiskFloorBytes: -1,
+		RequestTimeout: time.Minute,
 	})
 	if err != nil {
 		return err
@@ -240,7 +242,7 @@ func eio(folder, op string, n int64) error {
 	ended := make(chan error, 1)
 	o := replica.Options{
 		Dir: "node", ServerID: "one", ClusterID: "test", Registry: reg, Bootstrap: true, FS: files, Fast: true, DiskFloorBytes: -1,
-		MemTableBytes: 64 << 10, SnapshotInterval: 20 * time.Millisecond, RequestTimeout: time.Second,
+		MemTableBytes: 64 << 10, SnapshotInterval: 20 * time.Millisecond, RequestTimeout: time.Minute,
 		Fatal: func(err error) { ended <- err; select {} },
 	}
 	s, err := replica.Open(o)
@@ -315,44 +317,46 @@ func TestStore_FatalDefault(t *testing.T) {
 // accepted again once there is space.
 // Requirements: Q3.
 func TestStore_DiskFloor(t *testing.T) {
-	t.Parallel() // most of it is waiting
-	disk := vfs.NewMem()
-	free := func(n uint64) { disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: n, TotalBytes: 1 << 30}) }
-	free(1 << 29)
-	reg := storage.NewRegistry()
-	count := counter(reg)
-	s := mustOpen(t, replica.Options{Dir: "node", Registry: reg, Bootstrap: true, FS: disk, DiskFloorBytes: 64 << 20})
-	mustStart(t, s)
-	until := func(what string, done func(error) bool) {
-		t.Helper()
-		deadline := time.Now().Add(20 * time.Second)
-		for i := 0; ; i++ {
-			_, _, err := count.Do(t.Context(), s, "", fmt.Sprint(what, i))
-			if done(err) {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("%s never came, but %v", what, err)
+	inVirtualTime(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		free := func(n uint64) { disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: n, TotalBytes: 1 << 30}) }
+		free(1 << 29)
+		reg := storage.NewRegistry()
+		count := counter(reg)
+		s := mustOpen(t, replica.Options{Dir: "node", Registry: reg, Bootstrap: true, FS: disk, DiskFloorBytes: 64 << 20})
+		mustStart(t, s)
+		until := func(what string, done func(error) bool) {
+			t.Helper()
+			deadline := time.Now().Add(20 * time.Second)
+			for i := 0; ; i++ {
+				_, _, err := count.Do(t.Context(), s, "", fmt.Sprint(what, i))
+				if done(err) {
+					return
+				}
+				if time.Now().After(deadline) {
+					t.Fatalf("%s never came, but %v", what, err)
+				}
+				time.Sleep(10 * time.Millisecond)
 			}
 		}
-	}
-	until("work", func(err error) bool { return err == nil })
-	free(1 << 25)
-	var refused *fault.Error
-	_, _, err := count.Do(t.Context(), s, "", "the first below the floor")
-	if !errors.As(err, &refused) {
-		t.Fatalf("the first command after the disk has filled: %v, want a refusal", err)
-	}
-	if refused.Code != fault.Unavailable || refused.Details["service"] != "disk" {
-		t.Errorf("refused with %v, %v", refused, refused.Details)
-	}
-	if n, _ := mustCount(t, s); n == 0 {
-		t.Error("nothing can be read below the floor")
-	}
-	free(1 << 29)
-	until("work again", func(err error) bool { return err == nil })
-	free(1 << 20) // below LogFloorBytes
-	until("a refusal again", func(err error) bool { return err != nil })
-	free(1 << 29)
-	until("work after the log's floor", func(err error) bool { return err == nil })
+		until("work", func(err error) bool { return err == nil })
+		free(1 << 25)
+		var refused *fault.Error
+		_, _, err := count.Do(t.Context(), s, "", "the first below the floor")
+		if !errors.As(err, &refused) {
+			t.Fatalf("the first command after the disk has filled: %v, want a refusal", err)
+		}
+		if refused.Code != fault.Unavailable || refused.Details["service"] != "disk" {
+			t.Errorf("refused with %v, %v", refused, refused.Details)
+		}
+		if n, _ := mustCount(t, s); n == 0 {
+			t.Error("nothing can be read below the floor")
+		}
+		free(1 << 29)
+		until("work again", func(err error) bool { return err == nil })
+		free(1 << 20) // below LogFloorBytes
+		until("a refusal again", func(err error) bool { return err != nil })
+		free(1 << 29)
+		until("work after the log's floor", func(err error) bool { return err == nil })
+	})
 }

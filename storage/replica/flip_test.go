@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // flips lists the files in which one bit is flipped.
@@ -46,6 +47,7 @@ func childFlip() error {
 	dir, reg := os.Getenv("DIR"), storage.NewRegistry()
 	count := counter(reg)
 	o := replica.Options{Dir: filepath.Join(dir, "node"), ServerID: "one", ClusterID: "test", Registry: reg, Bootstrap: true, DiskFloorBytes: -1}
+	o.RequestTimeout = time.Minute
 	s, err := replica.Open(o)
 	if err != nil {
 		return err
@@ -75,10 +77,7 @@ func childFlip() error {
 	}
 	refused, whole := 0, 0
 	var last error
-	places := 6
-	if long() {
-		places = 48
-	}
+	places := form.Pick(6, 48)
 	for i := range places {
 		copied := filepath.Join(dir, fmt.Sprint("copy", i))
 		if err := os.CopyFS(copied, os.DirFS(o.Dir)); err != nil {

@@ -85,47 +85,53 @@ func (d *fullDisks) mustRefuse(t *testing.T) {
 // there is space again, and can lead.
 func TestCluster_ConflictOnFullDisk(t *testing.T) {
 	t.Run("full before the conflict", func(t *testing.T) {
-		d := newFullDisks(t)
-		full := d.overrule(t)
-		d.free(16 << 20)
-		d.mend()
-		d.mustRefuse(t)
-		d.free(1 << 29)
-		d.mustAgree(t)
-		d.mustLead(t, full)
+		simulate(t, func(t *testing.T) {
+			d := newFullDisks(t)
+			full := d.overrule(t)
+			d.free(16 << 20)
+			d.mend()
+			d.mustRefuse(t)
+			d.free(1 << 29)
+			d.mustAgree(t)
+			d.mustLead(t, full)
+		})
 	})
 	t.Run("full while the conflict is resolved", func(t *testing.T) {
-		d := newFullDisks(t)
-		full := d.overrule(t)
-		d.files.set(func(op, path string) error {
-			if op == "sync" && strings.HasSuffix(path, "TAIL") { // the end of the log is about to be removed
-				d.free(16 << 20)
-			}
-			return nil
+		simulate(t, func(t *testing.T) {
+			d := newFullDisks(t)
+			full := d.overrule(t)
+			d.files.set(func(op, path string) error {
+				if op == "sync" && strings.HasSuffix(path, "TAIL") { // the end of the log is about to be removed
+					d.free(16 << 20)
+				}
+				return nil
+			})
+			d.mend()
+			d.mustRefuse(t)
+			d.files.set(nil)
+			d.free(1 << 29)
+			d.mustAgree(t)
+			d.mustLead(t, full)
 		})
-		d.mend()
-		d.mustRefuse(t)
-		d.files.set(nil)
-		d.free(1 << 29)
-		d.mustAgree(t)
-		d.mustLead(t, full)
 	})
 }
 
 // TestCluster_ChangeOnFullDisk checks that a leader whose log refuses entries does not act on a membership that no log contains.
 func TestCluster_ChangeOnFullDisk(t *testing.T) {
-	d := newFullDisks(t)
-	full := d.nodes[2]
-	d.mustLead(t, full)
-	d.free(16 << 20)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	err := full.store.AddNonvoter(ctx, "n9", "127.0.0.1:9")
-	d.free(1 << 29)
-	d.mustAgree(t)
-	for _, n := range d.nodes {
-		if got := len(n.store.Configuration()); (got == 4) != (err == nil) {
-			t.Errorf("%s has %d members after a change that ended with %v", n.id, got, err)
+	simulate(t, func(t *testing.T) {
+		d := newFullDisks(t)
+		full := d.nodes[2]
+		d.mustLead(t, full)
+		d.free(16 << 20)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		err := full.store.AddNonvoter(ctx, "n9", "127.0.0.1:9")
+		d.free(1 << 29)
+		d.mustAgree(t)
+		for _, n := range d.nodes {
+			if got := len(n.store.Configuration()); (got == 4) != (err == nil) {
+				t.Errorf("%s has %d members after a change that ended with %v", n.id, got, err)
+			}
 		}
-	}
+	})
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -49,8 +50,9 @@ type bulkArgs struct {
 
 // outrun makes the other nodes write until late, which is isolated, can only catch up by installing a snapshot, whichever of
 // them is the leader.
-func (c *cluster) outrun(tb testing.TB, late *node, count storage.Call[string, int]) (others []*node) {
+func (c *cluster) outrun(tb testing.TB, late *node, count storage.Call[string, int]) {
 	tb.Helper()
+	var others []*node
 	for _, n := range c.nodes {
 		if n != late {
 			others = append(others, n)
@@ -72,7 +74,7 @@ func (c *cluster) outrun(tb testing.TB, late *node, count storage.Call[string, i
 			behind = behind && first > last+1
 		}
 		if behind {
-			return others
+			return
 		}
 	}
 }
@@ -82,8 +84,9 @@ func (c *cluster) outrun(tb testing.TB, late *node, count storage.Call[string, i
 func TestCluster_SnapshotDuringInstall(t *testing.T) {
 	reg := storage.NewRegistry()
 	count, big := counter(reg), bulk(reg)
-	c := mustCluster(t, 3, reg, func(_ int, o *replica.Options) { o.TrailingBytes, o.SnapshotInterval = 1, time.Hour })
-	c.mustLead(t, c.nodes[0])
+	c := newSteadyCluster(t).mustVoters(t, 3, reg, func(_ int, o *replica.Options) {
+		o.TrailingBytes, o.SnapshotInterval = 1, time.Hour
+	})
 	leader, late := c.nodes[0], c.nodes[2]
 	if _, _, err := count.Do(t.Context(), late.store, "", "early"); err != nil {
 		t.Fatal(err)
@@ -96,15 +99,12 @@ func TestCluster_SnapshotDuringInstall(t *testing.T) {
 		}
 	}
 	s := late.store
-	others := c.outrun(t, late, count)
+	c.outrun(t, late, count)
 	var seen jumps
 	defer s.Watch("", &seen)()
-	c.mend()
-	for _, n := range others {
-		c.holdAfter(n.id, late.id, 1<<20)
-	}
+	c.mendFor(way{leader.id, late.id}, 1<<20)
 	c.mustWait(t, late, func(context.Context) error {
-		if !c.isHeld(others[0].id, late.id) && !c.isHeld(others[1].id, late.id) {
+		if !c.isHeld(leader.id, late.id) {
 			return errors.New("the install has not come half way")
 		}
 		return nil
@@ -141,63 +141,62 @@ func TestCluster_SnapshotDuringInstall(t *testing.T) {
 // replicas must be equal, without any trace of the discarded entries.
 // Requirements: N3, Q3.
 func TestCluster_InstallCut(t *testing.T) {
-	cuts := 4
-	if long() {
-		cuts = 200
-	}
-	rng := seed.Rand(t)
-	reg := storage.NewRegistry()
-	count := counter(reg)
-	disk := vfs.NewCrashableMem()
-	files := &faultFS{FS: disk}
-	c := newCluster(t)
-	for i := range 3 {
-		c.mustNode(t, i, reg, func(i int, o *replica.Options) {
-			o.Dir, o.FS, o.TrailingBytes, o.SnapshotInterval = "node", vfs.NewMem(), 1, time.Hour
-			if i == 2 {
-				o.FS = files
-			}
-		})
-	}
-	c.mustJoin(t, 3)
-	cut := c.nodes[2]
-	for i := range 20 {
-		if _, _, err := count.Do(t.Context(), cut.store, "", fmt.Sprint("first/", i)); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		cuts := form.Pick(4, 200)
+		rng := seed.Rand(t)
+		reg := storage.NewRegistry()
+		count := counter(reg)
+		disk := vfs.NewCrashableMem()
+		files := &faultFS{FS: disk}
+		c := newCluster(t)
+		for i := range 3 {
+			c.mustNode(t, i, reg, func(i int, o *replica.Options) {
+				o.Dir, o.FS, o.TrailingBytes, o.SnapshotInterval = "node", vfs.NewMem(), 1, time.Hour
+				if i == 2 {
+					o.FS = files
+				}
+			})
 		}
-	}
-	steps := c.installSteps(t, count, cut, disk, files)
-	c.mustAgree(t)
-	c.mustStop(t, cut)
-	t.Logf("%d steps", len(steps))
-	chosen := rng.Perm(len(steps))
-	for i, at := range chosen[:min(cuts, len(chosen))] {
-		t.Logf("cut %d: before step %d, %s", i, at, steps[at].what)
-		cut.o.FS = steps[at].crash(rng)
-		c.mustStart(t, cut)
-		c.mustAgree(t)
-		c.mustLead(t, cut)
-		join := c.mustNode(t, 3+i, reg, func(_ int, o *replica.Options) { o.Dir, o.FS = "node", vfs.NewMem() })
-		if err := join.store.Start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		c.mustWait(t, cut, func(ctx context.Context) error { return cut.get().AddNonvoter(ctx, join.id, join.address) })
-		c.mustAgree(t)
-		for _, n := range c.nodes {
-			s := n.get()
-			if s == nil {
-				continue
-			}
-			if _, keys := mustCount(t, s); len(missing(map[string]bool{"ghost": true}, keys)) == 0 {
-				t.Errorf("%s holds what was overruled", n.id)
+		c.mustJoin(t, 3)
+		cut := c.nodes[2]
+		for i := range 20 {
+			if _, _, err := count.Do(t.Context(), cut.store, "", fmt.Sprint("first/", i)); err != nil {
+				t.Fatal(err)
 			}
 		}
-		leader, _ := c.leader(t)
-		c.mustWait(t, leader, func(ctx context.Context) error { return leader.get().Remove(ctx, join.id) })
-		c.mustStop(t, join)
+		steps := c.installSteps(t, count, cut, disk, files)
 		c.mustAgree(t)
 		c.mustStop(t, cut)
-	}
+		t.Logf("%d steps", len(steps))
+		chosen := rng.Perm(len(steps))
+		for i, at := range chosen[:min(cuts, len(chosen))] {
+			t.Logf("cut %d: before step %d, %s", i, at, steps[at].what)
+			cut.o.FS = steps[at].crash(rng)
+			c.mustStart(t, cut)
+			c.mustAgree(t)
+			c.mustLead(t, cut)
+			join := c.mustNode(t, 3+i, reg, func(_ int, o *replica.Options) { o.Dir, o.FS = "node", vfs.NewMem() })
+			if err := join.store.Start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			c.mustWait(t, cut, func(ctx context.Context) error { return cut.get().AddNonvoter(ctx, join.id, join.address) })
+			c.mustAgree(t)
+			for _, n := range c.nodes {
+				s := n.get()
+				if s == nil {
+					continue
+				}
+				if _, keys := mustCount(t, s); len(missing(map[string]bool{"ghost": true}, keys)) == 0 {
+					t.Errorf("%s holds what was overruled", n.id)
+				}
+			}
+			leader, _ := c.leader(t)
+			c.mustWait(t, leader, func(ctx context.Context) error { return leader.get().Remove(ctx, join.id) })
+			c.mustStop(t, join)
+			c.mustAgree(t)
+			c.mustStop(t, cut)
+		}
+	})
 }
 
 // step is the state of the disk at one step of an install.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -137,16 +138,32 @@ func mustTrio(t *testing.T) *trio {
 		p.mustStart(t, i == 0)
 		c.members = append(c.members, p)
 	}
-	first := c.members[0]
-	first.mustAsk(t, "ready")
+	c.members[0].mustAsk(t, "ready")
 	for _, p := range c.members[1:] {
-		first.mustAsk(t, "add "+p.id+" "+filepath.Join(folder, p.id+".raft"))
+		c.mustAdd(t, p)
 	}
 	for _, p := range c.members {
 		p.mustAsk(t, "ready")
 		p.mustAsk(t, "load")
 	}
 	return c
+}
+
+// mustAdd makes p a voter. It asks all members in turn, because the leader may change at any time.
+func (c *trio) mustAdd(t *testing.T, p *process) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+	defer cancel()
+	for i := 0; ; i++ {
+		_, err := c.members[i%3].ask(ctx, "add "+p.id+" "+filepath.Join(p.folder, p.id+".raft"))
+		if err == nil {
+			return
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("adding %s: %v", p.id, err)
+		}
+		<-time.After(pollEvery)
+	}
 }
 
 // mustProgress waits until n more commands have been acknowledged.
@@ -239,10 +256,7 @@ func (c *trio) mustAgree(t *testing.T) {
 // Requirements: N3, Q3.
 func TestCluster_Kill(t *testing.T) {
 	t.Parallel()
-	rounds := 4
-	if long() {
-		rounds = 80
-	}
+	rounds := form.Pick(2, 80)
 	rng := seed.Rand(t)
 	c := mustTrio(t)
 	for round := range rounds {

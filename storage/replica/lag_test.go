@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // slowFS delays each sync by a configurable time.
@@ -58,20 +59,16 @@ func peak() (stop func() uint64) {
 // buffers and caches.
 // Requirements: N3, Q3.
 func TestCluster_FarBehind(t *testing.T) {
-	commands, most := 12, uint64(400<<20) // for three members: write buffers, log caches of 16 MB, entries in flight
-	if long() {
-		commands = 1500
-	}
+	const most uint64 = 400 << 20 // for three members: write buffers, log caches of 16 MB, entries in flight
+	commands := form.Pick(12, 1500)
 	reg := storage.NewRegistry()
 	big := bulk(reg)
 	disks := make([]*slowFS, 3)
-	c := mustCluster(t, 3, reg, func(i int, o *replica.Options) {
+	c := newSteadyCluster(t).mustVoters(t, 3, reg, func(i int, o *replica.Options) {
 		disks[i] = newSlowFS()
-		o.FS, o.TrailingBytes, o.SnapshotBytes = disks[i], 4<<20, 8<<20
-		o.Patient()
+		o.Dir, o.FS, o.TrailingBytes, o.SnapshotBytes = t.TempDir(), disks[i], 4<<20, 8<<20
 	})
 	leader, slow, late := c.nodes[0], c.nodes[1], c.nodes[2]
-	c.mustLead(t, leader)
 	term := leader.store.Status().Term
 	var seen jumps
 	defer late.store.Watch("", &seen)()
@@ -92,6 +89,12 @@ func TestCluster_FarBehind(t *testing.T) {
 	c.isolate(late.id, leader.id, slow.id)
 	disks[1].by.Store(int64(20 * time.Millisecond))
 	load()
+	c.mustWait(t, leader, func(context.Context) error { // the log is truncated in the background
+		if first, _ := leader.store.LogBounds(); first <= late.store.LastIndex()+1 {
+			return fmt.Errorf("its log still begins at %d", first)
+		}
+		return nil
+	})
 	runtime.GC()
 	stop := peak()
 	c.mend()

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -35,95 +36,98 @@ func adder(reg *storage.Registry) storage.Call[string, int] {
 // time.
 // Requirements: Q3.
 func TestCluster_RetryStorm(t *testing.T) {
-	commands, moves := 120, 3
-	if long() {
-		commands, moves = 3000, 60
-	}
-	rng := seed.Rand(t)
-	reg := storage.NewRegistry()
-	add := adder(reg)
-	c := mustCluster(t, 3, reg, nil)
-	var wg sync.WaitGroup
-	answers := make([][3]int, commands)
-	ask := func(i, which int) {
-		n, _, err := add.Do(t.Context(), c.nodes[(i+which)%3].store, fmt.Sprint("id", i), fmt.Sprint(i))
-		if err != nil {
-			t.Errorf("command %d: %v", i, err)
+	simulate(t, func(t *testing.T) {
+		commands, moves := form.Pick(120, 3000), form.Pick(3, 60)
+		rng := seed.Rand(t)
+		reg := storage.NewRegistry()
+		add := adder(reg)
+		c := mustCluster(t, 3, reg, nil)
+		var wg sync.WaitGroup
+		answers := make([][3]int, commands)
+		ask := func(i, which int) {
+			n, _, err := add.Do(t.Context(), c.nodes[(i+which)%3].store, fmt.Sprint("id", i), fmt.Sprint(i))
+			if err != nil {
+				t.Errorf("command %d: %v", i, err)
+			}
+			answers[i][which] = n
 		}
-		answers[i][which] = n
-	}
-	for i := range commands {
-		for which := range 2 {
-			wg.Go(func() { ask(i, which) })
+		for i := range commands {
+			for which := range 2 {
+				wg.Go(func() { ask(i, which) })
+			}
 		}
-	}
-	for range moves {
-		leader, others := c.leader(t)
-		to := others[rng.IntN(2)]
-		c.sever(leader.id, to.id) // responses get lost, then leadership moves
-		<-time.After(time.Duration(rng.IntN(100)) * time.Millisecond)
-		c.mend()
-		_ = leader.store.Transfer(t.Context(), to.id)
-	}
-	wg.Wait()
-	for _, i := range rng.Perm(commands) {
-		wg.Go(func() { ask(i, 2) })
-	}
-	wg.Wait()
-	seen := make(map[int]bool)
-	for i, a := range answers {
-		if a[0] != a[1] || a[0] != a[2] || seen[a[0]] || a[0] < 1 || a[0] > commands {
-			t.Errorf("command %d was answered %v", i, a)
+		for range moves {
+			leader, others := c.leader(t)
+			to := others[rng.IntN(2)]
+			c.sever(leader.id, to.id) // responses get lost, then leadership moves
+			<-time.After(time.Duration(rng.IntN(100)) * time.Millisecond)
+			c.mend()
+			_ = leader.store.Transfer(t.Context(), to.id)
 		}
-		seen[a[0]] = true
-	}
-	c.mustAgree(t)
+		wg.Wait()
+		for _, i := range rng.Perm(commands) {
+			wg.Go(func() { ask(i, 2) })
+		}
+		wg.Wait()
+		seen := make(map[int]bool)
+		for i, a := range answers {
+			if a[0] != a[1] || a[0] != a[2] || seen[a[0]] || a[0] < 1 || a[0] > commands {
+				t.Errorf("command %d was answered %v", i, a)
+			}
+			seen[a[0]] = true
+		}
+		c.mustAgree(t)
+	})
 }
 
 // TestCluster_Transfer checks that leadership can be transferred to a given node, and that the former leader still accepts
 // commands.
 // Requirements: N3.
 func TestCluster_Transfer(t *testing.T) {
-	reg := storage.NewRegistry()
-	count := counter(reg)
-	c := mustCluster(t, 3, reg, nil)
-	for i := range 6 {
-		leader, others := c.leader(t)
-		to := others[i%2]
-		c.mustWait(t, leader, func(ctx context.Context) error { return leader.store.Transfer(ctx, to.id) })
-		if now, _ := c.leader(t); now != to {
-			t.Logf("leadership went to %s instead of %s", now.id, to.id)
+	simulate(t, func(t *testing.T) {
+		reg := storage.NewRegistry()
+		count := counter(reg)
+		c := mustCluster(t, 3, reg, nil)
+		for i := range 6 {
+			leader, others := c.leader(t)
+			to := others[i%2]
+			c.mustWait(t, leader, func(ctx context.Context) error { return leader.store.Transfer(ctx, to.id) })
+			if now, _ := c.leader(t); now != to {
+				t.Logf("leadership went to %s instead of %s", now.id, to.id)
+			}
+			if _, _, err := count.Do(t.Context(), leader.store, "", fmt.Sprint(i)); err != nil {
+				t.Errorf("at the former leader: %v", err)
+			}
 		}
-		if _, _, err := count.Do(t.Context(), leader.store, "", fmt.Sprint(i)); err != nil {
-			t.Errorf("at the former leader: %v", err)
+		if err := c.nodes[0].store.Transfer(t.Context(), "nobody"); !fault.Is(err, fault.NotFound) {
+			t.Errorf("a transfer to nobody: %v", err)
 		}
-	}
-	if err := c.nodes[0].store.Transfer(t.Context(), "nobody"); !fault.Is(err, fault.NotFound) {
-		t.Errorf("a transfer to nobody: %v", err)
-	}
-	c.mustAgree(t)
+		c.mustAgree(t)
+	})
 }
 
 // TestCluster_TransferUnchecked checks that leadership is never transferred to a voter that doesn't respond, but to one that
 // does.
 func TestCluster_TransferUnchecked(t *testing.T) {
-	reg := storage.NewRegistry()
-	counter(reg)
-	c := mustCluster(t, 3, reg, nil)
-	leader, others := c.leader(t)
-	gone, there := others[0], others[1]
-	c.sever(leader.id, gone.id)
-	if err := leader.store.Transfer(t.Context(), gone.id); !fault.Is(err, fault.Unavailable) {
-		t.Errorf("a transfer to a voter that's gone: %v", err)
-	}
-	c.mustWait(t, leader, func(ctx context.Context) error {
-		if there.store.Status().Role == storage.Leader {
-			return nil
+	simulate(t, func(t *testing.T) {
+		reg := storage.NewRegistry()
+		counter(reg)
+		c := mustCluster(t, 3, reg, nil)
+		leader, others := c.leader(t)
+		gone, there := others[0], others[1]
+		c.sever(leader.id, gone.id)
+		if err := leader.store.Transfer(t.Context(), gone.id); !fault.Is(err, fault.Unavailable) {
+			t.Errorf("a transfer to a voter that's gone: %v", err)
 		}
-		return errors.Join(leader.store.Transfer(ctx, ""), errors.New("the leader is not a member that responds"))
+		c.mustWait(t, leader, func(ctx context.Context) error {
+			if there.store.Status().Role == storage.Leader {
+				return nil
+			}
+			return errors.Join(leader.store.Transfer(ctx, ""), errors.New("the leader is not a member that responds"))
+		})
+		c.mend()
+		c.mustAgree(t)
 	})
-	c.mend()
-	c.mustAgree(t)
 }
 
 // TestCluster_Wedged reproduces hashicorp/raft issue 696: if leadership transfers hang on an unresponsive member, and the
@@ -137,6 +141,11 @@ func TestCluster_Wedged(t *testing.T) {
 		}
 		return
 	}
+	simulate(t, wedge)
+}
+
+// wedge wedges a leader, which has to end the process.
+func wedge(t *testing.T) {
 	reg := storage.NewRegistry()
 	count := counter(reg)
 	c := mustCluster(t, 3, reg, func(_ int, o *replica.Options) {

@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -58,15 +59,23 @@ var register = porcupine.Model{
 	},
 }
 
-// history records operations with their start and end times.
+// history records operations with their start and end on a logical clock, which also orders those of
+// one instant of virtual time.
 type history struct {
-	began time.Time
+	clock atomic.Int64
 	mu    sync.Mutex
 	ops   []porcupine.Operation
 	sure  int
 }
 
-func (h *history) now() int64 { return int64(time.Since(h.began)) }
+func (h *history) now() int64 { return h.clock.Add(1) }
+
+// known returns the number of operations whose outcome is known.
+func (h *history) known() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.sure
+}
 
 // add records an operation. A write whose outcome is unknown may take effect at any time after it was sent.
 func (h *history) add(client int, in touch, call int64, err error) {
@@ -98,7 +107,7 @@ func (h *history) mustBeLinear(t *testing.T) {
 		return
 	}
 	file := t.TempDir() + "/history.html"
-	if long() {
+	if form.Long() {
 		file = "/tmp/replica-history.html"
 	}
 	t.Errorf("no order explains the history: %s; drawn in %s: %v", result, file, porcupine.VisualizePath(register, info, file))
@@ -213,110 +222,115 @@ func (c *cluster) trouble(rng *rand.Rand) string {
 // transfers leadership, while clients of all nodes read and write. The history must be linearizable.
 // Requirements: N3, Q3.
 func TestCluster_Linearizable(t *testing.T) {
-	troubles := 6
-	if long() {
-		troubles = 100
-	}
-	rng := seed.Rand(t)
-	reg := storage.NewRegistry()
-	r := defineRegisters(reg)
-	c := newCluster(t)
-	for i := range 4 {
-		c.mustNode(t, i, reg, func(_ int, o *replica.Options) { o.RequestTimeout = time.Second })
-	}
-	c.mustJoin(t, 3)
-	h := &history{began: time.Now()}
-	stop := make(chan struct{})
-	var wg sync.WaitGroup
-	for client := range 8 {
-		own := rand.New(rand.NewPCG(rng.Uint64(), uint64(client)))
-		wg.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				case <-time.After(2 * time.Millisecond): // keeps the history short enough to be checked
-					r.client(context.Background(), h, client, c.nodes[own.IntN(4)].store, own)
+	simulate(t, func(t *testing.T) {
+		troubles := form.Pick(6, 100)
+		rng := seed.Rand(t)
+		reg := storage.NewRegistry()
+		r := defineRegisters(reg)
+		c := newCluster(t)
+		for i := range 4 {
+			c.mustNode(t, i, reg, func(_ int, o *replica.Options) { o.RequestTimeout = time.Second })
+		}
+		c.mustJoin(t, 3)
+		h := &history{}
+		stop := make(chan struct{})
+		var wg sync.WaitGroup
+		for client := range 8 {
+			own := rand.New(rand.NewPCG(rng.Uint64(), uint64(client)))
+			wg.Go(func() {
+				for {
+					select {
+					case <-stop:
+						return
+					case <-time.After(2 * time.Millisecond): // keeps the history short enough to be checked
+						r.client(context.Background(), h, client, c.nodes[own.IntN(4)].store, own)
+					}
 				}
+			})
+		}
+		for range troubles {
+			what := c.trouble(rng)
+			<-time.After(time.Duration(200+rng.IntN(600)) * time.Millisecond)
+			c.mend()
+			t.Log(what)
+			<-time.After(time.Duration(rng.IntN(400)) * time.Millisecond)
+		}
+		leader, _ := c.leader(t)
+		want := h.known() + 50
+		c.mustWait(t, leader, func(context.Context) error {
+			if h.known() < want {
+				return errors.New("too little is answered after the last fault")
 			}
+			return nil
 		})
-	}
-	for range troubles {
-		what := c.trouble(rng)
-		<-time.After(time.Duration(200+rng.IntN(600)) * time.Millisecond)
-		c.mend()
-		t.Log(what)
-		<-time.After(time.Duration(rng.IntN(400)) * time.Millisecond)
-	}
-	c.leader(t)
-	close(stop)
-	wg.Wait()
-	h.mustBeLinear(t)
-	c.mustAgree(t)
+		close(stop)
+		wg.Wait()
+		h.mustBeLinear(t)
+		c.mustAgree(t)
+	})
 }
 
 // TestCluster_LateAnswers isolates a leader with a slow clock together with a non-voter, while responses of the other voters
 // are still on their way to it. It therefore still believes to be the leader when the others have elected a new one. A
 // linearizable read from it must not miss anything that the new leader has acknowledged.
 func TestCluster_LateAnswers(t *testing.T) {
-	t.Parallel() // most of it is waiting
-	rounds := 1
-	if long() {
-		rounds = 12
-	}
-	reg := storage.NewRegistry()
-	count := counter(reg)
-	c := newCluster(t)
-	for i := range 4 {
-		c.mustNode(t, i, reg, func(i int, o *replica.Options) { o.Fast = i != 0 })
-	}
-	c.mustJoin(t, 3)
-	old, voters, silent := c.nodes[0], c.nodes[1:3], c.nodes[3]
-	for round := range rounds {
-		var stop func()
-		c.mustWait(t, old, func(context.Context) error {
-			c.mend()
-			c.mustLead(t, old)
-			for _, v := range voters {
-				c.delay(v.id, old.id, 380*time.Millisecond)
-			}
-			stop = old.keepAnswersComing()
-			want := old.store.Status().Applied + 10
-			for old.store.Status().Applied < want {
-				if old.store.Status().Role != storage.Leader { // delayed responses alone can cost it leadership: try again
-					stop()
-					return errors.New("leadership was lost too soon")
+	parallelIfLong(t)
+	simulate(t, func(t *testing.T) {
+		rounds := form.Pick(6, 12) // the election comes soon enough in about every other round
+		reg := storage.NewRegistry()
+		count := counter(reg)
+		c := newCluster(t)
+		for i := range 4 {
+			c.mustNode(t, i, reg, func(i int, o *replica.Options) { o.Fast = i != 0 })
+		}
+		c.mustJoin(t, 3)
+		old, voters, silent := c.nodes[0], c.nodes[1:3], c.nodes[3]
+		for round := range rounds {
+			var stop func()
+			c.mustWait(t, old, func(context.Context) error {
+				c.mend()
+				c.mustLead(t, old)
+				for _, v := range voters {
+					c.delay(v.id, old.id, 380*time.Millisecond)
 				}
-				<-time.After(5 * time.Millisecond)
+				stop = old.keepAnswersComing()
+				want := old.store.Status().Applied + 10
+				for old.store.Status().Applied < want {
+					if old.store.Status().Role != storage.Leader { // delayed responses alone can cost it leadership: try again
+						stop()
+						return errors.New("leadership was lost too soon")
+					}
+					<-time.After(5 * time.Millisecond)
+				}
+				return nil
+			})
+			for _, v := range voters {
+				c.isolate(v.id, old.id)
+				c.isolate(v.id, silent.id)
 			}
-			return nil
-		})
-		for _, v := range voters {
-			c.isolate(v.id, old.id)
-			c.isolate(v.id, silent.id)
-		}
-		key := fmt.Sprint("new", round)
-		c.mustWait(t, voters[0], func(ctx context.Context) error {
-			_, _, err := count.Do(ctx, voters[0].store, "", key)
-			return err
-		})
-		believes := old.store.Status().Role
-		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
-		err := old.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(s storage.Snapshot) error {
-			if v, err := s.Get("k/" + key); err != nil || v == nil {
-				t.Errorf("round %d: a look at the old leader, a %s, missed what the new one had acknowledged: %v", round, believes, err)
+			key := fmt.Sprint("new", round)
+			c.mustWait(t, voters[0], func(ctx context.Context) error {
+				_, _, err := count.Do(ctx, voters[0].store, "", key)
+				return err
+			})
+			believes := old.store.Status().Role
+			ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+			err := old.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(s storage.Snapshot) error {
+				if v, err := s.Get("k/" + key); err != nil || v == nil {
+					t.Errorf("round %d: a look at the old leader, a %s, missed what the new one had acknowledged: %v", round, believes, err)
+				}
+				return nil
+			})
+			cancel()
+			if err == nil || !fault.Is(err, fault.Unavailable) {
+				t.Errorf("round %d: a look at the old leader ended with %v", round, err)
 			}
-			return nil
-		})
-		cancel()
-		if err == nil || !fault.Is(err, fault.Unavailable) {
-			t.Errorf("round %d: a look at the old leader ended with %v", round, err)
+			t.Logf("round %d: the old leader was a %s", round, believes)
+			stop()
+			c.mend()
+			c.mustAgree(t)
 		}
-		t.Logf("round %d: the old leader was a %s", round, believes)
-		stop()
-		c.mend()
-		c.mustAgree(t)
-	}
+	})
 }
 
 // keepAnswersComing makes n, which is the leader, propose entries until stop is called. They bypass the writer, which remains

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // mutants lists plausible bugs, each with the test that must detect it.
@@ -73,7 +75,7 @@ func TestMutants(t *testing.T) {
 			if n := strings.Count(string(raw), m.is); n != 1 {
 				t.Fatalf("%s holds %q %d times", m.file, m.is, n)
 			}
-			if !long() {
+			if !form.Long() {
 				return
 			}
 			dir := t.TempDir()

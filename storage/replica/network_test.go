@@ -17,10 +17,12 @@ import (
 // way is one direction between two nodes.
 type way struct{ from, to string }
 
-// wire connects the nodes of one test over loopback, and can cut, delay or hold each direction separately. As in a real
-// network, data sent into a cut is lost without an error. Connections that lost data are closed when the cut is repaired. Data
-// sent before a cut still arrives.
+// wire connects the nodes of one test in memory or over loopback, and can cut, delay or hold each direction separately.
+// As in a real network, data sent into a cut is lost without an error. Connections that lost data are closed when the
+// cut is repaired. Data sent before a cut still arrives.
 type wire struct {
+	latency time.Duration // the least delay of every direction
+
 	mu    sync.Mutex
 	cut   map[way]bool
 	lag   map[way]time.Duration
@@ -89,11 +91,12 @@ func (w *wire) hold(from, to string) {
 	}
 }
 
-// holdAfter holds the direction after n more bytes have passed.
-func (w *wire) holdAfter(from, to string, n int64) {
+// mendFor is like mend, but holds the given direction after n more bytes have passed.
+func (w *wire) mendFor(on way, n int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.most[way{from, to}] = w.sent[way{from, to}] + n
+	w.mendLocked()
+	w.most[on] = w.sent[on] + n
 }
 
 func (w *wire) isHeld(from, to string) bool {
@@ -106,6 +109,10 @@ func (w *wire) isHeld(from, to string) bool {
 func (w *wire) mend() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.mendLocked()
+}
+
+func (w *wire) mendLocked() {
 	clear(w.cut)
 	clear(w.lag)
 	for _, ch := range w.held {
@@ -154,7 +161,7 @@ func (c *wireConn) Write(p []byte) (int, error) {
 		delete(c.w.most, c.way)
 		c.w.held[c.way] = make(chan struct{})
 	}
-	lossy, lag, held := c.lossy, c.w.lag[c.way], c.w.held[c.way]
+	lossy, lag, held := c.lossy, max(c.w.lag[c.way], c.w.latency), c.w.held[c.way]
 	c.w.sent[c.way] += int64(len(p))
 	c.w.mu.Unlock()
 	if lossy {
@@ -242,7 +249,7 @@ func (s *wireStream) Dial(address string, timeout time.Duration) (net.Conn, erro
 	if to == nil || s.w.isCut(s.id, to.id) || s.w.isCut(to.id, s.id) {
 		return nil, errors.New("wire: no way to " + address)
 	}
-	c, err := net.DialTimeout("tcp", address, timeout)
+	c, err := to.dial(timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -250,6 +257,17 @@ func (s *wireStream) Dial(address string, timeout time.Duration) (net.Conn, erro
 		return nil, err
 	}
 	return s.w.keep(c, s.id, to.id), nil
+}
+
+// dial connects to the node's listener.
+func (n *node) dial(timeout time.Duration) (net.Conn, error) {
+	n.w.mu.Lock()
+	pipe := n.pipe
+	n.w.mu.Unlock()
+	if pipe != nil {
+		return pipe.dial(timeout)
+	}
+	return net.DialTimeout("tcp", n.address, timeout)
 }
 
 // wireForward is a node's replica.Forwarder. It calls the leader's store directly if the wire lets both request and response
@@ -286,7 +304,7 @@ func (f wireForward) Forward(ctx context.Context, leader replica.Server, batch [
 // pass simulates one message in the given direction.
 func (w *wire) pass(ctx context.Context, on way) error {
 	w.mu.Lock()
-	cut, lag, held := w.cut[on], w.lag[on], w.held[on]
+	cut, lag, held := w.cut[on], max(w.lag[on], w.latency), w.held[on]
 	w.mu.Unlock()
 	if cut {
 		return errors.New("wire: lost")

@@ -46,60 +46,63 @@ func TestStore_RefusalAlone(t *testing.T) {
 // TestStore_MayLead checks that a leader evaluates no commands while MayLead forbids it, still serves stale reads, and starts
 // by itself once it is allowed to.
 func TestStore_MayLead(t *testing.T) {
-	reg := storage.NewRegistry()
-	set := storage.Define(reg, "set", func(tx storage.Tx, v string) (string, error) { tx.Set("k", []byte(v)); return v, nil })
-	dir, unfit := t.TempDir(), errors.New("not this one")
-	s := mustOpen(t, replica.Options{Dir: dir, Registry: reg, Bootstrap: true})
-	mustStart(t, s)
-	if _, _, err := set.Do(t.Context(), s, "", "old"); err != nil {
-		t.Fatal(err)
-	}
-	mustClose(t, s)
+	inVirtualTime(t, func(t *testing.T) {
+		reg := storage.NewRegistry()
+		set := storage.Define(reg, "set", func(tx storage.Tx, v string) (string, error) { tx.Set("k", []byte(v)); return v, nil })
+		dir, unfit := t.TempDir(), errors.New("not this one")
+		s := mustOpen(t, replica.Options{Dir: dir, Registry: reg, Bootstrap: true})
+		mustStart(t, s)
+		if _, _, err := set.Do(t.Context(), s, "", "old"); err != nil {
+			t.Fatal(err)
+		}
+		mustClose(t, s)
 
-	var fit atomic.Bool
-	asked := make(chan string, 1)
-	s = mustOpen(t, replica.Options{Dir: dir, Registry: reg, MayLead: func(r storage.Reader) error {
-		if fit.Load() {
-			return nil
+		var fit atomic.Bool
+		asked := make(chan string, 1)
+		s = mustOpen(t, replica.Options{Dir: dir, Registry: reg, MayLead: func(r storage.Reader) error {
+			if fit.Load() {
+				return nil
+			}
+			v, err := r.Get("k")
+			select {
+			case asked <- string(v):
+			default:
+			}
+			return errors.Join(unfit, err)
+		}})
+		if err := s.Start(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		v, err := r.Get("k")
-		select {
-		case asked <- string(v):
-		default:
+		if got := <-asked; got != "old" {
+			t.Errorf("it was asked about a state where k is %q", got)
 		}
-		return errors.Join(unfit, err)
-	}})
-	if err := s.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if got := <-asked; got != "old" {
-		t.Errorf("it was asked about a state where k is %q", got)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, _, err := set.Do(ctx, s, "", "new"); err == nil {
-		t.Error("a command was evaluated by one who must not")
-	}
-	err := s.View(t.Context(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
-		v, err := r.Get("k")
-		if string(v) != "old" {
-			t.Errorf("k is %q", v)
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if _, _, err := set.Do(ctx, s, "", "new"); err == nil {
+			t.Error("a command was evaluated by one who must not")
 		}
-		return err
+		err := s.View(t.Context(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+			v, err := r.Get("k")
+			if string(v) != "old" {
+				t.Errorf("k is %q", v)
+			}
+			return err
+		})
+		if err != nil {
+			t.Error(err)
+		}
+		fit.Store(true)
+		if _, _, err := set.Do(t.Context(), s, "", "newer"); err != nil {
+			t.Errorf("it may lead, and does not: %v", err)
+		}
 	})
-	if err != nil {
-		t.Error(err)
-	}
-	fit.Store(true)
-	if _, _, err := set.Do(t.Context(), s, "", "newer"); err != nil {
-		t.Errorf("it may lead, and does not: %v", err)
-	}
 }
 
 // mustOpen opens a replica with default options for tests. It is closed at the end of the test if it is still open.
 func mustOpen(tb testing.TB, o replica.Options) *replica.Store {
 	tb.Helper()
 	o.ServerID, o.ClusterID, o.Fast = "one", "test", true
+	o.RequestTimeout = time.Minute
 	if o.DiskFloorBytes == 0 {
 		o.DiskFloorBytes = -1
 	}
@@ -116,7 +119,7 @@ func mustOpen(tb testing.TB, o replica.Options) *replica.Store {
 
 func mustStart(tb testing.TB, s *replica.Store) {
 	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := errors.Join(s.Start(ctx), s.Ready(ctx)); err != nil {
 		tb.Fatal(err)

@@ -74,33 +74,35 @@ func mustCountAt(tb testing.TB, s storage.Store, how storage.Consistency) (n int
 // TestStore_Restart checks that acknowledged commands survive a restart even if nothing was flushed, and that a sole voter
 // becomes leader again well within a second.
 func TestStore_Restart(t *testing.T) {
-	dir := t.TempDir()
-	reg := storage.NewRegistry()
-	count := counter(reg)
-	o := replica.Options{Dir: dir, Registry: reg, Bootstrap: true}
-	var hash uint64
-	for round := range 4 {
-		s := mustOpen(t, o)
-		began := time.Now()
-		mustStart(t, s)
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("round %d: ready after %v", round, took)
-		}
-		if st := s.Status(); hash != 0 && st.Hash != hash {
-			t.Errorf("round %d: the running hash is %x, was %x", round, st.Hash, hash)
-		}
-		if n, _ := mustCount(t, s); n != round*50 {
-			t.Errorf("round %d: %d commands are there, want %d", round, n, round*50)
-		}
-		for i := range 50 {
-			if _, _, err := count.Do(t.Context(), s, "", fmt.Sprintf("%d/%d", round, i)); err != nil {
-				t.Fatal(err)
+	inVirtualTime(t, func(t *testing.T) {
+		dir := t.TempDir()
+		reg := storage.NewRegistry()
+		count := counter(reg)
+		o := replica.Options{Dir: dir, Registry: reg, Bootstrap: true}
+		var hash uint64
+		for round := range 4 {
+			s := mustOpen(t, o)
+			began := time.Now()
+			mustStart(t, s)
+			if took := time.Since(began); took > time.Second {
+				t.Errorf("round %d: ready after %v", round, took)
 			}
+			if st := s.Status(); hash != 0 && st.Hash != hash {
+				t.Errorf("round %d: the running hash is %x, was %x", round, st.Hash, hash)
+			}
+			if n, _ := mustCount(t, s); n != round*50 {
+				t.Errorf("round %d: %d commands are there, want %d", round, n, round*50)
+			}
+			for i := range 50 {
+				if _, _, err := count.Do(t.Context(), s, "", fmt.Sprintf("%d/%d", round, i)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			hash = s.Status().Hash
+			mustClose(t, s)
+			o.Bootstrap = false
 		}
-		hash = s.Status().Hash
-		mustClose(t, s)
-		o.Bootstrap = false
-	}
+	})
 }
 
 // TestOpen_Refuses checks that unsuitable directories are rejected with a specific error and left unchanged.
@@ -204,9 +206,14 @@ func TestStore_Snapshots(t *testing.T) {
 	if n, _ := mustCount(t, s); n != 600 {
 		t.Errorf("%d commands of 600", n)
 	}
-	first, last := s.LogBounds()
-	if last < 600 || first < 100 {
-		t.Errorf("the log holds %d–%d after 600 commands and a cut each few milliseconds", first, last)
+	for deadline := time.Now().Add(time.Minute); ; <-time.After(pollEvery) {
+		first, last := s.LogBounds()
+		if last >= 600 && first >= 100 {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the log holds %d–%d after 600 commands and a cut each few milliseconds", first, last)
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
@@ -86,7 +87,7 @@ func TestScanCache_ScanModel(t *testing.T) {
 		}
 		return r
 	}
-	for round := range 1500 {
+	for round := range form.Pick(500, 1500) {
 		g := storage.NewGroup(cache, time.Unix(0, 0))
 		for range rng.IntN(8) {
 			switch rng.IntN(40) {

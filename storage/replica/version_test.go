@@ -89,50 +89,52 @@ func TestStore_StaleEntry(t *testing.T) {
 // TestCluster_StaleLeader makes a leader evaluate a command, lose leadership to another node, which writes, and regain it
 // before it proposes. Every replica must skip the entry, and the caller must get the result of a second evaluation.
 func TestCluster_StaleLeader(t *testing.T) {
-	reg := storage.NewRegistry()
-	count := counter(reg)
-	c := newCluster(t)
-	watchers := make([]*indexes, 3)
-	for i := range watchers {
-		n := c.mustNode(t, i, reg, nil)
-		watchers[i] = &indexes{}
-		defer n.store.Watch("k/", watchers[i])()
-	}
-	first, other := c.nodes[0], c.nodes[1]
-	var armed atomic.Bool
-	rounds := 3
-	first.store.BeforePropose(func() {
-		if !armed.CompareAndSwap(true, false) {
-			return
+	simulate(t, func(t *testing.T) {
+		reg := storage.NewRegistry()
+		count := counter(reg)
+		c := newCluster(t)
+		watchers := make([]*indexes, 3)
+		for i := range watchers {
+			n := c.mustNode(t, i, reg, nil)
+			watchers[i] = &indexes{}
+			defer n.store.Watch("k/", watchers[i])()
 		}
-		c.mustLead(t, other)
-		if _, _, err := count.Do(context.Background(), other.store, "", fmt.Sprint("between", rounds)); err != nil {
-			t.Error(err)
+		first, other := c.nodes[0], c.nodes[1]
+		var armed atomic.Bool
+		rounds := 3
+		first.store.BeforePropose(func() {
+			if !armed.CompareAndSwap(true, false) {
+				return
+			}
+			c.mustLead(t, other)
+			if _, _, err := count.Do(context.Background(), other.store, "", fmt.Sprint("between", rounds)); err != nil {
+				t.Error(err)
+			}
+			c.mustWait(t, first, func(ctx context.Context) error { return c.transfer(ctx, first) })
+		})
+		c.mustJoin(t, 3)
+		for want := 2; rounds > 0; want += 2 {
+			c.mustLead(t, first)
+			armed.Store(true)
+			n, _, err := count.Do(t.Context(), first.store, "", fmt.Sprint("around", rounds))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if n != want {
+				t.Errorf("answered %d, want %d: what the other leader wrote comes before", n, want)
+			}
+			rounds--
 		}
-		c.mustWait(t, first, func(ctx context.Context) error { return c.transfer(ctx, first) })
+		c.mustAgree(t)
+		for i, n := range c.nodes {
+			if total, keys := mustCount(t, n.store); total != 6 || len(keys) != 6 {
+				t.Errorf("%s counts %d, want 6", n.id, total)
+			}
+			if watchers[i].keys != 6 {
+				t.Errorf("watchers at %s were told of %d keys, want each of 6 once", n.id, watchers[i].keys)
+			}
+		}
 	})
-	c.mustJoin(t, 3)
-	for want := 2; rounds > 0; want += 2 {
-		c.mustLead(t, first)
-		armed.Store(true)
-		n, _, err := count.Do(t.Context(), first.store, "", fmt.Sprint("around", rounds))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n != want {
-			t.Errorf("answered %d, want %d: what the other leader wrote comes before", n, want)
-		}
-		rounds--
-	}
-	c.mustAgree(t)
-	for i, n := range c.nodes {
-		if total, keys := mustCount(t, n.store); total != 6 || len(keys) != 6 {
-			t.Errorf("%s counts %d, want 6", n.id, total)
-		}
-		if watchers[i].keys != 6 {
-			t.Errorf("watchers at %s were told of %d keys, want each of 6 once", n.id, watchers[i].keys)
-		}
-	}
 }
 
 // indexes is a watcher that counts keys.
