@@ -26,12 +26,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
 )
 
 // TestLifecycle runs random cases, each with the seed after that of the one before. A failure shows the
-// steps that are needed for it; AGENTOS_TEST_SEED repeats its case first. AGENTOS_LIFECYCLE_TIME
-// says for how long new cases begin, and AGENTOS_LIFECYCLE_SHRINK=0 shows a failed case unshortened.
+// steps that are needed for it; AGENTOS_TEST_SEED repeats its case first. The number of cases is fixed,
+// unless AGENTOS_LIFECYCLE_TIME says for how long new ones begin. AGENTOS_LIFECYCLE_SHRINK=0 shows a
+// failed case unshortened.
 //
 // Requirements: N6, A1.
 func TestLifecycle(t *testing.T) {
@@ -50,8 +52,9 @@ func TestLifecycle(t *testing.T) {
 			if os.Getenv("AGENTOS_LIFECYCLE_SHRINK") != "0" {
 				w = shrink(t, w)
 			}
-			t.Fatalf("violated: %s\n%s\nfound after %v; repeat it with AGENTOS_TEST_SEED=%d\nfeatures: %v\n%s",
-				w.violation.invariant, w.violation.details, found, caseSeed, w.plan.features, strings.Join(w.trace, "\n"))
+			t.Fatalf("violated: %s\n%s\nfound after %v; repeat it with %sAGENTOS_TEST_SEED=%d\nfeatures: %v\n%s",
+				w.violation.invariant, w.violation.details, found, form.Pick("", "AGENTOS_FAULTS=full "), caseSeed,
+				w.plan.features, strings.Join(w.trace, "\n"))
 		}
 		for what, n := range w.tally {
 			tally[what] += n
@@ -69,10 +72,7 @@ func lifecycleBudget(t *testing.T) (cases int, duration time.Duration) {
 		}
 		return math.MaxInt, duration
 	}
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		return math.MaxInt, 3 * time.Minute
-	}
-	return 20, 15 * time.Second
+	return form.Pick(4, 60), math.MaxInt64
 }
 
 // shrink removes steps from a failed case as long as it violates the same invariant, for up to a

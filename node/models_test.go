@@ -48,6 +48,7 @@ func says(t *testing.T, n *nodetest.Node, ref string) (string, error) {
 //
 // Requirements: B2, T6.
 func TestModels_Cluster(t *testing.T) {
+	t.Parallel()
 	server := vendors.Start(t, "vllm")
 	var log syncText
 	c := nodetest.New(t, 3, func(o *node.Options) {
@@ -89,6 +90,7 @@ func TestModels_Cluster(t *testing.T) {
 
 // While the store's version is too low, nothing is stored that would need runs that wait, and the refusal names who is behind.
 func TestWaiting_OldStore(t *testing.T) {
+	t.Parallel()
 	c := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 2 })
 	ctx, admin := t.Context(), c.Node(0).Client()
 	config := json.RawMessage(`{"url":"https://shop.example/refund"}`)
@@ -132,6 +134,7 @@ func TestWaiting_OldStore(t *testing.T) {
 
 // While the store's version is too low, connecting is refused before the server is asked.
 func TestModels_OldStore(t *testing.T) {
+	t.Parallel()
 	server := vendors.Start(t, "vllm")
 	c := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = 1 })
 	_, err := c.Node(0).Client().PutBackend(t.Context(), "local", client.BackendPut{URL: server.URL, Key: &server.Key}, nil)

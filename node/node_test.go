@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 var readLatest = storage.Read{Consistency: storage.Linearizable}
@@ -96,7 +97,7 @@ func TestNode_life(t *testing.T) {
 	}
 	done := create(t, n, "hello")
 	follow(t, n, done)
-	open := create(t, n, "/wait 2s\n/call tool.echo {}\n/say kept")
+	open := create(t, n, "/wait "+form.Pick("500ms", "2s")+"\n/call tool.echo {}\n/say kept")
 	stop(t, n)
 
 	again := mustNode(t, Options{DataDir: dir, DrainTimeout: 3 * time.Second})

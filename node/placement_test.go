@@ -17,6 +17,7 @@ import (
 //
 // Requirements: P4.
 func TestRoutes_everyNode(t *testing.T) {
+	t.Parallel()
 	c := nodetest.New(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 //
 // Requirements: A2, B2.
 func TestResponses_Takeover(t *testing.T) {
+	t.Parallel()
 	server := vendors.Start(t, "openai")
 	server.Add(vendors.Model{ID: "gpt-6-luna", Context: 400_000, Thinks: true, Responses: vendors.ForTools})
 	c := nodetest.New(t, 1)

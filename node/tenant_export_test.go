@@ -35,7 +35,10 @@ type organisation struct {
 
 func newOrganisation(t *testing.T, network *nodetest.Network, name string, configure ...func(*node.Options)) *organisation {
 	t.Helper()
-	configure = append(configure, func(o *node.Options) { o.Workers, o.ToolNetworks = 2, []string{"127.0.0.1/32"} })
+	configure = append(configure, func(o *node.Options) {
+		o.Workers, o.ToolNetworks = 2, []string{"127.0.0.1/32"}
+		o.SessionTTL = time.Minute // a busy machine must not cost the node its runs
+	})
 	n := network.NewOrg(name, 1, configure...).Node(0)
 	return &organisation{T: t, node: n, admin: n.Client()}
 }

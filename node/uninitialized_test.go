@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/ports"
 )
 
@@ -55,6 +57,7 @@ func standing(t *testing.T, names ...string) ([]Options, trust.JoinSecret) {
 //
 // Requirements: N3.
 func TestNode_InitBehindOneAddress(t *testing.T) {
+	t.Parallel()
 	all, secret := standing(t, "stk_a", "stk_b")
 	addrs := all[0].Join
 	balancer, err := net.Listen("tcp", "127.0.0.1:0")
@@ -126,6 +129,7 @@ func TestNode_InitBehindOneAddress(t *testing.T) {
 //
 // Requirements: N3.
 func TestNode_InitAtOnce(t *testing.T) {
+	t.Parallel()
 	all, secret := standing(t, "stk_a", "stk_b", "stk_c")
 	nodes := make([]*Node, len(all))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -146,9 +150,11 @@ func TestNode_InitAtOnce(t *testing.T) {
 	}
 	var mu sync.Mutex
 	created := map[string]bool{}
-	for _, addr := range all[0].Join {
+	for i, addr := range all[0].Join {
 		asks.Go(func() {
-			tick := time.NewTicker(time.Second) // a node answers one source only a few times a second
+			// A node answers one source only a few times a second. Requests that meet may all be refused, any number of
+			// times, so the short form lets them drift apart.
+			tick := time.NewTicker(time.Second + form.Pick(time.Duration(i)*100*time.Millisecond, 0))
 			defer tick.Stop()
 			for ctx.Err() == nil {
 				a, err := cluster.Dial(nil).RequestInit(ctx, addr, secret, cluster.InitRequest{Addresses: all[0].Join})
@@ -189,20 +195,40 @@ func TestNode_InitAtOnce(t *testing.T) {
 	stops.Wait()
 }
 
+// countedNetwork is the real network. It calls last instead of opening more than left connections.
+type countedNetwork struct {
+	left atomic.Int64
+	last func()
+}
+
+func (c *countedNetwork) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
+	if c.left.Add(-1) < 0 {
+		c.last()
+		return nil, context.Canceled
+	}
+	return new(net.Dialer).DialContext(ctx, network, addr)
+}
+
+func (*countedNetwork) Datagram(_ string, send func()) { send() }
+
 // TestNode_Waiting checks that a node that waits says so once, not at each try, and that it ends as soon as it is told to.
 func TestNode_Waiting(t *testing.T) {
+	t.Parallel()
 	all, _ := standing(t, "stk_a")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	tries := &countedNetwork{last: cancel}
+	tries.left.Store(form.Pick[int64](2, 5))
+	all[0].Network = tries
 	core, logs := observer.New(zap.InfoLevel)
 	all[0].Logger = zap.New(core)
 	n, err := New(all[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*joinPause)
-	defer cancel()
 	err = n.Start(ctx)
-	if !errors.Is(err, ErrWaiting) {
-		t.Errorf("Start = %v", err)
+	if !errors.Is(err, ErrWaiting) || tries.left.Load() != -1 {
+		t.Errorf("Start = %v, with %d tries left", err, tries.left.Load())
 	}
 	if told := logs.FilterMessage("not let in yet").All(); len(told) != 1 || !strings.Contains(told[0].ContextMap()["reason"].(string), "agentos cluster init") {
 		t.Errorf("it says %d times what it waits for: %v", len(told), told)

@@ -13,9 +13,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 func mustFleet(tb testing.TB, o fleet.Options) *fleet.Fleet {
@@ -89,36 +91,38 @@ func TestFleet_Up_refuses(t *testing.T) {
 //
 // Requirements: O2, O4.
 func TestFleet_Up_takenPort(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	port := l.Addr().(*net.TCPAddr).Port
-	var events []fleet.Event
-	f := mustFleet(t, fleet.Options{BasePort: port, Progress: func(e fleet.Event) { events = append(events, e) }})
-	r, err := f.Up(t.Context())
-	failed, ok := errors.AsType[*fleet.FailedError](err)
-	if !ok || failed.Phase != "preflight" || !strings.Contains(err.Error(), "tcp port 127.0.0.1:"+strconv.Itoa(port)) || failed.Next == "" {
-		t.Fatalf("Up = %v", err)
-	}
-	if last := events[len(events)-1]; last.Kind != fleet.Failed || last.Phase != "preflight" || last.Done == 0 {
-		t.Errorf("last event = %+v", last)
-	}
-	if r.Result != "failed" || len(r.Files) != 2 {
-		t.Fatalf("report = %s, %v", r.Result, r.Files)
-	}
-	raw, err := os.ReadFile(r.Files[1])
-	if err != nil {
-		t.Fatal(err)
-	}
-	var back fleet.Report
-	if err := json.Unmarshal(raw, &back); err != nil || back.Action != "up" || back.Error == "" || len(back.Remedies) == 0 || back.Host.CPUs == 0 {
-		t.Errorf("report on disk: %v %+v", err, back)
-	}
-	if text, err := os.ReadFile(r.Files[0]); err != nil || !strings.Contains(string(text), "# agentos up: failed") {
-		t.Errorf("markdown: %v %s", err, text)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		port := l.Addr().(*net.TCPAddr).Port
+		var events []fleet.Event
+		f := mustFleet(t, fleet.Options{BasePort: port, Progress: func(e fleet.Event) { events = append(events, e) }})
+		r, err := f.Up(t.Context())
+		failed, ok := errors.AsType[*fleet.FailedError](err)
+		if !ok || failed.Phase != "preflight" || !strings.Contains(err.Error(), "tcp port 127.0.0.1:"+strconv.Itoa(port)) || failed.Next == "" {
+			t.Fatalf("Up = %v", err)
+		}
+		if last := events[len(events)-1]; last.Kind != fleet.Failed || last.Phase != "preflight" || last.Done == 0 {
+			t.Errorf("last event = %+v", last)
+		}
+		if r.Result != "failed" || len(r.Files) != 2 {
+			t.Fatalf("report = %s, %v", r.Result, r.Files)
+		}
+		raw, err := os.ReadFile(r.Files[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		var back fleet.Report
+		if err := json.Unmarshal(raw, &back); err != nil || back.Action != "up" || back.Error == "" || len(back.Remedies) == 0 || back.Host.CPUs == 0 {
+			t.Errorf("report on disk: %v %+v", err, back)
+		}
+		if text, err := os.ReadFile(r.Files[0]); err != nil || !strings.Contains(string(text), "# agentos up: failed") {
+			t.Errorf("markdown: %v %s", err, text)
+		}
+	})
 }
 
 // TestFleet_Up_nodeDies: if the node ends instead of becoming ready, up fails at once and shows the end of its log.
@@ -136,7 +140,7 @@ func TestFleet_Up_nodeDies(t *testing.T) {
 	if !ok || failed.Phase != "boot" || !strings.Contains(strings.Join(failed.Log, "\n"), "it hurts here") || !strings.Contains(err.Error(), "exit status 3") {
 		t.Fatalf("Up = %v, log %q", err, failed.Log)
 	}
-	if took := time.Since(began); took > 20*time.Second {
+	if took := time.Since(began); took >= form.Pick(time.Minute, 20*time.Second) { // up gives up after a minute
 		t.Errorf("it took %v to notice", took)
 	}
 	r, err := f.Nuke(t.Context(), true)

@@ -3,10 +3,12 @@ package nodetest_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -20,9 +22,15 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The tests mostly wait for timeouts, so more run at once than there are processors. The command
+	// line is parsed later, and overrides this.
+	_ = flag.Set("test.parallel", fmt.Sprint(max(4, runtime.GOMAXPROCS(0))))
+	goleak.VerifyTestMain(m)
+}
 
 // mustCreate creates a run at n.
 func mustCreate(t *testing.T, n *nodetest.Node, text string) string {
@@ -128,7 +136,12 @@ func TestCluster_Delay(t *testing.T) {
 	if took := write(); took < 2*slow {
 		t.Errorf("a write with both followers %v away took %v", slow, took)
 	}
-	quick := false
+	c.Heal()
+	leader, others = split(c)
+	others[0].Delay(leader, time.Hour)
+	others[0].Delay(others[1], time.Hour)
+	write() // it would fail if it waited for both
+	quick := !form.Long()
 	for i := 0; i < 20 && !quick; i++ { // a busy machine may be slow on its own, and the leader may change
 		c.Heal()
 		leader, others = split(c)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node/nodetest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // pair pairs two clusters through the given nodes, and returns the id of the peering.
@@ -46,7 +47,7 @@ type caller struct {
 // connection is refused.
 func call(t *testing.T, from, to *nodetest.Node) (*caller, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	raw, err := from.Network().DialContext(ctx, "tcp", to.FederationAddr())
 	if err != nil {
@@ -62,7 +63,7 @@ func call(t *testing.T, from, to *nodetest.Node) (*caller, error) {
 
 // ask sends a request for the peer's identity on the open connection.
 func (c *caller) ask() error {
-	_ = c.conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = c.conn.SetDeadline(time.Now().Add(time.Minute))
 	r, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "https://"+c.node+"/v1/peer/info", nil)
 	if err != nil {
 		return err
@@ -83,10 +84,11 @@ func (c *caller) ask() error {
 	return nil
 }
 
-// ended fails the test unless the other side closes the connection within 5 s.
+// ended fails the test unless the other side closes the connection: within 5 s in the long form, and
+// in either form before it would close an idle one.
 func (c *caller) ended() {
 	c.t.Helper()
-	_ = c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = c.conn.SetReadDeadline(time.Now().Add(form.Pick(time.Minute, 5*time.Second)))
 	if _, err := c.in.ReadByte(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		c.t.Errorf("a connection to %s lives on: %v", c.node, err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node/nodetest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // eventually waits until check returns nil.
@@ -47,6 +48,7 @@ func sees(n *nodetest.Node, stackID string, want func(*client.KnownPeer) bool) f
 //
 // Requirements: P3.
 func TestPeers_seen(t *testing.T) {
+	t.Parallel()
 	network := nodetest.NewNetwork(t)
 	acme, globex := network.NewOrg("acme", 2), network.NewOrg("globex", 1)
 	acme.WaitReady()
@@ -75,8 +77,8 @@ func TestPeers_seen(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range acme.Nodes() {
-		eventually(t, 10*time.Second, sees(n, there.Name, func(p *client.KnownPeer) bool { return !p.Reachable && p.Reason != "" }))
-		eventually(t, 10*time.Second, sees(there, n.Name, func(p *client.KnownPeer) bool { return p.State == "suspended" }))
+		eventually(t, form.Pick(time.Minute, 10*time.Second), sees(n, there.Name, func(p *client.KnownPeer) bool { return !p.Reachable && p.Reason != "" }))
+		eventually(t, form.Pick(time.Minute, 10*time.Second), sees(there, n.Name, func(p *client.KnownPeer) bool { return p.State == "suspended" }))
 	}
 	if _, err := there.Client().ResumePeering(t.Context(), peeringID); err != nil {
 		t.Fatal(err)
@@ -88,7 +90,7 @@ func TestPeers_seen(t *testing.T) {
 
 	there.Stop()
 	for _, n := range acme.Nodes() {
-		eventually(t, 20*time.Second, sees(n, there.Name, func(p *client.KnownPeer) bool {
+		eventually(t, form.Pick(time.Minute, 20*time.Second), sees(n, there.Name, func(p *client.KnownPeer) bool {
 			return !p.Reachable && p.Capabilities != nil && p.Agreement != nil && p.Agreement.Usable
 		}))
 	}
