@@ -12,13 +12,15 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/tests/form"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // mustUp starts a deployment with the built binary, and returns a function that creates clients for its node.
 func mustUp(t *testing.T) (f *fleet.Fleet, as func(tenant, role string) *client.Client) {
 	t.Helper()
 	dir := t.TempDir()
-	port, err := freePorts(5)
+	port, err := ports.Free(10)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,6 +305,7 @@ func ptr[T any](v T) *T { return &v }
 
 // TestClient_restart: a client that follows a run survives the restart of its node, and receives each event once.
 func TestClient_restart(t *testing.T) {
+	t.Parallel()
 	f, as := mustUp(t)
 	c := as("tnt_demo", roleUser)
 	r := must[*client.Run](t)(c.CreateRun(t.Context(), "agt_sample_echo_v1", client.RunCreate{Input: client.Text{Text: "/wait 1s\n/call tool.echo {}\n/wait 1s\n/say done"}}))
@@ -338,9 +341,10 @@ func TestClient_restart(t *testing.T) {
 
 // TestUp_whileStopping: up starts a node that is still shutting down, once it has ended.
 func TestUp_whileStopping(t *testing.T) {
+	t.Parallel()
 	f, as := mustUp(t)
 	c := as("tnt_demo", roleUser)
-	r := must[*client.Run](t)(c.CreateRun(t.Context(), "agt_sample_echo_v1", client.RunCreate{Input: client.Text{Text: "/wait 5s"}}))
+	r := must[*client.Run](t)(c.CreateRun(t.Context(), "agt_sample_echo_v1", client.RunCreate{Input: client.Text{Text: form.Pick("/wait 1s", "/wait 5s")}}))
 	for fr, err := range c.Follow(t.Context(), r.ID, 0) { // the run that it works on keeps the node from ending immediately
 		if err != nil {
 			t.Fatal(err)

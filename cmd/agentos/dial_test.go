@@ -17,6 +17,7 @@ import (
 
 // TestDial_delayed: a command that gets no response says so while it waits.
 func TestDial_delayed(t *testing.T) {
+	t.Parallel()
 	said := make(chan string, 1)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if line := <-said; !strings.Contains(line, "no response from http://127.0.0.1:") || !strings.Contains(line, "3 times") {

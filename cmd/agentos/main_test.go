@@ -29,7 +29,7 @@ func TestMain_interrupted(t *testing.T) {
 	}
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(10 * time.Second); ; {
+	for late := time.After(time.Minute); ; {
 		_ = cmd.Process.Signal(os.Interrupt)
 		select {
 		case <-ended:

@@ -19,7 +19,7 @@ func kill(f *fleet.Fleet, stackID string) error {
 	if err := who.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, process.ErrGone) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	return who.Wait(ctx)
 }

@@ -6,20 +6,20 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/tests/form"
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // binary returns the path of the agentos binary that the scripts run: the one that AGENTOS_TEST_BINARY names, or one built for
@@ -39,15 +39,27 @@ func binary(tb testing.TB) string {
 }
 
 // TestScripts runs the scripts in testdata/script, which use the built binary like a person would.
+// Lines that begin with [long] run only in the long form. In the short form, exits and json run
+// most commands in this process: starting the binary costs more than they do.
 //
 // Requirements: V3, O1.
 func TestScripts(t *testing.T) {
 	bin := binary(t)
+	scripts, err := filepath.Abs("testdata/script") // runInProcess changes the working directory
+	if err != nil {
+		t.Fatal(err)
+	}
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/script",
+		Dir:                 scripts,
 		RequireExplicitExec: true,
+		Condition: func(name string) (bool, error) {
+			if name != "long" {
+				return false, fmt.Errorf("unknown condition %q", name)
+			}
+			return form.Long(), nil
+		},
 		Setup: func(env *testscript.Env) error {
-			port, err := freePorts(25) // for three nodes
+			port, err := ports.Free(30) // for three nodes
 			if err != nil {
 				return err
 			}
@@ -64,20 +76,32 @@ func TestScripts(t *testing.T) {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"exits": exits, "json": printsJSON, "await": awaitRun, "eventually": eventually, "killnode": killNode, "pidis": pidIs, "cancelall": cancelAll,
+			"prints": prints,
 		},
 	})
 }
 
 // exits runs agentos and checks its exit code: exits CODE ARG...
-func exits(ts *testscript.TestScript, neg bool, args []string) {
+func exits(ts *testscript.TestScript, neg bool, args []string) { outputOf(ts, neg, args) }
+
+// outputOf is exits, and returns the command's standard output.
+func outputOf(ts *testscript.TestScript, neg bool, args []string) (stdout string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: exits CODE ARG...")
 	}
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	if got := exitCode(ts, args[1:]); got != want {
+	var got int
+	if form.Long() || want == exitUnreachable || needsProcess(args[1:]) { // retries would hold up the other scripts
+		got = exitCode(ts, args[1:])
+		stdout = ts.ReadFile("stdout")
+	} else {
+		got, stdout = runInProcess(ts, args[1:])
+	}
+	if got != want {
 		ts.Fatalf("agentos %q: exit code %d, want %d", args[1:], got, want)
 	}
+	return stdout
 }
 
 func exitCode(ts *testscript.TestScript, args []string) int {
@@ -91,8 +115,8 @@ func exitCode(ts *testscript.TestScript, args []string) int {
 
 // printsJSON is exits with --output json, and requires standard output to contain only JSON values.
 func printsJSON(ts *testscript.TestScript, neg bool, args []string) {
-	exits(ts, neg, append(args, "--output", "json"))
-	for d := json.NewDecoder(strings.NewReader(ts.ReadFile("stdout"))); ; {
+	stdout := outputOf(ts, neg, append(args, "--output", "json"))
+	for d := json.NewDecoder(strings.NewReader(stdout)); ; {
 		var v any
 		err := d.Decode(&v)
 		if errors.Is(err, io.EOF) {
@@ -111,22 +135,36 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
-		if exitCode(ts, args[1:]) == want {
-			return
+	if !repeat(func() bool { return exitCode(ts, args[1:]) == want }) {
+		ts.Fatalf("agentos %q: never the exit code %d", args[1:], want)
+	}
+}
+
+// repeat calls done until it returns true, and reports whether it did within a minute.
+func repeat(done func() bool) bool {
+	for end := time.Now().Add(time.Minute); !done(); <-time.After(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			return false
 		}
 	}
-	ts.Fatalf("agentos %q: never the exit code %d", args[1:], want)
+	return true
+}
+
+// prints repeats the command until it succeeds and its standard output matches: prints PATTERN ARG...
+func prints(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) < 1 {
+		ts.Fatalf("usage: prints PATTERN ARG...")
+	}
+	want, err := regexp.Compile("(?m)" + args[0])
+	ts.Check(err)
+	if !repeat(func() bool { return exitCode(ts, args[1:]) == 0 && want.MatchString(ts.ReadFile("stdout")) }) {
+		ts.Fatalf("agentos %q never prints %q", args[1:], args[0])
+	}
 }
 
 // awaitRun repeats the command until its standard output contains a run: await ARG...
 func awaitRun(ts *testscript.TestScript, _ bool, args []string) {
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
-		if code := exitCode(ts, args); code == 0 && strings.Contains(ts.ReadFile("stdout"), "run_id") {
-			return
-		}
-	}
-	ts.Fatalf("agentos %q: nothing came", args)
+	prints(ts, false, append([]string{"run_id"}, args...))
 }
 
 // cancelAll cancels every run that has not ended, once there is one.
@@ -199,34 +237,4 @@ func end(dir string) {
 		}
 		return nil
 	})
-}
-
-// given are the ports that this test process has handed out: they look free until their node starts.
-var given struct {
-	sync.Mutex
-	ports map[int]bool
-}
-
-// freePorts returns the first of n consecutive free ports, below the range that the kernel uses for outgoing connections.
-func freePorts(n int) (int, error) {
-	given.Lock()
-	defer given.Unlock()
-	for range 200 {
-		first := 11000 + rand.IntN(2000)*10
-		free := !given.ports[first] && !given.ports[first+10] && !given.ports[first+20]
-		for i := 0; i < n && free; i++ {
-			l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(first+i)))
-			if free = err == nil; free {
-				_ = l.Close()
-			}
-		}
-		if free {
-			if given.ports == nil {
-				given.ports = map[int]bool{}
-			}
-			given.ports[first], given.ports[first+10], given.ports[first+20] = true, true, true
-			return first, nil
-		}
-	}
-	return 0, fmt.Errorf("no %d free ports in a row", n)
 }

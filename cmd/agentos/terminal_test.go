@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/creack/pty"
+
+	"github.com/nexixai/agentos/tests/ports"
 )
 
 // terminal runs agentos in a terminal of so many columns, and returns the lines that are left on it.
@@ -48,7 +50,7 @@ func terminal(t *testing.T, dir string, columns int, args ...string) []string {
 // Requirements: O1, O3.
 func TestTerminal(t *testing.T) {
 	dir := t.TempDir()
-	port, err := freePorts(25)
+	port, err := ports.Free(30)
 	if err != nil {
 		t.Fatal(err)
 	}
