@@ -21,7 +21,7 @@ var _ = register(feature{
 })
 
 func deleteTenant(d *draw) step {
-	if len(d.plan.steps) < stepsPerCase()*2/3 { // little can happen afterwards
+	if len(d.plan.steps) < stepsPerCase*2/3 { // little can happen afterwards
 		return passTime(d)
 	}
 	org := d.org()

@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"pgregory.net/rapid"
-
-	"github.com/nexixai/agentos/tests/form"
 )
 
 // feature is a part of the product: what the test may do with it, and what must hold. Every field
@@ -91,8 +89,7 @@ type draw struct {
 	depth   int        // of the program being drawn; 0 for a request's own
 }
 
-// stepsPerCase returns the length of a case.
-func stepsPerCase() int { return form.Pick(25, 60) }
+const stepsPerCase = 60
 
 // plans generates cases by swarm testing: each one leaves out some features and stresses some
 // actions, so that it goes deeper into the others than a uniform mix would.
@@ -114,7 +111,7 @@ var plans = rapid.Custom(func(t *rapid.T) *plan {
 			d.plan.setup = append(d.plan.setup, f.setup(d))
 		}
 	}
-	for range stepsPerCase() {
+	for range stepsPerCase {
 		d.plan.steps = append(d.plan.steps, drawWeighted(d, actions))
 	}
 	return d.plan

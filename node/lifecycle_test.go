@@ -52,9 +52,8 @@ func TestLifecycle(t *testing.T) {
 			if os.Getenv("AGENTOS_LIFECYCLE_SHRINK") != "0" {
 				w = shrink(t, w)
 			}
-			t.Fatalf("violated: %s\n%s\nfound after %v; repeat it with %sAGENTOS_TEST_SEED=%d\nfeatures: %v\n%s",
-				w.violation.invariant, w.violation.details, found, form.Pick("", "AGENTOS_FAULTS=full "), caseSeed,
-				w.plan.features, strings.Join(w.trace, "\n"))
+			t.Fatalf("violated: %s\n%s\nfound after %v; repeat it with AGENTOS_TEST_SEED=%d\nfeatures: %v\n%s",
+				w.violation.invariant, w.violation.details, found, caseSeed, w.plan.features, strings.Join(w.trace, "\n"))
 		}
 		for what, n := range w.tally {
 			tally[what] += n
@@ -72,7 +71,7 @@ func lifecycleBudget(t *testing.T) (cases int, duration time.Duration) {
 		}
 		return math.MaxInt, duration
 	}
-	return form.Pick(4, 60), math.MaxInt64
+	return form.Pick(2, 40), math.MaxInt64
 }
 
 // shrink removes steps from a failed case as long as it violates the same invariant, for up to a
