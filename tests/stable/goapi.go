@@ -43,14 +43,14 @@ func GoAPI(root string) ([]string, error) {
 
 // compiled is a package as `go list` describes it.
 type compiled struct {
-	ImportPath, Dir  string
-	Export           string // the file with the compiler's description of the package
-	GoFiles, Imports []string
+	ImportPath, Dir string
+	Export          string // the file with the compiler's description of the package
+	GoFiles         []string
 }
 
 // compile returns Packages with their dependencies, and an importer of all of them.
 func compile(root string) (map[string]compiled, types.Importer, error) {
-	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles,Imports"}
+	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles"}
 	for _, name := range Packages() {
 		args = append(args, "./"+name)
 	}

@@ -8,6 +8,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -24,7 +25,7 @@ func StoreCommands(root string) ([]string, error) {
 	}
 	var lines []string
 	for path, pkg := range all {
-		if !slices.Contains(pkg.Imports, module+"storage") || path == module+"storage/storagetest" {
+		if !strings.HasPrefix(path, module) || path == module+"storage/storagetest" || !mentions(pkg, "storage.Define") {
 			continue
 		}
 		info, err := typeCheck(pkg, from)
@@ -34,6 +35,14 @@ func StoreCommands(root string) ([]string, error) {
 		lines = append(lines, definitions(info)...)
 	}
 	return sorted(lines), nil
+}
+
+// mentions reports whether a source file of the package has the text.
+func mentions(pkg compiled, text string) bool {
+	return slices.ContainsFunc(pkg.GoFiles, func(name string) bool {
+		source, err := os.ReadFile(filepath.Join(pkg.Dir, name))
+		return err != nil || strings.Contains(string(source), text) // typeCheck reports the error
+	})
 }
 
 func typeCheck(pkg compiled, from types.Importer) (*types.Info, error) {
