@@ -12,15 +12,17 @@ LDFLAGS := -s -w -X main.version=$(VERSION) -X main.gitSHA=$(SHA) -X main.timest
 # One set of flags for everything but the race detector, so that no package is compiled twice.
 export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
 export CGO_ENABLED := 0
-# The compiler and the linker collect less garbage, which saves time and changes no result. Tests run without this setting.
-TOOLCHAIN := GOGC=400
+# The compiler and the linker collect garbage as rarely as a node does, which saves time and changes no result.
+LESS_GC := GOGC=400
 
 GOFUMPT     := mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
 
 # `go test` with a shorter report that ends with the slowest tests. `check` runs vet.
-GOTEST = $(TOOLCHAIN) $(GO) run ./tests/report -vet=off -exec 'env -u GOGC'
+GOTEST = $(LESS_GC) $(GO) run ./tests/report -vet=off
+# The same for tests that measure memory or, with the race detector, need much of it.
+GOTEST_USUAL_GC = $(GOTEST) -exec 'env -u GOGC'
 # Flags of every test run: no test may depend on another's order, and none may hang.
 TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m
 
@@ -32,7 +34,7 @@ SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 .PHONY: build release image binaries up nuke quick test test-race test-slow check govulncheck fmt release-contract bench coding-clients faults soak clean
 
 build:
-	$(TOOLCHAIN) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
+	$(LESS_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
 
 # What people install, in dist: for each processor a deb, an rpm and a tar, one container image for all, and SHA256SUMS. Built again, they are
 # the same bytes.
@@ -59,7 +61,7 @@ nuke: build
 # The packages of the product. The suites in tests/ run the built binary.
 PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
 # The slowest suites, the longest first.
-SLOW    = cluster federation mcpconformance clients conformance deploy onenode faults released tools monitoring llamacpp
+SLOW    = cluster federation mcpconformance clients conformance deploy onenode faults released browser tools monitoring llamacpp bench
 SUITES  = $(filter-out $(SLOW:%=./tests/%/...),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
 # Packages that start processes or clusters, which `quick` leaves out.
 STARTERS = /(cmd/agentos|node|node/fleet|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
@@ -82,17 +84,17 @@ test: build
 
 # The race detector needs a C compiler, and compiles everything again.
 test-race: build
-	$(call run-tests,CGO_ENABLED=1 $(GOTEST) -race $(TESTFLAGS) -p 2 $(PRODUCT) || code=1)
+	$(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 $(PRODUCT) || code=1)
 
 # Two suites at a time, because more would starve those that watch the clock.
 test-slow: build
-	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p 2 $(SLOW:%=./tests/%/...) || code=1)
+	$(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) -p 2 $(SLOW:%=./tests/%/...) || code=1)
 
 check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
-	$(TOOLCHAIN) $(GO) vet ./...
-	$(TOOLCHAIN) $(GO) run $(STATICCHECK) ./...
-	$(TOOLCHAIN) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l' -o /dev/null ./cmd/agentos
+	$(LESS_GC) $(GO) vet ./...
+	$(LESS_GC) $(GO) run $(STATICCHECK) ./...
+	$(LESS_GC) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l' -o /dev/null ./cmd/agentos
 	$(GO) test -count=1 ./internal/imports
 	$(GO) mod tidy -diff
 	$(GO) mod verify
@@ -156,14 +158,14 @@ faults:
 	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
 
 faults.%: build
-	@seed=$(SEED); $(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GOTEST) -count=1 -v -timeout 45m $(part.$*)
+	@seed=$(SEED); $(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.$*)
 
 # Short forms, on a binary with the race detector. A process that finds a race writes a file, whatever its test makes of it.
 faults.race:
-	$(TOOLCHAIN) CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o $(BIN)-race ./cmd/agentos
+	$(LESS_GC) CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o $(BIN)-race ./cmd/agentos
 	@seed=$(SEED); races=$$(mktemp -d); code=0; \
 	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
-	$(GOTEST) -count=1 -v -timeout 45m $(part.race) || code=1; \
+	$(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.race) || code=1; \
 	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; exit $$code
 
 soak: build
