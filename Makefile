@@ -9,8 +9,10 @@ SHA     := $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 STAMP   := $(shell TZ=UTC git log -1 --format=%cd --date=format-local:%Y-%m-%dT%H:%M:%SZ 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.gitSHA=$(SHA) -X main.timestamp=$(STAMP)
 
-# One set of flags for everything but the race detector, so that no package is compiled twice.
-export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
+# One set of flags for everything but the race detector, so that no package is compiled twice. The binary and the tests are linked
+# without debug information, so the compiler needn't write any.
+BUILDFLAGS         := -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS     := $(strip $(filter-out $(BUILDFLAGS),$(GOFLAGS)) $(BUILDFLAGS))
 export CGO_ENABLED := 0
 # The compiler and the linker collect garbage as rarely as a node does, which saves time and changes no result.
 LESS_GC := GOGC=400
@@ -94,7 +96,7 @@ check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(LESS_GC) $(GO) vet ./...
 	$(LESS_GC) $(GO) run $(STATICCHECK) ./...
-	$(LESS_GC) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l' -o /dev/null ./cmd/agentos
+	$(LESS_GC) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/agentos
 	$(GO) test -count=1 ./internal/imports
 	$(GO) mod tidy -diff
 	$(GO) mod verify
