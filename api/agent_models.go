@@ -24,7 +24,12 @@ func (c *call) agentNamed(t *tenancy.Tenant, modelRef string) (agentID string, o
 	if agentID, ok = strings.CutPrefix(modelRef, agentmodel.Prefix); !ok {
 		return "", false
 	}
-	infos, _ := c.s.o.Models.Models(c.ctx(), t) // without a list, no backend has the name
+	if allowed := t.Entitlements.ModelBackendsAllowed; allowed != nil && !slices.Contains(allowed, agentmodel.Backend) {
+		return agentID, true
+	}
+	narrowed := *t // so that the lists of other backends aren't waited for
+	narrowed.Entitlements.ModelBackendsAllowed = []string{agentmodel.Backend}
+	infos, _ := c.s.o.Models.Models(c.ctx(), &narrowed) // without a list, no backend has the name
 	return agentID, !slices.ContainsFunc(infos, func(m model.Info) bool { return m.HasID(modelRef) })
 }
 

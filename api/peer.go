@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -159,6 +161,9 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 	if offer.Cards, err = c.s.o.Introductions.Digests(c.ctx(), &c.peer.peering); err != nil {
 		return err
 	}
+	// A peer gives its whole poll 5 s. What a slow backend lists later is in the next one.
+	listed, cancel := context.WithTimeout(c.ctx(), 2*time.Second)
+	defer cancel()
 	whole := true
 	for i := range offer.Grants {
 		g := &offer.Grants[i]
@@ -172,7 +177,7 @@ func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error 
 		if !g.ShowsAgents() {
 			continue
 		}
-		more, err := c.s.o.Models.Models(c.ctx(), t)
+		more, err := c.s.o.Models.Models(listed, t)
 		if err != nil {
 			return err
 		}

@@ -118,7 +118,8 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m candidate, sink func(
 		err = fault.New(fault.Internal, "The backend gave no answer.")
 	}
 	if !e.inProcess {
-		left := ctx.Err() != nil || t.sinkErr != nil
+		// An adapter refuses what its format can't carry without asking the backend.
+		left := ctx.Err() != nil || t.sinkErr != nil || fault.Is(err, fault.UnsupportedCapability)
 		c.g.o.Routes.End(m.Backend, m.Model, Report{Err: err, Left: left, Latency: c.g.now().Sub(began), TenantID: c.caller.Tenant.ID})
 		if err != nil && !left {
 			c.g.failing.tell(c.g.log, m.Backend, err, c.g.now())

@@ -46,8 +46,14 @@ type modelList struct {
 	models  []Info
 	loading chan struct{} // closed when the running query ends; nil if there is none
 	asked   time.Time     // when the last query ended
-	failed  bool          // the last query failed
-	hung    bool          // the last query failed, and took longer than askAgain to do so
+	failure error         // of the last query
+	hung    bool          // the last query failed, and took longer than probeTimeout to do so
+}
+
+// settled reports whether another query would tell nothing about a model that is known otherwise:
+// the backend has listed its models, or has answered that it has no list.
+func (l *modelList) settled() bool {
+	return l.known || fault.Is(l.failure, fault.NotFound) || fault.Is(l.failure, fault.InvalidRequest)
 }
 
 func newCatalog(providers []Provider, connected func() *Connected, ttl time.Duration, now func() time.Time, log *zap.Logger) (*catalog, error) {
@@ -98,12 +104,12 @@ func (c *catalog) current() *listing {
 	return c.shown.Load()
 }
 
-// list returns what is known once the backends have answered their first query, or failed to.
-// allowed are the backends to wait for; nil means all.
-func (c *catalog) list(ctx context.Context, allowed []string) (*listing, error) {
+// list returns what is known once the backends have answered their first query or failed to, or
+// when ctx ends. allowed are the backends to wait for; nil means all.
+func (c *catalog) list(ctx context.Context, allowed []string) *listing {
 	l := c.current()
 	if l.allKnown {
-		return l, nil
+		return l
 	}
 	var loading []chan struct{}
 	c.mu.Lock()
@@ -113,7 +119,8 @@ func (c *catalog) list(ctx context.Context, allowed []string) (*listing, error) 
 		}
 	}
 	c.mu.Unlock()
-	return c.after(ctx, loading)
+	_ = await(ctx, loading)
+	return c.shown.Load()
 }
 
 // listFor returns the listing by which to route a call of ref. allowed are the backends that the
@@ -123,22 +130,34 @@ func (c *catalog) list(ctx context.Context, allowed []string) (*listing, error) 
 // those that are missing. If no backend has listed ref, it also waits for newer lists, so that a
 // model can be used as soon as its server has it. It doesn't wait for a backend that hung last time.
 func (c *catalog) listFor(ctx context.Context, ref string, allowed []string) (*listing, error) {
-	l := c.current()
-	found := l.has(ref)
-	if found && l.allKnown {
-		return l, nil
-	}
-	arrived, entries := c.now(), l.mayServe(ref, allowed)
-	if !found && !isTier(ref) { // a placeholder serves a tier meanwhile
-		if wait := c.nextQuery(entries).Sub(arrived); wait > 0 && !retry.Wait(ctx, c.ctx.Done(), wait) {
-			return c.shown.Load(), ctx.Err()
+	arrived := c.now()
+	for l := c.current(); ; {
+		found := l.has(ref)
+		if found && l.allKnown {
+			return l, nil
 		}
+		entries := l.mayServe(ref, allowed)
+		if !found && !isTier(ref) { // a placeholder serves a tier meanwhile
+			retry.Wait(ctx, c.ctx.Done(), c.nextQuery(entries, arrived).Sub(c.now()))
+		}
+		if err := await(ctx, c.query(entries, found, arrived)); err != nil {
+			return nil, err
+		}
+		next := c.current()
+		if next.from == l.from || c.now().Sub(arrived) >= listTimeout {
+			return next, nil
+		}
+		l = next // a backend was connected or changed meanwhile, and may lack its list
 	}
-	var loading []chan struct{}
+}
+
+// query starts the queries that a call needs, and returns those that it has to wait for.
+func (c *catalog) query(entries []*entry, found bool, arrived time.Time) (loading []chan struct{}) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, e := range entries {
 		list := e.list
-		if list.known && found || list.asked.After(arrived) {
+		if list.settled() && found || list.asked.After(arrived) {
 			continue
 		}
 		if c.now().Sub(list.asked) >= askAgain {
@@ -148,32 +167,31 @@ func (c *catalog) listFor(ctx context.Context, ref string, allowed []string) (*l
 			loading = append(loading, list.loading)
 		}
 	}
-	c.mu.Unlock()
-	return c.after(ctx, loading)
+	return loading
 }
 
-// nextQuery returns when all of the backends may be queried again.
-func (c *catalog) nextQuery(entries []*entry) (next time.Time) {
+// nextQuery returns when those of the backends may be queried again whose lists are older than a call.
+func (c *catalog) nextQuery(entries []*entry, arrived time.Time) (next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range entries {
-		if at := e.list.asked.Add(askAgain); !e.list.hung && at.After(next) {
+		if at := e.list.asked.Add(askAgain); !e.list.hung && !e.list.asked.After(arrived) && at.After(next) {
 			next = at
 		}
 	}
 	return next
 }
 
-// after returns the listing once the queries have ended.
-func (c *catalog) after(ctx context.Context, loading []chan struct{}) (*listing, error) {
+// await waits until the queries have ended.
+func await(ctx context.Context, loading []chan struct{}) error {
 	for _, done := range loading {
 		select {
 		case <-done:
 		case <-ctx.Done():
-			return c.shown.Load(), ctx.Err()
+			return ctx.Err()
 		}
 	}
-	return c.shown.Load(), nil
+	return nil
 }
 
 // load starts a query of a backend's models, unless one is running. The caller holds c.mu.
@@ -190,7 +208,7 @@ func (c *catalog) load(e *entry) {
 		models, err := e.Provider.Models(ctx)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		e.list.loading, e.list.hung = nil, err != nil && c.now().Sub(began) > askAgain
+		e.list.loading, e.list.hung = nil, err != nil && c.now().Sub(began) > probeTimeout
 		if c.ctx.Err() == nil {
 			c.record(e, models, err)
 			c.shown.Store(c.shown.Load().described())
@@ -203,12 +221,12 @@ func (c *catalog) load(e *entry) {
 func (c *catalog) record(e *entry, models []Info, err error) {
 	backend := zap.String("backend", e.Provider.Name())
 	switch {
-	case err != nil && !e.list.failed:
+	case err != nil && e.list.failure == nil:
 		c.log.Warn("a model backend doesn't say which models it has; what is known of them is used", backend, zap.Error(err))
-	case err == nil && e.list.failed:
+	case err == nil && e.list.failure != nil:
 		c.log.Info("a model backend says again which models it has", backend)
 	}
-	e.list.asked, e.list.failed = c.now(), err != nil
+	e.list.asked, e.list.failure = c.now(), err
 	if err == nil {
 		e.list.known, e.list.models = true, models
 	}

@@ -246,20 +246,19 @@ func billedOnce(billing string, err error) string {
 	return billing
 }
 
-// Models returns the models that t may use. It waits for the first list of each of its backends.
+// Models returns the models that t may use. It waits for the first list of each of t's backends; if
+// ctx ends before, it returns what is known.
 func (g *Gateway) Models(ctx context.Context, t *tenancy.Tenant) ([]Info, error) {
-	l, err := g.catalog.list(ctx, t.Entitlements.ModelBackendsAllowed)
-	if err != nil {
-		return nil, err
-	}
-	return g.o.Routes.Visible(t, l.backends), nil
+	return g.o.Routes.Visible(t, g.catalog.list(ctx, t.Entitlements.ModelBackendsAllowed).backends), nil
 }
 
 // Backends returns all backends with their models, whoever may use them. It waits for the first list
 // of each. The result is shared and must not be modified.
-func (g *Gateway) Backends() []Backend {
-	l, _ := g.catalog.list(context.Background(), nil) // fails only when its context ends
-	return l.backends
+func (g *Gateway) Backends() []Backend { return g.BackendsWithin(context.Background()) }
+
+// BackendsWithin is like Backends, but returns what is known when ctx ends.
+func (g *Gateway) BackendsWithin(ctx context.Context) []Backend {
+	return g.catalog.list(ctx, nil).backends
 }
 
 // Check applies a ruleset to a text without calling a model. If ruleset is "", the caller's own policy applies.

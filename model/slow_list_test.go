@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/model/provider/builtin"
+	"github.com/nexixai/agentos/model/route"
 )
 
 // slowBackend is a gateway with the connected backends "far", whose list takes a while or fails,
@@ -21,6 +22,7 @@ type slowBackend struct {
 	*model.Gateway
 	takes  atomic.Int64 // nanoseconds
 	down   atomic.Bool
+	absent atomic.Bool // the server has no list
 	caller model.Caller
 }
 
@@ -33,6 +35,9 @@ func newSlowBackend(t *testing.T, takes time.Duration, tiers map[string][]string
 		case <-time.After(time.Duration(b.takes.Load())):
 		case <-ctx.Done():
 			return nil, ctx.Err()
+		}
+		if b.absent.Load() {
+			return nil, fault.New(fault.NotFound, "no such path")
 		}
 		if b.down.Load() {
 			return nil, errors.New("down")
@@ -111,7 +116,7 @@ func TestGateway_SlowList(t *testing.T) {
 			for _, takes := range []time.Duration{0, 4 * time.Second, 8 * time.Second} {
 				for _, wasDown := range []bool{false, true} {
 					synctest.Test(t, func(t *testing.T) {
-						b := newSlowBackend(t, 0, nil)
+						b := newSlowBackend(t, 2*time.Second, nil)
 						if wasDown {
 							b.down.Store(true)
 							b.Backends()
@@ -162,6 +167,9 @@ func TestGateway_HangingList(t *testing.T) {
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		check(short, "far/m", string(fault.Timeout), time.Second)
+		if list, err := b.Models(short, b.caller.Tenant); err != nil || len(list) == 0 {
+			t.Errorf("the models that are known by a deadline: %+v, %v", list, err)
+		}
 		check(t.Context(), "far/m", "far/m", 9*time.Second)
 		for range 20 {
 			check(t.Context(), "far/m", "far/m", 0)
@@ -188,4 +196,63 @@ func TestGateway_NoList(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A server that has no list isn't asked for one before each call.
+func TestGateway_AbsentList(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newSlowBackend(t, time.Second/2, nil)
+		b.absent.Store(true)
+		b.Backends()
+		for range 50 {
+			time.Sleep(2 * time.Second)
+			began := time.Now()
+			if got := b.ask(t.Context(), "far/m", nil); got != "far/m" || time.Since(began) != 0 {
+				t.Fatalf("%s after %s", got, time.Since(began))
+			}
+		}
+	})
+}
+
+// A backend that is changed while a call waits for its list has a new list to wait for.
+func TestGateway_ChangedWhileListing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var connected atomic.Pointer[model.Connected]
+		connect := func() {
+			far := &lister{fake: *says("far", "x"), list: func(context.Context) ([]model.Info, error) {
+				time.Sleep(2 * time.Second)
+				return []model.Info{{ID: "far/m", Backend: "far", Model: "m", UnsupportedInputs: []string{model.InputImage}}}, nil
+			}}
+			connected.Store(&model.Connected{Backends: []model.ConnectedBackend{{Provider: far}}})
+		}
+		connect()
+		time.AfterFunc(time.Second, connect)
+		b := &slowBackend{Gateway: modeltest.MustGateway(t, model.Options{Connected: connected.Load}), caller: modeltest.Caller()}
+		if got := b.ask(t.Context(), "far/m", attach("image/png")); got != string(fault.UnsupportedCapability) {
+			t.Errorf("an image: %s", got)
+		}
+	})
+}
+
+// What an adapter refuses by itself doesn't show that its backend works.
+func TestGateway_RefusalKeepsFailures(t *testing.T) {
+	t.Parallel()
+	far := &fake{name: "far", chat: func(_ context.Context, req *model.ChatRequest, _ func(model.Delta) error) (*model.ChatResponse, error) {
+		if len(req.Messages[0].Files) > 0 {
+			return nil, fault.New(fault.UnsupportedCapability, "no PDFs")
+		}
+		return nil, fault.New(fault.Unavailable, "down")
+	}}
+	router := route.New(route.Options{Threshold: 2})
+	b := &slowBackend{
+		Gateway: modeltest.MustGateway(t, model.Options{Providers: []model.Provider{far}, Routes: router}), caller: modeltest.Caller(),
+	}
+	for _, change := range []func(*model.ChatRequest){nil, attach("application/pdf"), nil} {
+		b.ask(t.Context(), "far/m", change)
+	}
+	if router.OpenCircuits("far") == 0 {
+		t.Error("the circuit is closed after two failures")
+	}
 }

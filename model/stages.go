@@ -118,7 +118,7 @@ type Reason struct {
 type Report struct {
 	// Err is the backend's failure, or nil if it answered.
 	Err error
-	// Left is set if the caller went away or gave up, which says nothing about the backend.
+	// Left is set if the caller went away or gave up, or the adapter refused the call itself, which says nothing about the backend.
 	Left    bool
 	Latency time.Duration
 	// TenantID is on whose behalf the backend was called.

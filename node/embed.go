@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/model"
@@ -13,6 +14,10 @@ import (
 
 // memoryModel is the model that creates the vectors for searching memory.
 const memoryModel = "hash-embed-1"
+
+// modelListPatience is how long memory waits for lists of models that are still loading. A backend
+// that was connected has its first embedding model without a list.
+const modelListPatience = time.Second
 
 // embedder creates memory's vectors with the built-in model, in this process. It bypasses the gateway on purpose: like a
 // full-text index, the vectors are derived from data that the node already has, are sent nowhere and cost nothing. And
@@ -43,7 +48,9 @@ var _ memory.Connected = (*connectedEmbedder)(nil)
 
 // Any implements memory.Connected.
 func (e *connectedEmbedder) Any() bool {
-	return slices.ContainsFunc(e.gateway.Backends(), func(b model.Backend) bool { return slices.ContainsFunc(b.Models, embeds) })
+	ctx, cancel := context.WithTimeout(context.Background(), modelListPatience)
+	defer cancel()
+	return slices.ContainsFunc(e.gateway.BackendsWithin(ctx), func(b model.Backend) bool { return slices.ContainsFunc(b.Models, embeds) })
 }
 
 func embeds(m model.Info) bool {
