@@ -84,9 +84,9 @@ quick:
 test: build
 	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT) || code=1)
 
-# The race detector needs a C compiler, and compiles everything again.
+# The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
 test-race: build
-	$(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 $(PRODUCT) || code=1)
+	$(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(PRODUCT) || code=1)
 
 # Two suites at a time, because more would starve those that watch the clock.
 test-slow: build
