@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
@@ -113,7 +114,7 @@ func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *
 			return nil, false, 0, err
 		}
 	}
-	done, index, err := t.o.Commands.put.Do(ctx, t.o.Store, "", putArgs{By: by.ForPlatform(), Target: v})
+	done, index, err := t.o.Commands.put.Do(ctx, t.o.Store, id.New(id.Command), putArgs{By: by.ForPlatform(), Target: v})
 	if err != nil {
 		return nil, false, index, err
 	}
@@ -179,13 +180,14 @@ func noSeal() error {
 
 // Delete deletes a target. Its backups stay where they are.
 func (t *Targets) Delete(ctx context.Context, by tenancy.Actor, name string) (uint64, error) {
-	_, index, err := t.o.Commands.remove.Do(ctx, t.o.Store, "", nameArgs{By: by.ForPlatform(), Name: name})
+	_, index, err := t.o.Commands.remove.Do(ctx, t.o.Store, id.New(id.Command), nameArgs{By: by.ForPlatform(), Name: name})
 	return index, err
 }
 
 // Run asks the leader for a backup now, and ends the pause after a restore. It doesn't wait for it: LastBackup and LastFailure say what became of it.
 func (t *Targets) Run(ctx context.Context, by tenancy.Actor, name string) (*Target, uint64, error) {
-	v, index, err := t.o.Commands.ask.Do(ctx, t.o.Store, "", nameArgs{By: by.ForPlatform(), Name: name, ClusterID: t.o.ClusterID})
+	args := nameArgs{By: by.ForPlatform(), Name: name, ClusterID: t.o.ClusterID}
+	v, index, err := t.o.Commands.ask.Do(ctx, t.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, index, err
 	}

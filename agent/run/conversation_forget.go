@@ -20,7 +20,8 @@ func (s *Service) ForgetConversation(ctx context.Context, by tenancy.Actor, conv
 	if !id.Valid(conversationID) {
 		return 0, errNoConversation()
 	}
-	_, index, err = s.commands.forget.Do(ctx, s.store, "", forgetArgs{By: by.ForTenant(), ConversationID: conversationID})
+	args := forgetArgs{By: by.ForTenant(), ConversationID: conversationID}
+	_, index, err = s.commands.forget.Do(ctx, s.store, id.New(id.Command), args)
 	return index, err
 }
 

@@ -71,7 +71,7 @@ func (m *Membership) RotateCA(ctx context.Context, by tenancy.Actor, force bool)
 	if r.Key, err = m.o.Seal.Seal(SealedCA, key); err != nil {
 		return false, 0, err
 	}
-	done, index, err := m.o.Commands.ReplaceCA.Do(ctx, m.o.Store, "", r)
+	done, index, err := m.o.Commands.ReplaceCA.Do(ctx, m.o.Store, id.New(id.Command), r)
 	if err != nil {
 		return false, 0, err
 	}
@@ -103,7 +103,7 @@ func (m *Membership) RetireCA(ctx context.Context, by tenancy.Actor) (replayed b
 		return false, 0, err
 	}
 	r := registry.CARetirement{ID: id.New(id.Command), CA: c.CA, By: by.ForPlatform(), Request: registry.NewRequest(by)}
-	done, index, err := m.o.Commands.RetireCA.Do(ctx, m.o.Store, "", r)
+	done, index, err := m.o.Commands.RetireCA.Do(ctx, m.o.Store, id.New(id.Command), r)
 	if err != nil {
 		return false, 0, err
 	}
@@ -126,7 +126,8 @@ func (m *Membership) finishRotation(ctx context.Context) error {
 		return nil
 	}
 	by := tenancy.By{Principal: "leader/" + m.o.Self().StackID, CorrelationID: id.New(id.Correlation)}
-	_, _, err = m.o.Commands.RetireCA.Do(ctx, m.o.Store, "", registry.CARetirement{ID: id.New(id.Command), CA: c.CA, By: by})
+	args := registry.CARetirement{ID: id.New(id.Command), CA: c.CA, By: by}
+	_, _, err = m.o.Commands.RetireCA.Do(ctx, m.o.Store, id.New(id.Command), args)
 	if err == nil {
 		m.log.Info("only the present CA of the organisation is trusted now", zap.String("ca_fingerprint", fingerprint))
 	}

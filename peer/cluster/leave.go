@@ -19,7 +19,7 @@ func (m *Membership) Transfer(ctx context.Context, by tenancy.Actor, to string) 
 		return false, 0, err
 	}
 	request := registry.TransferRequest{ID: id.New(id.Command), To: to, By: by.ForPlatform(), Request: registry.NewRequest(by, to)}
-	done, index, err := m.o.Commands.RequestTransfer.Do(ctx, m.o.Store, "", request)
+	done, index, err := m.o.Commands.RequestTransfer.Do(ctx, m.o.Store, id.New(id.Command), request)
 	return err == nil && done.ID != request.ID, index, err
 }
 
@@ -47,7 +47,7 @@ func (m *Membership) SetState(ctx context.Context, by tenancy.Actor, stackID str
 		}
 	}
 	change := registry.StateChange{ID: id.New(id.Command), StackID: stackID, State: state, By: by.ForPlatform(), Request: registry.NewRequest(by, stackID, state)}
-	done, index, err := m.o.Commands.SetState.Do(ctx, m.o.Store, "", change)
+	done, index, err := m.o.Commands.SetState.Do(ctx, m.o.Store, id.New(id.Command), change)
 	if own := m.o.Status().StackID; err != nil && state == registry.Removed && stackID == own {
 		if gone, ok := m.awaitOwnRemoval(ctx); ok {
 			return &gone, false, m.o.Status().Applied, nil

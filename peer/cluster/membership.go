@@ -382,7 +382,8 @@ func (m *Membership) CreateToken(ctx context.Context, by tenancy.Actor, ttl time
 	tok := trust.NewJoinToken(trust.Fingerprint(ca))
 	expires := trust.Expiry(time.Now(), ttl)
 	kept := registry.JoinToken{ID: tok.ID, Hash: tok.Hash(), ExpiresAt: expires, UsesLeft: uses, By: by.ForPlatform()}
-	done, index, err := m.o.Commands.PutToken.Do(ctx, m.o.Store, "", registry.NewToken{JoinToken: kept, Request: registry.NewRequest(by, ttl, uses)})
+	args := registry.NewToken{JoinToken: kept, Request: registry.NewRequest(by, ttl, uses)}
+	done, index, err := m.o.Commands.PutToken.Do(ctx, m.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, false, 0, err
 	}
@@ -400,7 +401,8 @@ func (m *Membership) CreateToken(ctx context.Context, by tenancy.Actor, ttl time
 
 // Backup streams a copy of the whole store, including all tenants. The audit record is written before the first byte is sent.
 func (m *Membership) Backup(ctx context.Context, by tenancy.Actor) (*replica.Backup, error) {
-	if _, _, err := m.o.Commands.AuditAction.Do(ctx, m.o.Store, "", registry.AuditedAction{Action: "cluster.backup", By: by.ForPlatform()}); err != nil {
+	args := registry.AuditedAction{Action: "cluster.backup", By: by.ForPlatform()}
+	if _, _, err := m.o.Commands.AuditAction.Do(ctx, m.o.Store, id.New(id.Command), args); err != nil {
 		return nil, err
 	}
 	return m.o.Backup(ctx)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -53,7 +54,7 @@ func (m *Membership) RotateGossip(ctx context.Context, by tenancy.Actor) (replay
 		return false, err
 	}
 	if by.Idem != nil {
-		asked, _, err := m.o.Commands.BeginGossipRotation.Do(ctx, m.o.Store, "", registry.NewRequest(by))
+		asked, _, err := m.o.Commands.BeginGossipRotation.Do(ctx, m.o.Store, id.New(id.Command), registry.NewRequest(by))
 		if err != nil {
 			return false, err
 		}
@@ -102,7 +103,8 @@ func (m *Membership) setGossip(ctx context.Context, by tenancy.Actor, record reg
 		}
 		sealed = append(sealed, s)
 	}
-	next, _, err := m.o.Commands.SetGossipKeys.Do(ctx, m.o.Store, "", registry.GossipKeys{Keys: sealed, Instead: record.GossipKeys, By: by.ForPlatform()})
+	args := registry.GossipKeys{Keys: sealed, Instead: record.GossipKeys, By: by.ForPlatform()}
+	next, _, err := m.o.Commands.SetGossipKeys.Do(ctx, m.o.Store, id.New(id.Command), args)
 	return next, err
 }
 

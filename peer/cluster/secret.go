@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -167,7 +168,8 @@ func (m *Membership) CreateSecret(ctx context.Context, by tenancy.Actor, nodes [
 	if err != nil {
 		return nil, false, 0, err
 	}
-	done, index, err := m.o.Commands.PutSecret.Do(ctx, m.o.Store, "", registry.NewSecret{JoinSecret: record, Request: registry.NewRequest(by, made.Nodes)})
+	args := registry.NewSecret{JoinSecret: record, Request: registry.NewRequest(by, made.Nodes)}
+	done, index, err := m.o.Commands.PutSecret.Do(ctx, m.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, false, 0, m.explainOutdated(err)
 	}
@@ -203,7 +205,8 @@ func (m *Membership) Secrets(ctx context.Context, r storage.Read) (all []Secret,
 
 // RevokeSecret revokes a join secret. Members that joined with it stay.
 func (m *Membership) RevokeSecret(ctx context.Context, by tenancy.Actor, secretID string) (index uint64, err error) {
-	_, index, err = m.o.Commands.RevokeSecret.Do(ctx, m.o.Store, "", registry.SecretRevocation{ID: secretID, By: by.ForPlatform()})
+	args := registry.SecretRevocation{ID: secretID, By: by.ForPlatform()}
+	_, index, err = m.o.Commands.RevokeSecret.Do(ctx, m.o.Store, id.New(id.Command), args)
 	return index, m.explainOutdated(err)
 }
 

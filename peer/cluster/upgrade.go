@@ -37,7 +37,7 @@ func (m *Membership) describeUpgrade(u registry.Upgrade) UpgradeDescription {
 // nothing changes. It returns when Describe shows the version.
 func (m *Membership) Finalize(ctx context.Context, by tenancy.Actor) (replayed bool, index uint64, err error) {
 	f := registry.Finalization{ID: id.New(id.Command), By: by.ForPlatform(), Request: registry.NewRequest(by)}
-	done, index, err := m.o.Commands.Finalize.Do(ctx, m.o.Store, "", f)
+	done, index, err := m.o.Commands.Finalize.Do(ctx, m.o.Store, id.New(id.Command), f)
 	if registry.OutdatedLeader(err) {
 		if u := m.o.Members.Upgrade(); len(u.Behind) > 0 {
 			err = u.Refusal()

@@ -131,7 +131,7 @@ func (s *Service) newInvitation(peeringID, url string, expires time.Time) (trust
 func (s *Service) store(
 	ctx context.Context, by tenancy.Actor, inv trust.Invitation, to registry.Introduction,
 ) (*registry.Peering, uint64, error) {
-	done, index, err := s.o.Commands.Invite.Do(ctx, s.o.Store, "", registry.NewInvitation{
+	done, index, err := s.o.Commands.Invite.Do(ctx, s.o.Store, id.New(id.Command), registry.NewInvitation{
 		ID: id.New(id.Command), PeeringID: inv.PeeringID, Key: inv.Key(), ExpiresAt: inv.ExpiresAt, Introduction: &to,
 		By: by.ForPlatform(),
 	})
@@ -265,6 +265,6 @@ func (s *Service) Decline(ctx context.Context, by tenancy.Actor, organization, v
 		return 0, err
 	}
 	decline := registry.RequestDecline{Organization: organization, Via: via, By: by.ForPlatform()}
-	_, index, err := s.o.Commands.DeclineRequests.Do(ctx, s.o.Store, "", decline)
+	_, index, err := s.o.Commands.DeclineRequests.Do(ctx, s.o.Store, id.New(id.Command), decline)
 	return index, err
 }

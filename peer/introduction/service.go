@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/registry"
@@ -86,7 +87,7 @@ func (s *Service) SetConsent(
 		return nil, 0, err
 	}
 	change := registry.ConsentChange{PeeringID: peeringID, Me: me, Others: others, By: by.ForPlatform()}
-	p, index, err := s.o.Commands.SetConsent.Do(ctx, s.o.Store, "", change)
+	p, index, err := s.o.Commands.SetConsent.Do(ctx, s.o.Store, id.New(id.Command), change)
 	p.Bundle = nil
 	return &p, index, err
 }

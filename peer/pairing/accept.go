@@ -125,7 +125,7 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 	default:
 		return nil, false, 0, err
 	}
-	done, index, err := s.o.Commands.Accept.Do(ctx, s.o.Store, "", record)
+	done, index, err := s.o.Commands.Accept.Do(ctx, s.o.Store, id.New(id.Command), record)
 	if err != nil {
 		return nil, false, 0, err
 	}

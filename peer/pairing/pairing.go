@@ -119,7 +119,7 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 		return nil, false, 0, err
 	}
 	changeID := id.New(id.Command)
-	done, index, err := s.o.Commands.Invite.Do(ctx, s.o.Store, "", registry.NewInvitation{
+	done, index, err := s.o.Commands.Invite.Do(ctx, s.o.Store, id.New(id.Command), registry.NewInvitation{
 		ID: changeID, PeeringID: peeringID, Key: inv.Key(), ExpiresAt: inv.ExpiresAt, By: by.ForPlatform(), Request: registry.NewRequest(by, request...),
 	})
 	if err != nil {
@@ -197,7 +197,8 @@ func (s *Service) SetExports(ctx context.Context, by tenancy.Actor, peeringID st
 	if err != nil {
 		return nil, 0, err
 	}
-	p, index, err := s.o.Commands.SetExports.Do(ctx, s.o.Store, "", registry.PeeringChange{PeeringID: peeringID, Grants: exports, By: by.ForPlatform()})
+	args := registry.PeeringChange{PeeringID: peeringID, Grants: exports, By: by.ForPlatform()}
+	p, index, err := s.o.Commands.SetExports.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -207,7 +208,8 @@ func (s *Service) SetExports(ctx context.Context, by tenancy.Actor, peeringID st
 // SetAddresses replaces the addresses (HOST:PORT) at which the other side's federation listeners are expected. As soon as a node of
 // the other side answers at one of those that it reports itself, its own list takes their place.
 func (s *Service) SetAddresses(ctx context.Context, by tenancy.Actor, peeringID string, addresses []string) (*registry.Peering, uint64, error) {
-	p, index, err := s.o.Commands.SetAddresses.Do(ctx, s.o.Store, "", registry.PeeringChange{PeeringID: peeringID, Addresses: addresses, By: by.ForPlatform()})
+	args := registry.PeeringChange{PeeringID: peeringID, Addresses: addresses, By: by.ForPlatform()}
+	p, index, err := s.o.Commands.SetAddresses.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -220,7 +222,8 @@ func (s *Service) SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle
 	if err := feature.CAReplacement.Check(ctx, s.o.Store, storage.Read{}); err != nil { // an earlier leader doesn't know the command
 		return nil, 0, err
 	}
-	p, index, err := s.o.Commands.SetCA.Do(ctx, s.o.Store, "", registry.PeeringCA{PeeringID: peeringID, Bundle: []byte(bundle), By: by.ForPlatform()})
+	args := registry.PeeringCA{PeeringID: peeringID, Bundle: []byte(bundle), By: by.ForPlatform()}
+	p, index, err := s.o.Commands.SetCA.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -234,7 +237,7 @@ func (s *Service) SetState(ctx context.Context, by tenancy.Actor, peeringID stri
 		s.o.BeforeRevoke(ctx, peeringID)
 	}
 	c := registry.PeeringStateChange{ID: id.New(id.Command), PeeringID: peeringID, State: state, By: by.ForPlatform(), Request: registry.NewRequest(by, peeringID, state)}
-	done, index, err := s.o.Commands.SetState.Do(ctx, s.o.Store, "", c)
+	done, index, err := s.o.Commands.SetState.Do(ctx, s.o.Store, id.New(id.Command), c)
 	if err != nil {
 		return nil, false, 0, err
 	}

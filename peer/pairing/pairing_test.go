@@ -30,6 +30,8 @@ type site struct {
 	org   trusttest.Org
 	party trust.Party
 	store *mem.Store
+	// twice makes the store lose the first answer to each command and repeat it, as after a change of leader.
+	twice bool
 
 	mu      sync.Mutex
 	now     time.Time
@@ -69,10 +71,22 @@ func newSite(tb testing.TB, organization string) *site {
 		tb.Fatal(err)
 	}
 	s.Service = pairing.New(pairing.Options{
-		Store: s.store, Commands: commands, Cluster: func() registry.Cluster { return record }, Addresses: func() []string { return s.party.Addresses },
+		Store: repeating{s.store, &s.twice}, Commands: commands, Cluster: func() registry.Cluster { return record }, Addresses: func() []string { return s.party.Addresses },
 		Denials: s, Now: s.clock,
 	})
 	return s
+}
+
+type repeating struct {
+	storage.Store
+	twice *bool
+}
+
+func (r repeating) Do(ctx context.Context, cmd storage.Command) (any, uint64, error) {
+	if *r.twice {
+		_, _, _ = r.Store.Do(ctx, cmd)
+	}
+	return r.Store.Do(ctx, cmd)
 }
 
 func admin() tenancy.Actor {
@@ -127,6 +141,17 @@ func TestService_InvitationExpires(t *testing.T) {
 	})
 	if n != 1 {
 		t.Errorf("%d invitations are kept", n)
+	}
+}
+
+// TestService_RepeatedCommand checks that an operator gets the first answer to a command that the
+// store had to repeat. An invitation's token can't be shown later.
+func TestService_RepeatedCommand(t *testing.T) {
+	acme, globex := newSite(t, "acme"), newSite(t, "globex")
+	acme.twice = true
+	inv := acme.invite(t, time.Hour)
+	if _, err := acme.Join(t.Context(), "10.0.0.9", "corr_1", globex.request(inv)); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -25,7 +25,7 @@ func (s *Service) Reattach(ctx context.Context, by tenancy.Actor, peeringID, clu
 	if s.o.SeenClusters != nil && s.o.Detachment != nil {
 		a.Seen, a.Detached = s.o.SeenClusters(peeringID), s.o.Detachment(peeringID).Reason != ""
 	}
-	done, index, err := s.o.Commands.Reattach.Do(ctx, s.o.Store, "", a)
+	done, index, err := s.o.Commands.Reattach.Do(ctx, s.o.Store, id.New(id.Command), a)
 	if err != nil {
 		return nil, false, 0, err
 	}
