@@ -49,7 +49,7 @@ func (c *call) agentProducer(
 	case side:
 		return c.sideCall(caller, own, req), func(error) {}, nil
 	}
-	reauthorize, err := c.again()
+	reauthorize, err := c.againIfCurrent()
 	if err != nil {
 		return nil, nil, err
 	}

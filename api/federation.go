@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -229,6 +230,14 @@ func (s *Server) authOf(ctx context.Context, p *peer, scope tenancy.Scope) (*ten
 		Principal: tenancy.Principal{ID: p.claims.Subject + "@" + p.id.TrustDomain, Type: tenancy.Service},
 		Scopes:    grant.Rights(p.scopes), PolicyContext: p.claims.PolicyContext,
 	}, nil
+}
+
+// againIfCurrent is again for a call that has nothing to deliver until the cluster has done something. It
+// also fails while this node is behind.
+func (c *call) againIfCurrent() (func(context.Context) error, error) {
+	allowed, err := c.again()
+	behind := c.s.o.Behind
+	return func(ctx context.Context) error { return cmp.Or(allowed(ctx), behind()) }, cmp.Or(err, behind())
 }
 
 // again returns a function that checks the caller's rights again while a stream is open.

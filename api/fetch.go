@@ -18,7 +18,7 @@ func (c *call) fetchCalls() error {
 	if err := c.object("fetch", &f); err != nil {
 		return err
 	}
-	allowed, err := c.again()
+	allowed, err := c.againIfCurrent()
 	if err != nil {
 		return err
 	}

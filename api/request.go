@@ -54,6 +54,9 @@ func (c *call) run(rt *router) error {
 		c.query, broken = url.ParseQuery(c.r.URL.RawQuery)
 	}
 	if !c.route.Open {
+		if err := c.s.o.Diverged(); err != nil && rt != c.s.federation && !c.route.showsCluster() {
+			return err
+		}
 		if h := c.r.Header; c.route.anonymous != nil && h.Get("Authorization") == "" && h.Get("X-API-Key") == "" {
 			return c.route.anonymous(c)
 		}

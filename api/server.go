@@ -111,6 +111,9 @@ type Options struct {
 	Observe func(Observation)
 	// Dependencies checks what readiness depends on, and returns the results by name; it may be nil.
 	Dependencies func(ctx context.Context) map[string]error
+	// Behind returns an error while this node doesn't learn what happens in its cluster, so that nobody should wait here. Diverged
+	// returns one if its data is wrong, so that it serves only the state of the cluster. Both answer from memory, and may be nil.
+	Behind, Diverged func() error
 	// About describes this node.
 	About About
 	// Recover issues a platform administrator's key to whoever can use the node's socket, and revokes all others if asked to. Nil means that
@@ -181,6 +184,11 @@ type Server struct {
 func New(o Options) (*Server, error) {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
+	}
+	for _, check := range []*func() error{&o.Behind, &o.Diverged} {
+		if *check == nil {
+			*check = func() error { return nil }
+		}
 	}
 	if o.BodyMemory == 0 {
 		o.BodyMemory = DefaultBodyMemory

@@ -22,13 +22,16 @@ func (s *Server) SocketHandler() http.Handler { return s.handler(s.socket) }
 // readableAtSocket returns the routes of the API that the socket serves too.
 func (s *Server) readableAtSocket() (out []Route) {
 	for _, r := range s.routes {
-		if r.Open || r.Method == "GET" && r.Template == "/v1/admin/cluster" {
+		if r.Open || r.showsCluster() {
 			r.Open, r.Scope = true, ""
 			out = append(out, r)
 		}
 	}
 	return out
 }
+
+// showsCluster reports whether r returns the state of the cluster, which operators need when nothing else works.
+func (r *Route) showsCluster() bool { return r.Method == "GET" && r.Template == "/v1/admin/cluster" }
 
 // recoverAdmin issues a platform administrator's key; its secret is only returned once.
 func (c *call) recoverAdmin() error {

@@ -134,9 +134,14 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 			return false
 		}
 		var err error
-		if st.patience > 0 {
+		switch {
+		case st.s.o.Behind() != nil: // the client gets what this node has, and must wait elsewhere
+			if b, err = st.cursor.Poll(ctx); len(b.Frames) == 0 && !b.Final {
+				return false
+			}
+		case st.patience > 0:
 			b, quiet, err = st.cursor.Within(ctx, st.patience)
-		} else {
+		default:
 			b, err = st.cursor.Next(ctx)
 		}
 		if quiet || err != nil {

@@ -36,6 +36,8 @@ type Options struct {
 	Commands *Commands
 	// Backup returns a copy of the whole store.
 	Backup func(context.Context) (*replica.Backup, error)
+	// CheckRoom, unless nil, returns an error if a file of that size must not be written to a directory.
+	CheckRoom func(directory string, size int64) error
 	// ClusterID is part of the names of backups, and StackID names the node that writes them.
 	ClusterID, StackID string
 	// Seal encrypts the keys of S3; without it, this node can neither store nor use one. SealKey is its fingerprint.

@@ -106,6 +106,11 @@ func (t *Targets) attempt(ctx context.Context, v *Target, began time.Time) (writ
 		return nil, err
 	}
 	defer copied.Close()
+	if v.S3 == nil && t.o.CheckRoom != nil {
+		if err := t.o.CheckRoom(v.Directory, copied.Size); err != nil {
+			return nil, err
+		}
+	}
 	name := fileName(t.o.ClusterID, v.Name, began)
 	moving, stop := watchdog(ctx, stall)
 	defer stop()

@@ -45,6 +45,12 @@ tests:
       - {eval_time: 25m, expr: 'count(ALERTS{alertname="AgentOSMemberLagging", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_store_diverged{job="agentos", instance="a"}', values: '0x10 1x10'}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSMemberDiverged", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 12m, expr: 'count(ALERTS{alertname="AgentOSMemberDiverged", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_start_time_seconds{job="agentos", instance="a"}', values: '0x4 300x4 600x4 900x10'}
     promql_expr_test:
       - {eval_time: 8m, expr: 'count(ALERTS{alertname="AgentOSRestarting", alertstate="firing"})', exp_samples: []}

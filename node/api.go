@@ -61,6 +61,8 @@ func (n *Node) newAPI() (*api.Server, error) {
 		AuditRetention: w.auditRetention,
 		Observe:        w.metrics.request,
 		Dependencies:   n.dependencies,
+		Behind:         n.behind,
+		Diverged:       w.replica.Diverged,
 		Executor:       forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: w.commands.forward, Runs: w.runs, ClusterID: n.dir.id.ClusterID}),
 		About:          n.about(),
 		Peers:          n.federation.peers,
@@ -116,12 +118,15 @@ func (n *Node) about() api.About {
 // dependencies returns the state of everything that readiness depends on. It reads from memory only: a request for
 // /readyz must not put load on what it checks.
 func (n *Node) dependencies(context.Context) map[string]error {
-	deps := map[string]error{"store": nil, "session": n.w.sessions.Err(), "disk": n.w.store.CheckDisk(), "node": nil}
+	deps := map[string]error{"store": n.behind(), "session": n.w.sessions.Err(), "disk": n.w.store.CheckDisk(), "node": nil}
 	if n.w.store.Status().Leader == "" {
 		deps["store"] = fault.New(fault.Unavailable, "The cluster has no leader at the moment.").With("service", "quorum")
 	}
 	if !n.cluster.caughtUp.Load() {
 		deps["store"] = fault.New(fault.Unavailable, "This node has not caught up with its cluster yet.").With("service", "quorum")
+	}
+	if err := n.w.replica.Diverged(); err != nil {
+		deps["store"] = err
 	}
 	if n.drained.Load() {
 		deps["node"] = fault.New(fault.Unavailable, "This node is drained: an operator wants no new runs here.").With("service", "node").With("drained", true)

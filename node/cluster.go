@@ -22,20 +22,21 @@ import (
 
 // clusterParts connect the node with the other members of its cluster.
 type clusterParts struct {
-	credentials *credentials
-	transport   *cluster.Transport
-	joins       handler // answers joining nodes
-	leader      *cluster.LeaderClient
-	members     atomic.Pointer[registry.MemberCache]
-	current     atomic.Pointer[[]registry.Member] // replaces the cached members until this node has caught up; see refreshMembers
-	peerings    *registry.PeeringCache
-	gossip      *gossip.Pool
-	gossiping   func() []gossip.Member // the members of gossip
-	membership  *cluster.Membership
-	caughtUp    atomic.Bool
-	wasListed   atomic.Bool    // the cached members have included this server; see predatesJoin
-	changed     chan struct{}  // capacity 1: this node's entry in the member list may have to change
-	serving     sync.WaitGroup // the goroutines that answer the cluster listener's callers; they end when it closes
+	credentials  *credentials
+	transport    *cluster.Transport
+	joins        handler // answers joining nodes
+	leader       *cluster.LeaderClient
+	members      atomic.Pointer[registry.MemberCache]
+	current      atomic.Pointer[[]registry.Member] // replaces the cached members until this node has caught up; see refreshMembers
+	peerings     *registry.PeeringCache
+	gossip       *gossip.Pool
+	gossiping    func() []gossip.Member // the members of gossip
+	membership   *cluster.Membership
+	caughtUp     atomic.Bool
+	missedChecks atomic.Int64   // for how many checks in a row this node was behind; see watchLeader
+	wasListed    atomic.Bool    // the cached members have included this server; see predatesJoin
+	changed      chan struct{}  // capacity 1: this node's entry in the member list may have to change
+	serving      sync.WaitGroup // the goroutines that answer the cluster listener's callers; they end when it closes
 
 	capabilities memberCapabilities
 }
@@ -212,8 +213,9 @@ func (n *Node) status() cluster.Status {
 		Applied: st.Applied, Hash: st.Hash, Ready: n.cluster.caughtUp.Load() && !n.draining.Load(), GossipKeys: cluster.NameKeys(n.cluster.gossip.Keys()),
 		DiskFreeBytes: n.w.replica.DiskFree(), CertificateExpiresAt: n.cluster.credentials.tls.Leaf().NotAfter,
 		CAFingerprint: n.cluster.credentials.tls.Authority(),
-		Clock:         time.Now().UTC(),
-		Warnings:      append(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings()...),
-		Offer:         n.cluster.capabilities.own.Load(),
+		DiskFull:      n.w.replica.CheckDisk() != nil, Diverged: n.w.replica.Diverged() != nil,
+		Clock:    time.Now().UTC(),
+		Warnings: append(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings()...),
+		Offer:    n.cluster.capabilities.own.Load(),
 	}
 }

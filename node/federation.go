@@ -193,24 +193,11 @@ func (n *Node) serveFederation(ctx context.Context, h http.Handler) error {
 	return n.serveWeb(ctx)
 }
 
-// watchLeader records when this node last knew a leader, until ctx ends.
-func (n *Node) watchLeader(ctx context.Context) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		if n.w.store.Status().Leader != "" {
-			n.federation.ledAt.Store(time.Now().UnixNano())
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
-}
-
 // connected returns an error if the node has known no leader for too long: peerings may have been revoked in the meantime.
 func (n *Node) connected() error {
+	if err := n.w.replica.Diverged(); err != nil {
+		return err
+	}
 	if away := time.Since(time.Unix(0, n.federation.ledAt.Load())); away > maxLeaderless {
 		return fault.New(fault.Unavailable, "This node has been out of touch with its cluster for %s; ask another of its nodes.", away.Round(time.Second)).With("service", "quorum")
 	}

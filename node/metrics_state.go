@@ -94,6 +94,8 @@ func (n *Node) clusterMetrics() {
 	leads := func() bool { return w.store.Status().Role == storage.Leader }
 	m.gauge("raft_applied_index", "Last log index that this node has applied.", func() float64 { return float64(w.store.Status().Applied) })
 	m.gauge("raft_term", "Current raft term of this node.", func() float64 { return float64(w.store.Status().Term) })
+	m.gauge("store_diverged", "1 if this node has stopped serving because its data differs from its cluster's.",
+		func() float64 { return oneIf(w.replica.Diverged() != nil) })
 	m.gauge("raft_leader", "1 while this node leads its cluster.", func() float64 { return oneIf(leads()) })
 	for _, state := range []gossip.State{gossip.Alive, gossip.Dead, gossip.Left} {
 		count := func() float64 { return float64(n.cluster.gossip.Count(state)) }

@@ -31,6 +31,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	store, err := replica.Open(replica.Options{
 		Dir: n.dir.store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
 		Bootstrap: !there && !who.Joined, Stream: n.cluster.transport.Stream(), Forward: &n.cluster, Fast: n.o.Timing == "fast", DiskFloorBytes: int64(n.o.DiskFloor), Logger: n.log,
+		ReserveBytes: int64(n.o.DiskFloor / 2), Essential: essential,
+		HasRoom: func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
 		MayLead: func(r storage.Reader) error { return readable(r, who.StackID, n.o.StoreVersion) },
 	})
 	if err != nil {

@@ -85,6 +85,8 @@ type Member struct {
 	LastContactMS *int64 `json:"last_contact_ms"` // nil for never
 	AppliedIndex  uint64 `json:"applied_index"`
 	Lag           uint64 `json:"lag"` // entries behind the node that answered
+	// Diverged says that the member has stopped serving, because its data differs from the cluster's.
+	Diverged bool `json:"diverged"`
 	// DiskFreeBytes is the free space of the disk with its store, and CertificateExpiresAt the end of its certificate, which it renews long
 	// before. Both are zero if the member doesn't say.
 	DiskFreeBytes        int64     `json:"disk_free_bytes"`

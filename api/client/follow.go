@@ -167,8 +167,11 @@ func (s *follower) listen(ctx context.Context) error {
 	began := time.Now()
 	defer func() { s.up = time.Since(began) }()
 	frames := sse.NewReader(&watched{resp.Body, watch}, maxFrame)
-	for {
+	for stale := (&Answer{Header: resp.Header}).Stale(); ; {
 		f, err := frames.Next()
+		if stale && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
+			return errors.New("the node is behind its cluster, or has no leader")
+		}
 		if frames.Retry() > 0 {
 			s.retry = min(frames.Retry(), maxPause)
 		}

@@ -139,6 +139,9 @@ func (a *app) members(c *client.Cluster) {
 		if m.DiskFreeBytes > 0 {
 			free = fleet.Rounded(m.DiskFreeBytes)
 		}
+		if m.Diverged {
+			m.Status = "diverged"
+		}
 		t.row(name, m.Role, m.Status, m.State, m.Region, applied, lag, contact, free, m.Version, m.StoreVersion, m.ClusterAddr, m.APIURL)
 	}
 	_ = t.flush()

@@ -122,7 +122,8 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 				continue
 			case <-time.After(quiet):
 			}
-			r, err := c.aside.Load().GetRun(ctx, runID)
+			var answer client.Answer
+			r, err := c.aside.Load().With(client.Call{TenantID: c.call.TenantID, Answer: &answer}).GetRun(ctx, runID)
 			if err != nil || r.Final() {
 				continue // the stream reports the end, or its own error
 			}
@@ -132,6 +133,9 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 			}
 			if needs := childNeeds(r.Children); len(needs) > 0 {
 				now = "it waits for " + strings.Join(needs, ", and ")
+			}
+			if answer.Stale() {
+				now = "the node is behind its cluster, or has no leader; the run may have gone on"
 			}
 			if now != reported {
 				a.say("%s", cmp.Or(now, "it goes on"))

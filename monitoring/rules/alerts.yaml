@@ -48,6 +48,12 @@ groups:
         annotations:
           summary: "{{ $labels.member }} is {{ $value }} log entries behind the leader."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSMemberLagging'
+      - alert: AgentOSMemberDiverged
+        expr: agentos_store_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The data of {{ $labels.instance }} differs from its cluster's, and it has stopped serving."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSMemberDiverged'
       - alert: AgentOSRestarting
         expr: changes(agentos_start_time_seconds[1h]) > 2
         labels: {severity: warning}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/peer/gossip"
@@ -49,6 +51,8 @@ type MemberDescription struct {
 	// Lag is how many log entries the member is behind this node.
 	Lag  uint64 `json:"lag"`
 	Hash uint64 `json:"hash,string"`
+	// Diverged says that the member has stopped serving, because its state differs from the cluster's.
+	Diverged bool `json:"diverged,omitempty"`
 	// DiskFreeBytes and CertificateExpiresAt are left out if the member doesn't say.
 	DiskFreeBytes        uint64    `json:"disk_free_bytes,omitempty"`
 	CertificateExpiresAt time.Time `json:"certificate_expires_at,omitzero"`
@@ -89,7 +93,8 @@ func (m *Membership) Describe(ctx context.Context) *Description {
 		if st := states[row.StackID]; st != nil {
 			one.Status, one.Version, one.AppliedIndex, one.Hash, one.LastContactMS = "alive", st.Version, st.Applied, st.Hash, new(int64)
 			one.DiskFreeBytes, one.CertificateExpiresAt = st.DiskFreeBytes, st.CertificateExpiresAt
-			d.Warnings = append(d.Warnings, st.Warnings...)
+			one.Diverged = st.Diverged
+			d.Warnings = slices.Concat(d.Warnings, st.Warnings, storeWarnings(st, &own))
 			if own.Applied > st.Applied {
 				one.Lag = own.Applied - st.Applied
 			}
@@ -128,11 +133,28 @@ func (m *Membership) lastKnown(stackID string) (status string, lastContactMS *in
 	return status, lastContactMS
 }
 
+// storeWarnings says what is wrong with a member's copy of the store. Members of earlier releases don't
+// notice a divergence themselves, so their hash is compared with this node's.
+func storeWarnings(st, own *Status) (warnings []string) {
+	switch {
+	case st.Diverged:
+		warnings = append(warnings, fmt.Sprintf("The data of %s differs from the cluster's, and it has stopped serving. "+
+			"Stop it, keep a copy of its data directory, and let it join again with an empty one.", st.StackID))
+	case st.Applied == own.Applied && st.Hash != own.Hash && !own.Diverged:
+		warnings = append(warnings, fmt.Sprintf("The data of %s and %s differs at entry %d: see /runbooks/AgentOSMemberDiverged.",
+			st.StackID, own.StackID, st.Applied))
+	}
+	if st.DiskFull {
+		warnings = append(warnings, fmt.Sprintf("The disk of %s is below its floor: make space, or delete data.", st.StackID))
+	}
+	return warnings
+}
+
 // addWarnings adds the warnings for the operator.
 func (d *Description) addWarnings(voters int) {
 	alive := 0
 	for _, m := range d.Members {
-		if m.Role == "voter" && m.Status == "alive" {
+		if m.Role == "voter" && m.Status == "alive" && !m.Diverged {
 			alive++
 		}
 	}

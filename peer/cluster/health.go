@@ -17,7 +17,8 @@ type Health struct {
 	// ClockOffset is how far the member's clock is ahead of this node's. The time of the request is its uncertainty.
 	ClockOffset time.Duration
 
-	at time.Time
+	at       time.Time
+	diskFull bool
 }
 
 // heardFor is how long an answer says that a member is alive. The leader asks each one at least every idleInterval.
@@ -26,7 +27,10 @@ const heardFor = 3 * idleInterval
 // recordHealth notes what the answer to a request says that was sent at began. A member of an older version doesn't say its time.
 func (m *Membership) recordHealth(stackID string, st *Status, began time.Time) {
 	now := time.Now()
-	h := Health{StackID: stackID, at: now}
+	h := Health{StackID: stackID, at: now, diskFull: st.DiskFull}
+	if st.Diverged {
+		h.at = time.Time{} // it answers, but doesn't vote
+	}
 	if own := m.o.Status().Applied; own > st.Applied {
 		h.Lag = own - st.Applied
 	}
@@ -36,6 +40,14 @@ func (m *Membership) recordHealth(stackID string, st *Status, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.probed[stackID] = h
+}
+
+// HasRoom reports whether a server has lately told the leader that its disk is above the floor.
+func (m *Membership) HasRoom(serverID string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h := m.probed[StackOf(serverID)]
+	return time.Since(h.at) < heardFor && !h.diskFull
 }
 
 // Health returns how this node sees the members, itself included, by what the leader has asked them lately. It sends nothing. On another

@@ -260,9 +260,9 @@ func (m *Membership) Probe(ctx context.Context, other registry.Member) (*Status,
 // states are those of the members that respond, by stack id.
 type states map[string]*Status
 
-// of returns the state of a server, or nil if it doesn't respond.
+// of returns the state of a server, or nil if it doesn't respond or has left the log because it has diverged.
 func (s states) of(serverID string) *Status {
-	if st := s[StackOf(serverID)]; st != nil && st.ServerID == serverID {
+	if st := s[StackOf(serverID)]; st != nil && st.ServerID == serverID && !st.Diverged {
 		return st
 	}
 	return nil

@@ -92,6 +92,10 @@ type Status struct {
 	Addresses []string `json:"addresses,omitempty"`
 	// DiskFreeBytes is the free space of the disk with the store; 0 means unknown.
 	DiskFreeBytes uint64 `json:"disk_free_bytes,omitempty"`
+	// DiskFull says that this space is below the member's floor.
+	DiskFull bool `json:"disk_full,omitempty"`
+	// Diverged says that the member has stopped serving, because its state differs from the cluster's.
+	Diverged bool `json:"diverged,omitempty"`
 	// CertificateExpiresAt is the end of the certificate with which the member answers. It is renewed long before.
 	CertificateExpiresAt time.Time `json:"certificate_expires_at,omitzero"`
 	// CAFingerprint is that of the CA that has signed this certificate.

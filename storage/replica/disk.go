@@ -23,7 +23,9 @@ type disk struct {
 	fail         func(error)
 	log          *zap.Logger
 
-	low, full atomic.Bool   // free space is below floor, and below lower
+	reserve reserve
+
+	low       atomic.Bool   // free space is below floor
 	free      atomic.Uint64 // bytes at the last check
 	unchecked atomic.Int64
 	recheck   chan struct{} // requests an immediate check
@@ -35,7 +37,7 @@ const checkEvery = 4 << 20
 func newDisk(o Options, fail func(error)) *disk {
 	return &disk{
 		FS: o.FS, dir: o.Dir, floor: uint64(o.DiskFloorBytes), lower: uint64(o.LogFloorBytes),
-		fail: fail, log: o.Logger, recheck: make(chan struct{}, 1),
+		fail: fail, log: o.Logger, recheck: make(chan struct{}, 1), reserve: reserve{bytes: uint64(o.ReserveBytes)},
 	}
 }
 
@@ -43,7 +45,9 @@ func newDisk(o Options, fail func(error)) *disk {
 func (d *disk) watch(stop <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	defer d.reserve.release(true)
 	for {
+		d.takeReserve()
 		select {
 		case <-tick.C:
 		case <-d.recheck:
@@ -54,13 +58,13 @@ func (d *disk) watch(stop <-chan struct{}) {
 	}
 }
 
-// check compares the free space with the floors. The periodic checks detect freed space; before each write the space is checked
-// anyway.
-func (d *disk) check() {
+// check compares the free space with the floor, and reports whether it is known. The periodic checks detect freed space; before
+// each write the space is checked anyway.
+func (d *disk) check() (known bool) {
 	d.unchecked.Store(0)
 	use, err := d.FS.GetDiskUsage(d.dir)
 	if err != nil {
-		return // unknown free space: a full disk will show in failing writes
+		return false
 	}
 	d.free.Store(use.AvailBytes)
 	low := use.AvailBytes < d.floor
@@ -71,7 +75,7 @@ func (d *disk) check() {
 			d.log.Info("disk space above the floor again", zap.Uint64("free_bytes", use.AvailBytes))
 		}
 	}
-	d.full.Store(use.AvailBytes < d.lower)
+	return true
 }
 
 func (d *disk) wrote(n int) {
@@ -82,7 +86,13 @@ func (d *disk) wrote(n int) {
 
 // errDisk rejects new commands below the floor.
 func errDisk() error {
-	return fault.New(fault.Unavailable, "The node's disk is nearly full; nothing new is taken until there is space again.").
+	return fault.New(fault.Unavailable, "The node's disk is nearly full; nothing new is taken until there is space again. Deleting data and backups still work.").
+		With("service", "disk").After(5 * time.Second)
+}
+
+// errNoRoom rejects even essential commands and backups, below the lower floor and without a reserve.
+func errNoRoom() error {
+	return fault.New(fault.Unavailable, "The node's disk is too full even to delete data or write a backup; remove other files from it, or enlarge it.").
 		With("service", "disk").After(5 * time.Second)
 }
 

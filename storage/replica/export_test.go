@@ -141,3 +141,9 @@ func (s *Store) LogBounds() (first, last uint64) {
 
 // FlushedTables returns how many tables the state's flushes have written.
 func (s *Store) FlushedTables() int { return int(s.cur.db.Metrics().Levels[0].TablesFlushed) }
+
+// SpoilHash gives the state another running hash, as if other batches had been applied. It must be called before Start.
+func (s *Store) SpoilHash() {
+	s.fsm.m.hash++
+	s.setPosition(s.fsm.m)
+}

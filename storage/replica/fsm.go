@@ -61,6 +61,10 @@ func (f *fsm) apply(logs []*raft.Log, size int) {
 		if l.Index <= m.index {
 			continue
 		}
+		if !s.agrees(m, l) {
+			_ = b.Close()
+			return
+		}
 		m.index, m.term = l.Index, l.Term
 		if l.Type == raft.LogConfiguration {
 			record := append(binary.BigEndian.AppendUint64(nil, l.Index), l.Data...)

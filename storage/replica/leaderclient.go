@@ -80,8 +80,12 @@ func (c *leaderClient) send(s *Store, batch []*proposal) {
 			live = append(live, p)
 		}
 	}
+	applied := s.position.Load().index
 	outcomes, err := c.request(s, live)
 	for i, p := range live {
+		if err == nil {
+			s.checkOutcome(outcomes[i], applied)
+		}
 		if err != nil {
 			p.complete(outcome{retry: true})
 		} else {

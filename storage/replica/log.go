@@ -30,6 +30,8 @@ type logStore struct {
 	newest string // name of the latest write-ahead log at that time
 	fail   func(error)
 
+	diverge func(format string, args ...any) // see Store.diverge
+
 	applied func() uint64 // last index applied to the state; an empty log continues at the latest right after it
 	flushed func() uint64 // last index that the state has flushed to disk
 	full    func() bool   // reports whether free space is below LogFloorBytes
@@ -259,6 +261,10 @@ func (l *logStore) DeleteRange(from, to uint64) error {
 	}
 	if from > l.first && to < l.last {
 		return fmt.Errorf("%w: cutting %d–%d out of %d–%d", errGap, from, to, l.first, l.last)
+	}
+	if from > l.first && from <= l.applied() {
+		l.diverge("it has applied entry %d, and the leader has another one in its place", from)
+		return fmt.Errorf("storage: entry %d is applied, and can't be replaced", from)
 	}
 	overruled := to == l.last && from > l.flushed()
 	if overruled && l.full() {

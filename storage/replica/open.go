@@ -118,10 +118,8 @@ func (s *Store) openLog() error {
 		}
 		return 0
 	}
-	s.logs.full = func() bool {
-		s.disk.check()
-		return s.disk.full.Load()
-	}
+	s.logs.full = func() bool { return !s.disk.hasRoom(s.disk.lower) }
+	s.logs.diverge = s.diverge
 	s.logs.every = s.o.SnapshotBytes
 	return nil
 }
@@ -191,6 +189,9 @@ func (s *Store) reopen() error {
 	}
 	if err := s.reconcile(m, cur.installed); err != nil {
 		return misfit(err, readBy)
+	}
+	if err := s.loadDivergence(); err != nil {
+		return err
 	}
 	if err := s.replay(); err != nil {
 		return err

@@ -70,6 +70,14 @@ type Options struct {
 	DiskFloorBytes int64
 	// LogFloorBytes is the free disk space below which the log rejects all entries; default a quarter of DiskFloorBytes.
 	LogFloorBytes int64
+	// ReserveBytes is disk space that the replica holds, and gives up when the log's floor is reached; default none. It needs
+	// the real file system.
+	ReserveBytes int64
+	// Essential reports whether commands of a kind are taken below DiskFloorBytes too; nil means that none are.
+	Essential func(kind string) bool
+	// HasRoom reports whether the disk of another server is above its floor, so that it can take over from a leader whose disk
+	// is not; nil means that all are.
+	HasRoom func(serverID string) bool
 
 	// SnapshotInterval and SnapshotBytes set how often the state is flushed and the log truncated, whichever limit is reached
 	// first; default 30 s and 3 MiB of log. That is before the state's write buffer fills up by itself, and often enough that

@@ -22,6 +22,9 @@ func (s *Store) Do(ctx context.Context, cmd storage.Command) (any, uint64, error
 	return o.result, o.index, o.err
 }
 
+// Acknowledged returns the highest index that a command of this node has been answered with.
+func (s *Store) Acknowledged() uint64 { return s.returned.Load() }
+
 // propose sends a command or a read barrier to the leader, and retries while the outcome is unknown.
 func (s *Store) propose(ctx context.Context, cmd storage.Command, readBarrier bool) (outcome, error) {
 	var timeout <-chan time.Time // set after the first failure
@@ -32,6 +35,9 @@ func (s *Store) propose(ctx context.Context, cmd storage.Command, readBarrier bo
 		}
 		if s.stopped() || s.failed.Load() {
 			return outcome{}, storage.Closed()
+		}
+		if err := s.Diverged(); err != nil {
+			return outcome{}, err
 		}
 		if err := ctx.Err(); err != nil {
 			return outcome{}, ended(err)
@@ -82,12 +88,25 @@ func (s *Store) proposeOnce(p *proposal) (outcome, error) {
 	}
 }
 
-// submit passes p to the local writer if this node is the leader. Commands are rejected while free disk space is below the floor.
+// submit passes p to the local writer if this node is the leader.
 func (s *Store) submit(p *proposal) (submitted bool, err error) {
-	if !p.readBarrier && s.disk.low.Load() && s.queue.isOpen() {
-		return false, errDisk()
+	if err := s.checkRoom(p); err != nil && s.queue.isOpen() {
+		return false, err
 	}
 	return s.queue.submit(p), nil
+}
+
+// checkRoom rejects a command while free disk space is below the floor, unless it is essential.
+func (s *Store) checkRoom(p *proposal) error {
+	switch {
+	case p.readBarrier || !s.disk.low.Load():
+		return nil
+	case s.o.Essential == nil || !s.o.Essential(p.cmd.Kind):
+		return errDisk()
+	case s.queue.isOpen() && !s.disk.hasRoom(s.disk.lower):
+		return errNoRoom()
+	}
+	return nil
 }
 
 func backoff(try int) time.Duration {

@@ -26,8 +26,7 @@ const (
 	// stallAlone and stall are how many seconds a write may hang before the process is terminated, without and with other
 	// members. A leader with a hanging disk would keep sending heartbeats and remain leader.
 	stallAlone, stall = 60, 10
-	// transferRetry is the delay between a leader's attempts to transfer leadership while its disk is full: the other members'
-	// disks may be full as well.
+	// transferRetry is the delay between a leader's attempts to transfer leadership while its disk is full.
 	transferRetry = 10 * time.Second
 )
 
@@ -52,7 +51,7 @@ func (s *Store) raftConfig(hc hclog.Logger) *raft.Config {
 
 // transport returns the transport for raft's messages.
 func (s *Store) transport(hc hclog.Logger) raft.Transport {
-	if s.o.Stream == nil {
+	if s.o.Stream == nil || s.Diverged() != nil {
 		_, t := raft.NewInmemTransport(raft.ServerAddress(s.address()))
 		return t
 	}
@@ -84,6 +83,15 @@ func (s *Store) startRaft() error {
 		return r.ReloadConfig(rc)
 	}
 	return nil
+}
+
+// stopRaft shuts raft down, and waits for that if it is the first to do so.
+func (s *Store) stopRaft() error {
+	down := s.raft.Shutdown()
+	if t, ok := s.trans.(raft.WithClose); ok {
+		_ = t.Close() // otherwise raft waits for its pending RPCs first, and one to a hanging member may take long
+	}
+	return down.Error()
 }
 
 // alone reports whether this server is the only one in the configuration, and a voter.
@@ -195,13 +203,30 @@ func (s *Store) watchDisk() {
 		if !s.disk.low.Load() || !s.queue.isOpen() || s.soleVoter() || time.Since(transferred) < transferRetry {
 			continue
 		}
+		to, found := s.voterWithRoom()
+		if !found {
+			continue // a change of leader would only interrupt deletions and backups
+		}
 		transferred = time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), 2*s.o.timeouts().election)
-		if err := s.Transfer(ctx, ""); err != nil {
+		if err := s.Transfer(ctx, to); err != nil {
 			s.log.Warn("the disk is nearly full, and leadership could not be transferred", zap.Error(err))
 		}
 		cancel()
 	}
+}
+
+// voterWithRoom returns another voter whose disk is above its floor. An empty id stands for any.
+func (s *Store) voterWithRoom() (id string, found bool) {
+	if s.o.HasRoom == nil {
+		return "", true
+	}
+	for _, server := range s.Configuration() {
+		if server.Voter && server.ID != s.o.ServerID && s.o.HasRoom(server.ID) {
+			return server.ID, true
+		}
+	}
+	return "", false
 }
 
 // stalls counts for how many checks, one second apart, the same write has been in progress. It doesn't use the clock, so that a

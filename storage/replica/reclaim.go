@@ -16,8 +16,6 @@ const (
 	// A compaction also rewrites the tables around the range, which grow with the state.
 	reclaimBytes = 4 << 20
 	reclaimShare = 16
-	// reclaimRoom is an estimate of what such a compaction writes before it frees anything.
-	reclaimRoom = 96 << 20
 	// maxDeletedRanges is how many of the newest ranges are examined in one interval. A store with
 	// more is busy enough to compact by itself.
 	maxDeletedRanges = 4096
@@ -55,7 +53,7 @@ func (d *deletedRanges) take() (ranges []pebble.KeyRange) {
 
 // reclaimLoop compacts deleted ranges that still occupy much disk. The engine gets one interval to
 // drop their tables by itself, which is cheaper. It may leave a large part of them until further
-// writes make it compact, and those don't come on a quiet node or a full disk.
+// writes make it compact, and those don't come on a quiet node.
 func (s *Store) reclaimLoop() {
 	var due []pebble.KeyRange
 	for ; ; due = s.deleted.take() {
@@ -75,7 +73,7 @@ func (s *Store) reclaimLoop() {
 	}
 }
 
-// reclaim compacts r if that is worthwhile, and the disk has room for it.
+// reclaim compacts r if that is worthwhile. On a disk below its floor, purgeLoop does it in smaller steps.
 func (s *Store) reclaim(r pebble.KeyRange) error {
 	st := s.acquire()
 	if st == nil {
@@ -86,9 +84,7 @@ func (s *Store) reclaim(r pebble.KeyRange) error {
 	if err != nil || size < reclaimBytes {
 		return err
 	}
-	total := st.db.Metrics().DiskSpaceUsage()
-	rewritten := min(total-min(size, total), reclaimRoom)
-	if size < total/reclaimShare || s.disk.low.Load() && s.disk.free.Load() < rewritten {
+	if size < st.db.Metrics().DiskSpaceUsage()/reclaimShare || s.disk.low.Load() {
 		return nil
 	}
 	// In parts, so that other compactions get their turn. It is never canceled: Pebble 2.1 panics if

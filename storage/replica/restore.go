@@ -123,6 +123,9 @@ func Recover(o Options) error {
 	if err == nil {
 		err = s.soleVoterFrom(max(s.logs.last, s.fsm.m.index)+1, term)
 	}
+	if err == nil {
+		err = s.forgetDivergence()
+	}
 	return errors.Join(err, s.closeFiles())
 }
 

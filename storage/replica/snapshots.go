@@ -47,7 +47,7 @@ func (p snapshots) List() ([]*raft.SnapshotMeta, error) {
 
 // Create implements raft.SnapshotStore. The sink serves both local and received snapshots; only the latter are written to.
 func (p snapshots) Create(_ raft.SnapshotVersion, index, term uint64, _ raft.Configuration, _ uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	if p.s.disk.low.Load() {
+	if p.s.disk.low.Load() && p.s.disk.free.Load() < p.s.disk.lower { // above it, a local snapshot frees the log
 		return nil, errDisk()
 	}
 	n := p.s.serial.Add(1)
@@ -123,8 +123,8 @@ func (s *Store) noteFlushed(at flushed) {
 
 // openCheckpoint creates a checkpoint and returns it as a stream, with a note if about is set. Only one can be in progress at a time; further calls wait.
 func (s *Store) openCheckpoint(about []byte) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if s.disk.low.Load() {
-		return nil, nil, errDisk()
+	if !s.disk.hasRoom(s.disk.lower) {
+		return nil, nil, errNoRoom()
 	}
 	s.sendMu.Lock()
 	at, dir, err := s.checkpoint(s.dir.path("st", fmt.Sprintf("send-%d", s.serial.Add(1))))

@@ -67,8 +67,10 @@ type Store struct {
 	beforePropose func() // for tests: called between evaluating and proposing
 
 	started        atomic.Bool
-	armed          atomic.Bool // failures terminate the process
-	failed         atomic.Bool // no more acknowledgements
+	armed          atomic.Bool   // failures terminate the process
+	failed         atomic.Bool   // no more acknowledgements
+	diverged       chan struct{} // closed once the state is known to differ from the cluster's
+	divergeOnce    sync.Once
 	openFailure    atomic.Pointer[error]
 	stop           chan struct{}
 	stopOnce       sync.Once
@@ -106,6 +108,7 @@ func prepare(o Options) (*Store, error) {
 	s := &Store{
 		o: o, log: o.Logger.Named("storage"), stop: make(chan struct{}), closed: make(chan struct{}),
 		leadershipDone: make(chan struct{}),
+		diverged:       make(chan struct{}),
 		cache:          newCache(&o),
 	}
 	s.queue.wake = make(chan struct{}, 1)
@@ -155,6 +158,8 @@ func (s *Store) Start(ctx context.Context) error {
 	s.background.Go(s.observe)
 	s.background.Go(s.snapshotLoop)
 	s.background.Go(s.reclaimLoop)
+	s.background.Go(s.purgeLoop)
+	s.background.Go(s.leaveIfDiverged)
 	s.background.Go(func() { s.disk.watch(s.stop) })
 	s.background.Go(s.watchDisk)
 	return nil
@@ -186,11 +191,7 @@ func (s *Store) Close() error {
 		case <-s.leadershipDone:
 		case <-time.After(s.o.timeouts().election):
 		}
-		down := s.raft.Shutdown()
-		if t, ok := s.trans.(raft.WithClose); ok {
-			_ = t.Close() // otherwise raft waits for its pending RPCs first, and one to a hanging member may take long
-		}
-		err = down.Error()
+		err = s.stopRaft()
 		s.background.Wait()
 	}
 	return errors.Join(err, s.closeFiles())

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -27,7 +28,7 @@ func (s *Store) View(ctx context.Context, r storage.Read, read func(storage.Snap
 			}
 			index = max(index, o.index)
 		}
-		if err := s.waitApplied(ctx, index); err != nil {
+		if err := cmp.Or(s.waitApplied(ctx, index), s.Diverged()); err != nil {
 			return err
 		}
 	}
@@ -61,6 +62,8 @@ func (s *Store) waitApplied(ctx context.Context, index uint64) error {
 		return nil
 	case <-t.C:
 		return errQuorum(nil)
+	case <-s.diverged:
+		return s.Diverged()
 	case <-s.stop:
 		return storage.Closed()
 	case <-ctx.Done():

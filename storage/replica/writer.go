@@ -73,7 +73,6 @@ func (l *leadership) evaluateGroup() error {
 		return storage.ErrClosed
 	}
 	s.disk.check() // other processes may fill the disk between two ticks; the check is cheap compared with a sync
-	low := s.disk.low.Load()
 	now := s.o.Now().UTC()
 	l.cache.setSource(st)
 	changes := storage.NewGroup(&l.cache, now)
@@ -89,8 +88,8 @@ func (l *leadership) evaluateGroup() error {
 			p.complete(outcome{retry: true})
 			continue
 		}
-		if !p.readBarrier && low {
-			p.complete(outcome{err: errDisk()})
+		if err := s.checkRoom(p); err != nil {
+			p.complete(outcome{err: err})
 			continue
 		}
 		if !p.readBarrier {
@@ -128,7 +127,7 @@ func (l *leadership) propose(g *group, data []byte) error {
 		s.beforePropose()
 	}
 	s.inFlight.Store(g)
-	future := s.raft.ApplyLog(raft.Log{Data: data}, 0)
+	future := s.raft.ApplyLog(raft.Log{Data: data, Extensions: s.position.Load().stateStamp()}, 0)
 	err := future.Error()
 	s.inFlight.CompareAndSwap(g, nil)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -82,10 +83,16 @@ func NewOrganization(tb testing.TB, binary string, starter *Starter, organizatio
 // AddNodeOn is like AddNode, but starts the node on machine h.
 func (c *Cluster) AddNodeOn(tb testing.TB, h *Host, name string, args ...string) *Node {
 	tb.Helper()
-	n := &Node{Name: name, Host: h.Addr, Port: 8420, Machine: h, Binary: c.binary, args: args, c: c, DataDir: filepath.Join(c.dir, name)}
-	c.Nodes = append(c.Nodes, n)
+	n := c.PlaceNode(h, name, args...)
 	n.Launch(tb)
 	n.AwaitReady(tb)
+	return n
+}
+
+// PlaceNode adds a node on machine h without starting it.
+func (c *Cluster) PlaceNode(h *Host, name string, args ...string) *Node {
+	n := &Node{Name: name, Host: h.Addr, Port: 8420, Machine: h, Binary: c.binary, args: args, c: c, DataDir: filepath.Join(c.dir, name)}
+	c.Nodes = append(c.Nodes, n)
 	return n
 }
 
@@ -247,19 +254,19 @@ func (c *Cluster) Admin(tb testing.TB, i int) *Client {
 func (c *Cluster) Token(tb testing.TB) string {
 	tb.Helper()
 	var last Answer
-	for _, n := range c.Nodes {
+	creates := func(n *Node) bool {
 		if !n.Running() {
-			continue
+			return false
 		}
 		cl := n.Client(c.AdminKey(tb))
-		a, err := cl.Try(context.Background(), "POST", "/v1/admin/cluster/join-tokens", map[string]any{"ttl_seconds": 600, "uses": 1})
-		cl.Close()
-		if last = a; err == nil && a.Status == 201 {
-			return a.Str("join_token.token")
-		}
+		defer cl.Close()
+		last, _ = cl.Try(context.Background(), "POST", "/v1/admin/cluster/join-tokens", `{"ttl_seconds":600,"uses":1}`)
+		return last.Status == 201
 	}
-	tb.Fatalf("no node makes a join token: %d %s", last.Status, last.Body)
-	return ""
+	if !Poll(time.Minute, 50*time.Millisecond, func() bool { return slices.ContainsFunc(c.Nodes, creates) }) {
+		tb.Fatalf("no node makes a join token: %d %s", last.Status, last.Body)
+	}
+	return last.Str("join_token.token")
 }
 
 // Describe returns node i's view of the cluster.

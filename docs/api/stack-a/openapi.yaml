@@ -7722,6 +7722,7 @@ components:
         applied_index: {type: integer, format: int64, minimum: 0}
         lag: {type: integer, format: int64, minimum: 0, description: How many entries it is behind this node.}
         hash: {type: string, description: "Of its state, to compare with others' at the same `applied_index`."}
+        diverged: {type: boolean, description: "True if it has stopped serving, because its data differs from the cluster's. Missing otherwise."}
         disk_free_bytes: {type: integer, format: int64, minimum: 1, description: Free space of the disk with its store. Missing if it isn't known.}
         certificate_expires_at: {type: string, format: date-time, description: "The end of its certificate, which it renews long before. Missing if it isn't known."}
     LeaderTransfer:

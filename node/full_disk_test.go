@@ -1,0 +1,28 @@
+package node_test
+
+import (
+	"testing"
+
+	"github.com/nexixai/agentos/node"
+)
+
+// A misspelled name would silently keep its command from working on a full disk, and a rule that is too
+// wide would let tenants fill the rest of it.
+func TestEssential(t *testing.T) {
+	reg := node.Registry()
+	for _, kind := range node.EssentialCommands {
+		if _, err := reg.DecodeArgs(kind, []byte("null")); err != nil {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
+	for kind, want := range map[string]bool{
+		"file.delete": true, "memory.delete": true, "response.delete": true, "run.expire": true, "tenancy.key.revoke": true,
+		"backup.target.run": true, "cluster.join": true,
+		"run.create": false, "run.append": false, "file.write": false, "memory.put": false, "agent.put": false,
+		"response.write": false, "forward.take": false, "forward.ingest": false, "audit.refused": false,
+	} {
+		if _, err := reg.DecodeArgs(kind, []byte("null")); err != nil || node.Essential(kind) != want {
+			t.Errorf("%s: essential is %v, want %v (%v)", kind, !want, want, err)
+		}
+	}
+}

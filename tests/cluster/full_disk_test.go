@@ -1,0 +1,172 @@
+package cluster_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// The floor of the disks in these tests, and the flag that sets it.
+const (
+	smallFloor     = 64 << 20
+	smallFloorFlag = "--disk-floor=64MiB"
+)
+
+// clusterOnDisks starts a cluster whose nodes each have a small disk.
+func clusterOnDisks(t *testing.T, count int) (*harness.Cluster, []harness.Disk) {
+	t.Helper()
+	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
+	var disks []harness.Disk
+	for i := range count {
+		name := fmt.Sprintf("stk_n%d", i+1)
+		disks = append(disks, c.MountDisk(t, name, "400m"))
+		c.AddNode(t, name, smallFloorFlag)
+	}
+	c.AwaitVoters(t, count)
+	return c, disks
+}
+
+// randomText returns text that the store can hardly compress.
+func randomText(size int) string {
+	var b strings.Builder
+	for b.Len() < size {
+		b.WriteString(rand.Text())
+	}
+	return b.String()[:size]
+}
+
+// storeFiles uploads count files of 8 MiB, and returns their paths.
+func storeFiles(t *testing.T, tn *harness.Tenant, count int) (paths []string) {
+	t.Helper()
+	for range count {
+		a := tn.Want(t, 201, "POST", "/v1/files?name=data.txt", randomText(8<<20), "Content-Type", "text/plain")
+		paths = append(paths, "/v1/files/"+a.Str("file.file_id"))
+	}
+	return paths
+}
+
+// awaitCreate repeats the creation of a run until it is answered with status.
+func awaitCreate(t *testing.T, tn *harness.Tenant, status int, why string) {
+	t.Helper()
+	var last harness.Answer
+	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+		last = tn.Do(t, "POST", "/v1/agents/"+tn.Agent+"/runs", harness.Body("/say hello", nil))
+		return last.Status == status && (status != 503 || last.Str("error.details.service") == "disk")
+	}) {
+		t.Fatalf("%s: creating a run gives %d, want %d: %s", why, last.Status, status, last.Body)
+	}
+}
+
+// TestFullDisk_Deletion frees a full disk in each way that the runbook names, and requires that work goes on.
+//
+// Requirements: Q3.
+func TestFullDisk_Deletion(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
+		return
+	}
+	c, disks := clusterOnDisks(t, 1)
+	disk, root := disks[0], c.Admin(t, 0)
+	tn, doomed := harness.NewTenant(t, root, nil), harness.NewTenant(t, root, nil)
+	files := storeFiles(t, tn, 3)
+	storeFiles(t, doomed, 3)
+	fill(t, doomed)
+	for range 60 {
+		tn.Journal(t, tn.Create(t, "/say done\n"+randomText(200<<10), nil))
+	}
+	for _, way := range []struct {
+		name string
+		free func()
+	}{
+		{"a tenant with unfinished runs is deleted", func() {
+			admin := adminFlags(t, c, 0)
+			agentos(t, append([]string{"tenants", "disable", doomed.ID}, admin...)...)
+			agentos(t, append([]string{"tenants", "delete", doomed.ID, "--yes-really"}, admin...)...)
+			if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+				return root.Do(t, "GET", "/v1/admin/tenants/"+doomed.ID, nil).Status == 404
+			}) {
+				t.Fatalf("the tenant isn't deleted:\n%s", c.Nodes[0].Output())
+			}
+		}},
+		{"files are deleted, and the node is restarted", func() {
+			for _, path := range files {
+				tn.Want(t, 204, "DELETE", path, nil)
+			}
+			c.Nodes[0].Kill(t)
+			c.Nodes[0].Launch(t)
+			if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+				_, err := tn.Try(t.Context(), "GET", "/healthz", nil)
+				return err == nil
+			}) {
+				t.Fatalf("the node doesn't start:\n%s", c.Nodes[0].Output())
+			}
+		}},
+		{"runs get a retention period", func() {
+			root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+tn.ID, `{"tenant_update":{"run_retention_ms":1000}}`)
+		}},
+	} {
+		disk.FillTo(t, smallFloor-2<<20)
+		awaitCreate(t, tn, 503, "before "+way.name)
+		way.free()
+		awaitCreate(t, tn, 201, way.name)
+	}
+}
+
+// TestFullDisk_NoByteLeft lets another program take all space of all three members. Backups and deletions
+// must still work, without a change of the leader.
+//
+// Requirements: Q3.
+func TestFullDisk_NoByteLeft(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
+		return
+	}
+	c, disks := clusterOnDisks(t, 3)
+	root := c.Admin(t, 0)
+	tn := harness.NewTenant(t, root, nil)
+	file := storeFiles(t, tn, 1)[0]
+	for _, left := range []int64{smallFloor / 2, 0} {
+		c.Equal(t) // no write is under way when the last byte goes
+		for _, disk := range disks {
+			disk.FillTo(t, left)
+		}
+		awaitCreate(t, tn, 503, "on full disks")
+	}
+	saved := filepath.Join(t.TempDir(), "full.backup")
+	agentos(t, append([]string{"backup", "--out", saved}, adminFlags(t, c, 0)...)...)
+	if info, err := os.Stat(saved); err != nil || info.Size() < 4<<20 {
+		t.Errorf("the backup lacks the file: %v, %v", info, err)
+	}
+
+	// A target works unless it is on the store's own disk.
+	for name, target := range map[string]struct{ directory, outcome string }{
+		"other": {t.TempDir(), "last_backup.name"},
+		"own":   {c.Leader(t).DataDir, "last_failure.reason"},
+	} {
+		path := "/v1/admin/backup-targets/" + name
+		root.Want(t, 201, "PUT", path, harness.JSON(`{"backup_target":{"directory":%q}}`, target.directory))
+		var last harness.Answer
+		if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+			last = root.Do(t, "GET", path, nil)
+			return last.Str("backup_target."+target.outcome) != ""
+		}) {
+			t.Errorf("the target has no %s: %s", target.outcome, last.Body)
+		}
+	}
+	tn.Want(t, 204, "DELETE", file, nil)
+	if status := c.Describe(t, 0); !strings.Contains(string(status.Body), "The disk of stk_n2 is below its floor") {
+		t.Errorf("no warning names the full disks: %s", status.Body)
+	}
+	for _, disk := range disks {
+		disk.Clear(t)
+	}
+	awaitCreate(t, tn, 201, "with space again")
+	c.AwaitVoters(t, 3)
+	c.Equal(t)
+}
