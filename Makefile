@@ -84,9 +84,15 @@ quick:
 test: build
 	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT) || code=1)
 
+# The packages whose goroutines share the most state. The part `race-packages` of `faults` has the others.
+CONCURRENT = $(addprefix ./,storage/... agent/event agent/loop agent/queue model peer/cluster peer/gossip peer/link peer/tunnel \
+	peer/forward api node/nodetest)
+
 # The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
+race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(1) || code=1)
+
 test-race: build
-	$(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(PRODUCT) || code=1)
+	$(call race-tests,$(or $(PACKAGES),$(CONCURRENT)))
 
 # Two suites at a time, because more would starve those that watch the clock.
 test-slow: build
@@ -96,7 +102,6 @@ check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(LESS_GC) $(GO) vet ./...
 	$(LESS_GC) $(GO) run $(STATICCHECK) ./...
-	$(LESS_GC) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/agentos
 	$(GO) test -count=1 ./internal/imports
 	$(GO) mod tidy -diff
 	$(GO) mod verify
@@ -126,7 +131,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store lifecycle linearizable kills upgrades cluster onenode federation suites race
+PARTS = alone packages store lifecycle operations linearizable kills upgrades cluster onenode federation suites race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -140,10 +145,11 @@ part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk
 part.packages     = $(filter-out ./storage/replica,$(LONG))
 part.store        = ./storage/replica
 part.lifecycle    = -run TestSeededBugs_Lifecycle ./tests/cluster
+part.operations   = -run TestOperations ./tests/cluster
 part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
 part.kills        = -run '$(KILLS)' ./tests/cluster
 part.upgrades     = -run '$(UPGRADES)' ./tests/cluster
-part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
+part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
 part.onenode      = ./tests/faults
 part.federation   = ./tests/federation
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk monitoring models browser bench)
@@ -169,6 +175,12 @@ faults.race:
 	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
 	$(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.race) || code=1; \
 	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; exit $$code
+
+faults.race-packages: build
+	$(call race-tests,$(filter-out $(shell $(GO) list $(CONCURRENT)),$(PRODUCT)))
+
+faults.macos:
+	$(LESS_GC) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/agentos
 
 soak: build
 	@for round in $$(seq 20); do $(FRESH_SEED); \

@@ -27,8 +27,6 @@ type bug struct {
 	start     func(x *trial, binary string)
 	trouble   func(*trial)
 	tries     int // maximum number of attempts to expose the bug
-	// quick bugs are also tested in the short form.
-	quick bool
 }
 
 // bugs are the errors that the check of histories must be able to detect.
@@ -36,7 +34,7 @@ var bugs = []bug{
 	{
 		name:  "a stale not found",
 		seed:  []edit{{"storage/storage.go", "if !isNotFound(err) || r.Consistency != Default {", "if true {"}},
-		start: (*trial).three, trouble: (*trial).deaf, tries: 3, quick: true,
+		start: (*trial).three, trouble: (*trial).deaf, tries: 3,
 	},
 	{
 		name: "no check of the state version",
@@ -91,7 +89,7 @@ func TestSeededBugs(t *testing.T) {
 			if !harness.InsideNamespace() {
 				overlay(t, append(b.rig[:len(b.rig):len(b.rig)], b.seed...)) // even if the bug isn't tested, the edits must still apply
 			}
-			if rounds(0, 1) == 0 && !b.quick {
+			if rounds(0, 1) == 0 {
 				return
 			}
 			t.Run("sound", func(t *testing.T) { b.try(t, b.rig, false) })
