@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -57,7 +58,8 @@ func (c *call) requestPeering() error {
 	p, index, err := c.s.o.Introductions.Request(c.ctx(), c.actor(), introduction.Request{
 		Organization: body.Organization, Via: body.Via, Fingerprint: body.ExpectFingerprint, URL: body.URL, TTL: ttl,
 	})
-	return c.result(index, err, http.StatusCreated, member{"peering", p})
+	notes := c.addressWarnings(netscope.Public, body.URL)
+	return c.result(index, err, http.StatusCreated, append([]member{{"peering", p}}, warnings(notes)...)...)
 }
 
 func (c *call) acceptRequest() error {
@@ -70,7 +72,8 @@ func (c *call) acceptRequest() error {
 		return err
 	}
 	p, index, err := c.s.o.Introductions.Accept(c.ctx(), c.actor(), organization, body)
-	return c.result(index, err, http.StatusCreated, member{"peering", p})
+	notes := c.acceptanceWarnings(p, body.OwnURL)
+	return c.result(index, err, http.StatusCreated, append([]member{{"peering", p}}, warnings(notes)...)...)
 }
 
 func (c *call) declineRequest() error {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -84,6 +85,7 @@ func (c *call) pair(in *peeringCreate) error {
 	if made.Token != "" {
 		members = append(members, member{"token", made.Token})
 	}
+	members = append(members, warnings(c.addressWarnings(netscope.Public, in.URL))...)
 	return c.reply(c.posted(replayed), members...)
 }
 
@@ -91,7 +93,7 @@ func (c *call) acceptPeering(in *peeringCreate) error {
 	request := pairing.AcceptRequest{Token: in.Token, Fingerprint: in.ExpectFingerprint, URL: in.URL}
 	p, replayed, index, err := c.s.o.Peerings.Accept(c.ctx(), c.actor(), request)
 	c.audited = err != nil
-	return c.result(index, err, c.posted(replayed), member{"peering", p})
+	return c.result(index, err, c.posted(replayed), append([]member{{"peering", p}}, warnings(c.acceptanceWarnings(p, ""))...)...)
 }
 
 func (c *call) listPeerings() error {

@@ -2,9 +2,12 @@ package api
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -26,4 +29,39 @@ func (c *call) missingAgentWarnings(grants []registry.Grant) (out []string) {
 		}
 	}
 	return out
+}
+
+// addressWarnings names the addresses of this cluster that a partner in a network of the given scope
+// can't dial. If ingress isn't "", the partner is given that URL in place of the nodes' addresses.
+func (c *call) addressWarnings(partner netscope.Scope, ingress string) (out []string) {
+	addresses, remedy := []string{ingress}, "give the public URL of the ingress"
+	if ingress == "" {
+		if f := c.s.o.Federation; f == nil || f.Members == nil {
+			return nil
+		}
+		addresses = c.s.o.Federation.Members()
+		remedy = "start the nodes with --federation-advertise HOST:PORT, or none if they can't be reached"
+	}
+	for scope, where := range []string{netscope.Machine: "on the node's own machine", netscope.Private: "within your own network"} {
+		narrow := slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
+			return a == trust.TunnelAddress || netscope.Of(a) != netscope.Scope(scope)
+		})
+		if len(narrow) > 0 && netscope.Scope(scope) < partner {
+			out = append(out, fmt.Sprintf("The other organisation can dial %s only %s. If it is elsewhere, %s.",
+				fault.Enumerate(narrow), where, remedy))
+		}
+	}
+	return out
+}
+
+// acceptanceWarnings is addressWarnings for a partner whose own addresses show where it is.
+func (c *call) acceptanceWarnings(p *registry.Peering, ingress string) []string {
+	if p == nil {
+		return nil
+	}
+	partner := netscope.Machine
+	for _, address := range p.Addresses {
+		partner = max(partner, netscope.Of(address))
+	}
+	return c.addressWarnings(partner, ingress)
 }

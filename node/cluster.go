@@ -124,7 +124,7 @@ func (n *Node) openCluster(context.Context) error {
 	c.membership = cluster.NewMembership(cluster.MembershipOptions{
 		Store: store, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
 		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
-		Warnings:      func() []string { return n.w.issuers.Troubles() }, // they are opened before anybody can ask
+		Warnings:      func() []string { return append(n.addressWarnings(), n.w.issuers.Troubles()...) }, // they are opened before anybody can ask
 		FinalizeAfter: n.o.FinalizeAfter, ReleaseNameAfter: n.timing(10*time.Second, 30*time.Second), Logger: log,
 	})
 	reconciler := cluster.NewReconciler(c.membership, cluster.ReconcilerOptions{

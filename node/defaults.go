@@ -55,20 +55,6 @@ func dialable(listen string) string {
 	return listen
 }
 
-// ownAddress returns the first IPv4 address of this machine that others can route to, or loopback if there is none.
-func ownAddress() string {
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return "127.0.0.1"
-	}
-	for _, a := range addrs {
-		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil && n.IP.IsGlobalUnicast() {
-			return n.IP.String()
-		}
-	}
-	return "127.0.0.1"
-}
-
 // settled returns o without the settings of a first start, if the data directory's node belongs to a cluster: they have no effect
 // there, so they can't be wrong either.
 func (o Options) settled() Options {

@@ -105,6 +105,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if n.o.Init && !n.dir.fresh {
 		n.log.Info("the data directory holds a node already, and is started as it is: --init has no effect")
 	}
+	n.warnOfLocalAddresses()
 	if err := n.keepMode(); err != nil {
 		return err
 	}

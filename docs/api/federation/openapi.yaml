@@ -3623,6 +3623,7 @@ components:
         peering: {$ref: "#/components/schemas/Peering"}
         token: {type: string, description: "The invitation, under 2 KB of text; a secret. Shown once, and not in a replay."}
         expires_at: {type: string, format: date-time, pattern: "Z$", description: Of the invitation.}
+        warnings: {type: array, items: {type: string}, description: "Addresses of this cluster that the other side probably can't dial."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringAnswer:
@@ -3630,6 +3631,7 @@ components:
       required: [peering, tenant_id, correlation_id]
       properties:
         peering: {$ref: "#/components/schemas/Peering"}
+        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance. Addresses of this cluster that the other side probably can't dial."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringsAnswer:
