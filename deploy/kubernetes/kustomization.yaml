@@ -8,3 +8,4 @@ resources:
   - disruption.yaml
 components:
   - image
+  # - backups # for a backup target with --dir /mnt/backups

@@ -23,6 +23,7 @@ spec:
       terminationGracePeriodSeconds: 60 # a node takes up to 25 s to stop
       securityContext:
         runAsNonRoot: true
+        runAsUser: 65532 # also for the image of "kubectl debug"
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
@@ -45,6 +46,10 @@ spec:
             - --join-secret-file=/etc/agentos/keys/join.secret
             - --cluster-advertise=$(POD_NAME).agentos-members:8422
             - --gossip-advertise=$(POD_NAME).agentos-members:8423
+            # The HOST:PORT that other organisations dial, such as that of federation/service.yaml, or none.
+            # While it is empty, they are given the addresses of the pods.
+            - --federation-advertise=
+            - --federation-web-listen=:8426
             - --api-listen=:8420
             - --api-advertise=$(POD_NAME).agentos-members:8420
             - --api-tls-cert-file=/etc/agentos/keys/api.crt
@@ -63,6 +68,7 @@ spec:
             - {name: gossip, containerPort: 8423}
             - {name: gossip-udp, containerPort: 8423, protocol: UDP}
             - {name: metrics, containerPort: 8425}
+            - {name: federation-web, containerPort: 8426}
           # Only readiness depends on the cluster: restarting a node brings back no quorum.
           readinessProbe:
             httpGet: {path: /readyz, port: api, scheme: HTTPS}

@@ -25,3 +25,4 @@ spec:
   ports:
     - {name: api, port: 8420, targetPort: api}
     - {name: federation, port: 8421, targetPort: federation}
+    - {name: federation-web, port: 8426, targetPort: federation-web} # for an ingress

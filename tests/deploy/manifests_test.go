@@ -32,7 +32,11 @@ const (
 func TestKubernetes(t *testing.T) {
 	t.Parallel()
 	schemas := newKinds(t)
-	for _, name := range append(resources(t, files+"kubernetes"), resources(t, files+"kubernetes/init")...) {
+	var names []string
+	for _, dir := range []string{"", "/init", "/federation", "/recover", "/restore"} {
+		names = append(names, resources(t, files+"kubernetes"+dir)...)
+	}
+	for _, name := range names {
 		for _, text := range documents(t, name) {
 			object, err := schemas.check(text)
 			if err != nil {

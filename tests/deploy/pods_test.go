@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -26,7 +27,8 @@ type pods struct {
 }
 
 // TestKubernetes_Pods makes the keys, and starts what the manifests start, in the same order: all nodes, and the job that creates the cluster. Then
-// it stops all of them and starts them again, as after a power cut. No node may wait for another to be ready first.
+// it stops all of them and starts them again, as after a power cut. No node may wait for another to be ready first. It also runs the
+// jobs that recover from a lost quorum and that restore a backup, and invites a partner with and without an outer address.
 //
 // Requirements: N7.
 func TestKubernetes_Pods(t *testing.T) {
@@ -36,7 +38,7 @@ func TestKubernetes_Pods(t *testing.T) {
 	p := &pods{keys: filepath.Join(dir, "acme/keys"), data: dir}
 	answers := "organization: acme\nnodes:\n"
 	for _, name := range names {
-		p.ports = append(p.ports, must(ports.Free(6)))
+		p.ports = append(p.ports, must(ports.Free(7)))
 		answers += "  " + name + ": " + name + ".agentos-members\n"
 	}
 	if err := os.WriteFile(filepath.Join(dir, "acme.yaml"), []byte(answers), 0o600); err != nil {
@@ -64,17 +66,57 @@ func TestKubernetes_Pods(t *testing.T) {
 		return out.Code == 0
 	})
 	p.awaitReady(t)
-	if key := run("admin", "recover", "--data-dir", filepath.Join(dir, names[1])); !strings.Contains(key, "secret") {
-		t.Errorf("the administrator's key: %s", key)
+	run("admin", "recover", "--data-dir", filepath.Join(dir, names[1]), "--out", "own.key")
+	admin := func(command string) harness.Outcome {
+		t.Helper()
+		argv := append(strings.Fields(command), fmt.Sprintf("--api-url=https://127.0.0.1:%d", p.ports[0]+4), "--ca-file=acme/keys/api.crt", "--key-file=own.key")
+		out := harness.Command(t, bound, dir, nil, append([]string{suite.Binary(t)}, argv...)...)
+		if out.Code != 0 {
+			t.Fatalf("%s: exit code %d\n%s", command, out.Code, out.Stderr)
+		}
+		return out
 	}
+	if out := admin("peering invite"); !strings.Contains(out.Stderr, "--federation-advertise") {
+		t.Errorf("an invitation with the addresses of pods has no warning:\n%s", out.Stderr)
+	}
+	admin("backup --out acme.backup")
+	stop(t, nodes)
+	nodes = p.start(t, names)
+	p.awaitReady(t)
+	stop(t, nodes)
+
+	p.args[slices.Index(p.args, "--federation-advertise=")] += "federation.acme.example:8421"
+	for _, procedure := range []struct {
+		job  string
+		lost []string
+	}{{"recover", names[1:]}, {"restore", names}} {
+		for _, name := range procedure.lost {
+			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		job := arguments(must(schemas.check(documents(t, files+"kubernetes/"+procedure.job+"/job.yaml")[0])))[0]
+		argv := append([]string{"sh", "-c", `cat acme.backup | "$@"`, "sh", suite.Binary(t)}, p.onLoopback(job, 0)...)
+		if out := harness.Command(t, bound, dir, []string{"AGENTOS_DATA_DIR=" + names[0]}, argv...); out.Code != 0 {
+			t.Fatalf("the job %s: exit code %d\n%s", procedure.job, out.Code, out.Stderr)
+		}
+		nodes = p.start(t, names)
+		p.awaitReady(t)
+		if out := admin("peering invite"); strings.Contains(out.Stderr, "warning") {
+			t.Errorf("after the job %s, an invitation with the outer address:\n%s", procedure.job, out.Stderr)
+		}
+		stop(t, nodes)
+	}
+}
+
+func stop(t *testing.T, nodes []*harness.Process) {
+	t.Helper()
 	for _, n := range nodes {
 		n.Signal(t, syscall.SIGTERM)
 	}
 	for _, n := range nodes {
 		n.Wait(t, bound)
 	}
-	p.start(t, names)
-	p.awaitReady(t)
 }
 
 func (p *pods) start(t *testing.T, names []string) (nodes []*harness.Process) {
@@ -99,7 +141,8 @@ func (p *pods) onLoopback(args []string, i int) (replaced []string) {
 		members = append(members, fmt.Sprintf("127.0.0.1:%d", port+2))
 	}
 	pairs := []string{"=agentos-members:8422", "=" + strings.Join(members, ","), "/etc/agentos/keys", p.keys, "/tmp/", p.data + "/"}
-	for j := range 6 {
+	pairs = append(pairs, "/var/lib/agentos/node", filepath.Join(p.data, "agentos-0"))
+	for j := range 7 {
 		address := fmt.Sprintf("=127.0.0.1:%d", p.ports[i]+j)
 		pairs = append(pairs, fmt.Sprintf("=agentos-0.agentos-members:%d", 8420+j), address, fmt.Sprintf("=:%d", 8420+j), address)
 	}

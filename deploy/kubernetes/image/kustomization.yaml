@@ -1,4 +1,4 @@
-# The image that the nodes and the job run.
+# The image that the nodes and the jobs run.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 images:

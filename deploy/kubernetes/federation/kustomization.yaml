@@ -1,0 +1,5 @@
+# Lets paired organisations reach the nodes from outside Kubernetes.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - service.yaml
