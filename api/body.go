@@ -244,8 +244,9 @@ func (c *call) hold(n int64) error {
 	return nil
 }
 
-// release returns the bytes that hold reserved.
+// release returns the bytes that hold reserved, and unpins the connection.
 func (c *call) release() {
+	c.conn.Unpin()
 	c.releaseMedium()
 	if c.held > 0 {
 		c.s.bodies.Add(-c.held)

@@ -11,6 +11,7 @@ import (
 	"github.com/julienschmidt/httprouter"
 
 	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -32,6 +33,8 @@ type call struct {
 	traceparent, parentSpan string
 	// chosen is set if the caller sent a correlation id in a header; one in the body is then ignored.
 	chosen bool
+
+	conn *connlimit.Conn // set while the call has pinned it
 
 	auth  *tenancy.Auth
 	peer  *peer // the calling node, on the federation listener

@@ -153,7 +153,10 @@ func (c *call) takeOver(hj http.Hijacker, st *eventStream, place *slot) bool {
 		sink.home = home
 	}
 	st.patience = 0
+	pinned := c.conn // the stream takes over the call's pin
+	c.conn = nil
 	go func() {
+		defer pinned.Unpin()
 		defer place.end()
 		st.run(place.ctx, sink)
 	}()

@@ -67,6 +67,9 @@ func (c *call) run(rt *router) error {
 		if err := prove(); err != nil {
 			return err
 		}
+		if err := c.pinConnection(); err != nil {
+			return err
+		}
 		if broken != nil { // ignoring it would return a list without its filter, or a stream from its beginning
 			return fault.Invalid("query", "The query can't be read: names and values are percent-encoded, with '&' between them.").Because(broken)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/model/backend"
@@ -142,6 +143,7 @@ type About struct {
 	StoreEpoch                    string
 	APIURL, FederationURL         string
 	MaxConcurrentRuns             int
+	MaxEventStreams               int                    // lowers the limit of 16,384; 0 doesn't
 	Capabilities                  func() map[string]bool // they grow with the store version
 	Backends                      []string
 	Tiers                         []string
@@ -197,7 +199,8 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(), fetches: newStreams(), pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
+		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxStreams()),
+		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 	}
 	var err error
 	s.routes = apiRoutes
@@ -260,6 +263,7 @@ func HTTP(h http.Handler, log *zap.Logger) *http.Server {
 	std, _ := zap.NewStdLogAt(log, zap.DebugLevel)
 	return &http.Server{
 		Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeader, ErrorLog: std,
+		ConnContext: connlimit.ConnContext,
 	}
 }
 

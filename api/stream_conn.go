@@ -55,6 +55,9 @@ type keptAlive struct {
 	begun  bool
 }
 
+// NetConn returns the underlying connection.
+func (c *keptAlive) NetConn() net.Conn { return c.Conn }
+
 // SetReadDeadline implements net.Conn.
 func (c *keptAlive) SetReadDeadline(t time.Time) error {
 	if c.begun || t.IsZero() {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -14,15 +15,14 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// maxStreams limits the event streams of one node, maxTenantStreams those of one tenant: three quarters, so that no tenant can
-// use all of them.
-const (
-	maxStreams       = 16_384
-	maxTenantStreams = maxStreams / 4 * 3
-)
+// maxStreams limits the event streams of a node that has enough file descriptors.
+const maxStreams = 16_384
+
+func (a *About) maxStreams() int { return min(cmp.Or(a.MaxEventStreams, maxStreams), maxStreams) }
 
 // streams tracks all open event streams, because the HTTP server's own shutdown doesn't know hijacked connections.
 type streams struct {
+	limit  int
 	mu     sync.Mutex
 	n      int
 	of     map[string]int // by tenant
@@ -31,9 +31,9 @@ type streams struct {
 	wg     sync.WaitGroup
 }
 
-func newStreams() *streams {
+func newStreams(limit int) *streams {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &streams{of: make(map[string]int), ctx: ctx, cancel: cancel}
+	return &streams{limit: limit, of: make(map[string]int), ctx: ctx, cancel: cancel}
 }
 
 // begin registers a stream of a tenant, whose context ends when the node drains. The caller has to call end.
@@ -43,11 +43,11 @@ func (s *streams) begin(tenantID string) (*slot, error) {
 	if s.ctx.Err() != nil {
 		return nil, fault.New(fault.Unavailable, "This node is stopping; try another node.").With("service", "node").After(time.Second)
 	}
-	if s.n >= maxStreams {
-		return nil, fault.New(fault.RateLimited, "This node follows %d streams, the most that it can; close some or use another node.", maxStreams).After(time.Second)
+	if s.n >= s.limit {
+		return nil, fault.New(fault.RateLimited, "This node follows %d streams, the most that it can; close some or use another node.", s.limit).After(time.Second)
 	}
-	if s.of[tenantID] >= maxTenantStreams {
-		return nil, fault.New(fault.RateLimited, "This node follows %d streams of this tenant, the most that one may have; close some or use another node.", maxTenantStreams).After(time.Second)
+	if held := s.of[tenantID]; held >= 3*(s.limit-s.n) { // three quarters of what the other tenants leave
+		return nil, fault.New(fault.RateLimited, "This node follows %d streams of this tenant, the most that it may have now; close some or use another node.", held).After(time.Second)
 	}
 	s.n++
 	s.of[tenantID]++

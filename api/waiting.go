@@ -53,7 +53,8 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 			Store: noStore{}, About: o.About, Logger: o.Logger, BodyMemory: DefaultBodyMemory,
 			Dependencies: func(context.Context) map[string]error { return map[string]error{"cluster": o.Waits()} },
 		},
-		log: o.Logger, joins: o.Joins, streams: newStreams(), fetches: newStreams(), pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
+		log: o.Logger, joins: o.Joins, streams: newStreams(maxStreams), fetches: newStreams(maxStreams),
+		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 	}
 	s.routes = slices.Clone(apiRoutes)
 	for i := range s.routes {

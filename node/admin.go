@@ -26,7 +26,7 @@ func (n *Node) serveMetrics(ctx context.Context) error {
 	if n.o.MetricsListen == "" {
 		return nil
 	}
-	ln, err := listen(ctx, "metrics-listen", n.o.MetricsListen)
+	ln, err := n.listen(ctx, "metrics-listen", n.o.MetricsListen)
 	if err != nil {
 		return err
 	}

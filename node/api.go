@@ -111,7 +111,7 @@ func (n *Node) about() api.About {
 		Organization: n.o.Organization, Region: n.o.Region, TrustDomain: n.o.TrustDomain, ClusterID: who.ClusterID, Mode: string(n.o.Mode),
 		StoreEpoch: n.cluster.members.Load().Cluster().StoreEpoch, APIURL: scheme + "://" + n.o.APIAdvertise, FederationURL: n.o.federationURL(),
 		MaxConcurrentRuns: n.w.maxRuns, Backends: n.backendNames(), Tiers: model.Tiers(),
-		Capabilities: n.features,
+		Capabilities: n.features, MaxEventStreams: n.w.descriptors.eventStreams(),
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"runtime/debug"
-	"syscall"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
@@ -40,15 +39,10 @@ func (n *Node) planCapacity() {
 	if w.maxRuns = n.o.Workers; w.maxRuns > 0 {
 		return
 	}
-	most := uint64(maxRuns)
-	var files syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
-		most = min(most, uint64(files.Cur)/filesPerRun)
-	}
 	limit := n.memoryLimit()
 	w.runMemory = capacity.New(capacity.Options{
 		Bytes:   max(limit-storeMemory, limit/4) / 3 * 2, // the last third is for the garbage collector
-		MaxRuns: int(most),
+		MaxRuns: min(maxRuns, w.descriptors.limit/filesPerRun),
 		Resize:  func(runs int) { w.sessions.Resize(runs) },
 	})
 	w.maxRuns = w.runMemory.Capacity()

@@ -44,7 +44,7 @@ type clusterParts struct {
 // openTransport opens the cluster listener with the node's credentials. Most callers have to wait until openCluster.
 func (n *Node) openTransport(ctx context.Context) error {
 	c := &n.cluster
-	ln, err := listen(ctx, "cluster-listen", n.o.ClusterListen)
+	ln, err := n.listen(ctx, "cluster-listen", n.o.ClusterListen)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/carrier"
@@ -91,7 +92,7 @@ func (n *Node) openPeers(context.Context) error {
 	n.down.close("tunnels of peers", f.tunnels.Close)
 	f.links = link.New(link.Options{
 		Credentials: n.cluster.credentials.tls, Peerings: n.cluster.peerings, ClusterID: n.dir.id.ClusterID, Logger: n.log.Named("link"),
-		Carrier: f.carrier, Tunnel: f.tunnels.Open,
+		Carrier: f.carrier, Tunnel: f.tunnels.Open, Connections: w.descriptors.outbound,
 	})
 	n.down.close("links", f.links.Close)
 	f.peers = directory.New(directory.Options{
@@ -178,7 +179,7 @@ func (n *Node) freeSlots() map[string]int {
 
 // serveFederation opens the listener for other organisations.
 func (n *Node) serveFederation(ctx context.Context, h http.Handler) error {
-	ln, err := listen(ctx, "federation-listen", n.o.FederationListen)
+	ln, err := n.listen(ctx, "federation-listen", n.o.FederationListen)
 	if err != nil {
 		return err
 	}
@@ -275,6 +276,9 @@ func (w wire) Do(ctx context.Context, c forward.Call) (*http.Response, error) {
 	r := link.Request{Method: c.Method, Path: c.Path, Header: c.Header, Body: c.Body, For: c.Claims}
 	if c.Header.Get("Accept") == "text/event-stream" {
 		r.MaxResponse = -1
+		if c.Claims != nil {
+			ctx = connlimit.WithStreamOwner(ctx, c.Claims.CallerTenantID)
+		}
 	}
 	// Any node of the cluster can take the call, and behind a load balancer nobody can tell which one will.
 	return w.links.Do(ctx, link.Target{PeeringID: c.PeeringID, Address: c.Address}, r)

@@ -23,6 +23,8 @@ type Node struct {
 	level   zaplog.Level
 	leveled bool // level controls log, which New created
 
+	logBuffer *zaplog.Buffer // nil unless New created log
+
 	dir      *dataDir
 	down     teardowns
 	draining atomic.Bool // the node is stopping
@@ -49,6 +51,9 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	n, err := idle(o)
+	if err == nil && n.leveled {
+		err = n.bufferLog()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +91,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 			if downErr := n.down.run(undo); downErr != nil {
 				n.log.Error("the start failed, and not everything that it had opened was closed cleanly", zap.Error(downErr))
 			}
+			_ = n.log.Sync()
 		}
 	}()
 	if n.o.OwnsProcess {
@@ -155,6 +161,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	began := time.Now()
 	err := n.down.run(ctx)
 	n.log.Info("stopped", zap.Duration("took", time.Since(began)), zap.Error(err))
+	_ = n.log.Sync()
 	return err
 }
 

@@ -112,7 +112,7 @@ type Options struct {
 	ToolKinds map[string]tool.Kind
 
 	// OwnsProcess says that the node is the only one in its process, so that it may change process-wide state: the limit
-	// of open files, the garbage collector and the metrics sink of libraries. It can't be configured.
+	// of open files, the garbage collector, and the log and the metrics sink of libraries. It can't be configured.
 	OwnsProcess bool
 	// Network carries the connections to other nodes; nil uses the machine's network. It can't be configured: tests use
 	// it to cut connections.
@@ -122,7 +122,8 @@ type Options struct {
 	// StoreVersion is the highest store version that this binary supports; 0 means registry.StoreVersion. It can't be
 	// configured: upgrade tests set another version.
 	StoreVersion int
-	// Logger receives the node's log; nil creates one from LogLevel and LogFormat that writes to standard error.
+	// Logger receives the node's log; nil creates one from LogLevel and LogFormat that writes to standard error,
+	// and drops lines rather than wait for it. A program that is to outlive the reader of its log has to handle SIGPIPE.
 	Logger *zap.Logger
 }
 

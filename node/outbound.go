@@ -40,7 +40,7 @@ func (n *Node) openOutside(context.Context) error {
 	if err != nil {
 		return err
 	}
-	fetch := safehttp.Options{Policy: n.w.outbound, Proxy: safehttp.ProxyMode(n.o.ToolProxy)}
+	fetch := safehttp.Options{Policy: n.w.outbound, Proxy: safehttp.ProxyMode(n.o.ToolProxy), Connections: n.w.descriptors.outbound}
 	tools := fetch
 	tools.Allow, tools.Setting = allowed, "--tool-networks ("+EnvName("tool-networks")+")"
 	webhooks := tools

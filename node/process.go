@@ -14,6 +14,7 @@ import (
 
 // ownProcess configures process-wide state.
 func (n *Node) ownProcess() {
+	n.down.close("log of libraries", zap.RedirectStdLog(n.log.Named("library")))
 	tuneMemory(n.o, n.log)
 	files, err := raiseOpenFiles()
 	if err != nil {

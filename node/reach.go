@@ -111,7 +111,7 @@ func (n *Node) serveWeb(ctx context.Context) error {
 	if n.o.FederationWebListen == "" {
 		return nil
 	}
-	ln, err := listen(ctx, "federation-web-listen", n.o.FederationWebListen)
+	ln, err := n.listen(ctx, "federation-web-listen", n.o.FederationWebListen)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (n *Node) serveHTTP(ctx context.Context, name, addr string, h http.Handler)
 	if h = proxies.wrap(h); n.serveAgain(name, h) {
 		return nil
 	}
-	ln, err := listen(ctx, name+"-listen", addr)
+	ln, err := n.listen(ctx, name+"-listen", addr)
 	if err != nil {
 		return err
 	}
@@ -88,11 +88,11 @@ func (n *Node) stopServer(name string, s *server) {
 	})
 }
 
-// listen opens a TCP listener. Its errors name the protocol, the address and the port.
-func listen(ctx context.Context, setting, addr string) (net.Listener, error) {
+// listen opens a TCP listener whose connections count towards the node's limit. Its errors name the protocol, the address and the port.
+func (n *Node) listen(ctx context.Context, setting, addr string) (net.Listener, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	if err == nil {
-		return l, nil
+		return n.w.descriptors.inbound.Listener(l), nil
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, &FieldError{setting, fmt.Sprintf("tcp %s is taken by another process", addr), "stop it, or give another address"}

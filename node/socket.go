@@ -25,7 +25,7 @@ func (n *Node) serveSocket(ctx context.Context, h http.Handler) {
 		n.log.Warn("the socket in the data directory can't be opened, so a lost administrator's key can't be recovered at this node", zap.String("file", name), zap.Error(err))
 		return
 	}
-	n.serveOn("socket", ln, h)
+	n.serveOn("socket", n.w.descriptors.inbound.Listener(ln), h)
 }
 
 // recoverAdmin issues a platform administrator's key to the owner of the data directory.

@@ -55,6 +55,7 @@ const heartbeat = 15 * time.Second
 type wiring struct {
 	metrics        *metrics
 	running        *running.Clock
+	descriptors    descriptors
 	commands       commands
 	store          *monitoredStore
 	replica        *replica.Store
@@ -176,6 +177,9 @@ func (n *Node) prepare(context.Context) error {
 	w := &n.w
 	w.metrics, w.commands, w.running = newMetrics(n.o.Build), define(), running.NewClock()
 	n.down.close("clock", w.running.Close)
+	n.planDescriptors()
+	w.metrics.total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.", w.descriptors.inbound.Evicted)
+	w.metrics.total("log_dropped_lines_total", "Log lines that were dropped because standard error did not accept them.", n.droppedLogLines)
 	if n.o.OwnsProcess {
 		if err := metric.NewSink(w.metrics.registry, 0); err != nil { // before raft is created, which looks up its sink only once
 			return fmt.Errorf("figures of libraries: %w", err)

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/capacity"
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -145,7 +146,7 @@ func (w *worker) renewLocked(deadline time.Time) {
 		w.ended()
 		w.cut(nil)
 	}
-	ctx, cut := context.WithCancelCause(w.r.ctx)
+	ctx, cut := context.WithCancelCause(connlimit.WithOwner(w.r.ctx, w.lease.TenantID))
 	w.ctx, w.cut, w.ended = ctx, cut, func() {}
 	if !deadline.IsZero() {
 		w.ctx, w.ended = context.WithDeadline(ctx, deadline)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage"
@@ -121,7 +122,7 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	ctx, cancel := context.WithTimeout(connlimit.WithOwner(ctx, w.TenantID), answerIn)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if err != nil {

@@ -48,6 +48,7 @@ type app struct {
 	pinged string
 
 	byToken bool // whether the last call was made with a sign-in, not with a key
+	daemon  bool // whether the command runs a node
 
 	args    []string
 	tree    *cobra.Command // all commands
@@ -67,10 +68,12 @@ func (a *app) run(ctx context.Context, args []string) int {
 		return exitOK
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		a.say("error: interrupted")
+		a.printFinal(func() { a.say("error: interrupted") })
 		return exitInterrupted
 	}
-	return a.fail(cmd, err)
+	a.printFinal(func() { a.fail(cmd, err) })
+	code, _ := judge(err)
+	return code
 }
 
 func (a *app) root() *cobra.Command {

@@ -110,8 +110,8 @@ func needs(flag string) func(*cobra.Command, []string) error {
 	}
 }
 
-// fail prints the error and a hint, if there is one, and returns the exit code.
-func (a *app) fail(cmd *cobra.Command, err error) int {
+// fail prints the error and a hint, if there is one.
+func (a *app) fail(cmd *cobra.Command, err error) {
 	code, hint := judge(err)
 	hint = a.fitting(cmd, hint)
 	if _, refused := errors.AsType[*fault.Error](err); refused && cmd != nil && cmd.Parent() != nil && cmd.Parent().Name() == "node" {
@@ -142,7 +142,6 @@ func (a *app) fail(cmd *cobra.Command, err error) int {
 	if hint != "" {
 		a.say("hint: %s", hint)
 	}
-	return code
 }
 
 // Hints that only fit some calls; fitting adapts them.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -38,6 +39,10 @@ log level again.`,
 
 func (a *app) runNode(cmd *cobra.Command, config *node.Config) error {
 	ctx := cmd.Context()
+	// Go ends a process whose standard output or error is a broken pipe, unless it handles the signal.
+	// Child processes would inherit signal.Ignore.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	a.daemon = true
 	n, err := node.New(config.Options)
 	if err != nil {
 		return &codedError{code: exitUsage, err: err, hint: "agentos node config --check, and docs/configuration.md"}
@@ -65,5 +70,20 @@ func (a *app) runNode(cmd *cobra.Command, config *node.Config) error {
 		case <-ctx.Done():
 			return n.Stop(context.WithoutCancel(ctx))
 		}
+	}
+}
+
+// printFinal calls write, which prints the command's last message. A node waits only briefly for that,
+// so that it exits even if nobody reads its standard error.
+func (a *app) printFinal(write func()) {
+	if !a.daemon {
+		write()
+		return
+	}
+	printed := make(chan struct{})
+	go func() { write(); close(printed) }()
+	select {
+	case <-printed:
+	case <-time.After(2 * time.Second):
 	}
 }

@@ -15,5 +15,5 @@
 // A Pool keeps one session for each run and server.
 //
 // Errors are of type fault.Error, with the codes that kinds of tools use. The package imports
-// internal/fault, internal/rawjson, internal/safehttp and internal/sending.
+// internal/connlimit, internal/fault, internal/rawjson, internal/safehttp and internal/sending.
 package mcp

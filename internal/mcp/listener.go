@@ -7,6 +7,8 @@ import (
 	"time"
 
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/nexixai/agentos/internal/connlimit"
 )
 
 const (
@@ -38,7 +40,7 @@ func (s *Session) listen(ctx context.Context) (release func()) {
 		return func() {}
 	}
 	if l.calls++; l.stop == nil {
-		streaming, stop := context.WithCancel(context.Background())
+		streaming, stop := context.WithCancel(connlimit.WithStreamOwner(context.Background(), connlimit.Owner(ctx)))
 		opened := make(chan struct{})
 		l.stop, l.opened = stop, opened
 		s.tasks.Go(func() { s.stream(streaming, sync.OnceFunc(func() { close(opened) })) })

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/nexixai/agentos/internal/connlimit"
 )
 
 // Policy is what all outbound requests of a node have in common. The zero value follows the
@@ -32,7 +34,7 @@ func (p Policy) proxy(req *http.Request) (*url.URL, error) {
 func (p Policy) Transport() *http.Transport {
 	return &http.Transport{
 		Proxy:                  p.proxy,
-		DialContext:            (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		DialContext:            connlimit.Dialer((&net.Dialer{Timeout: 10 * time.Second}).DialContext),
 		TLSClientConfig:        &tls.Config{RootCAs: p.RootCAs, MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout:    10 * time.Second,
 		MaxResponseHeaderBytes: 64 << 10,

@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -49,6 +50,8 @@ type Options struct {
 	// Policy names the proxy and the authorities, and Proxy says whether and how the proxy is used.
 	Policy Policy
 	Proxy  ProxyMode
+	// Connections bounds the requests and connections, together with those of other clients; nil means no limit.
+	Connections *connlimit.Outbound
 	// Resolver looks up names; nil means that of the system. What it answers is checked in any case.
 	Resolver *net.Resolver
 }
@@ -74,7 +77,7 @@ func New(o Options) *Client {
 	all := &transports{o: &o, named: o.transport(true), others: o.transport(false), proxied: o.Policy.Transport()}
 	all.proxied.ResponseHeaderTimeout = o.Timeout
 	return &Client{max: o.MaxBody, permit: o.permit, http: &http.Client{
-		Transport: all, Timeout: o.Timeout,
+		Transport: o.Connections.Limit(all), Timeout: o.Timeout,
 		CheckRedirect: func(req *http.Request, via []*http.Request) error {
 			if o.MaxRedirects < 0 {
 				return http.ErrUseLastResponse
@@ -106,7 +109,7 @@ func (o *Options) transport(privately bool) *http.Transport {
 		},
 	}
 	t := o.Policy.Transport()
-	t.Proxy, t.DialContext = nil, dialer.DialContext // see viaProxy
+	t.Proxy, t.DialContext = nil, connlimit.Dialer(dialer.DialContext) // see viaProxy
 	t.ForceAttemptHTTP2, t.ResponseHeaderTimeout = true, o.Timeout
 	return t
 }

@@ -58,8 +58,13 @@ func New(o Options) (*zap.Logger, Level, error) {
 	default:
 		return nil, Level{}, fmt.Errorf("zaplog: %q is no format", o.Format)
 	}
-	core := &redactor{zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(o.Out)), level.at)}
-	return zap.New(core, zap.WithClock(utc{})), level, nil
+	out, buffered := o.Out.(*Buffer)
+	sink := zapcore.WriteSyncer(out) // without a lock, which Sync would hold against all writers
+	if !buffered {
+		sink = zapcore.Lock(zapcore.AddSync(o.Out))
+	}
+	core := &redactor{zapcore.NewCore(encoder, sink, level.at)}
+	return zap.New(core, zap.WithClock(utc{}), zap.ErrorOutput(sink)), level, nil
 }
 
 // Hidden replaces a secret in the log.

@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
@@ -44,6 +45,8 @@ type Options struct {
 	KeyRead func(backend, path string)
 	// RootCAs are the authorities that are trusted for all backends; nil means those of the system.
 	RootCAs *x509.CertPool
+	// Connections bounds the requests and connections to all backends, together with those of other clients; nil means no limit.
+	Connections *connlimit.Outbound
 	// Own are the backends from this node's settings. They win over connected ones of the same name.
 	Own []Record
 	// Known says what public lists know about models; nil knows nothing.

@@ -19,7 +19,7 @@ const maxCA = 64 << 10
 // credentials, every call of the provider fails with the reason, and nothing is sent.
 func (b *Backends) provider(r *Record) (model.Provider, error) {
 	o := transport.Options{
-		Name: r.Name, BaseURL: r.URL, RootCAs: b.roots(r),
+		Name: r.Name, BaseURL: r.URL, RootCAs: b.roots(r), Connections: b.o.Connections,
 		IdleTimeout: time.Duration(r.IdleTimeoutMS) * time.Millisecond,
 	}
 	var err error

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/peer/trust"
 )
 
@@ -33,6 +34,7 @@ func New(o Options) *Dialer {
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
 	}
+	o.Dial = connlimit.Dialer(o.Dial)
 	if o.Proxy == nil {
 		o.Proxy = func(string) *url.URL { return nil }
 	}

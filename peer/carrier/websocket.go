@@ -101,6 +101,9 @@ type webConn struct {
 	done     chan struct{} // closed when nothing reads the WebSocket any more
 }
 
+// NetConn returns the connection that carries the WebSocket.
+func (c *webConn) NetConn() net.Conn { return c.tcp }
+
 func newWebConn(ws *websocket.Conn, tcp net.Conn) *webConn {
 	in, out := net.Pipe()
 	c := &webConn{

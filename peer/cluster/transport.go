@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/listener"
 	"github.com/nexixai/agentos/peer/trust"
@@ -92,6 +93,7 @@ func NewTransport(o TransportOptions) *Transport {
 	t.listener = listener.New(listener.Options{
 		Listener: o.Listener, Name: "cluster listener", TLS: t.serverConfig(), Check: t.check, Logger: o.Logger,
 		Protocols: []string{string(Raft), string(Commands), string(Requests), string(Tunnels), string(Inquiry), string(Join)},
+		Reserved:  []string{string(Raft), string(Commands), string(Requests)}, Pinned: []string{string(Tunnels)},
 	})
 	return t
 }
@@ -194,7 +196,7 @@ func (d Dial) dial(ctx context.Context, addr string, conf *tls.Config) (*tls.Con
 	if d == nil {
 		d = new(net.Dialer).DialContext
 	}
-	conn, err := d(ctx, "tcp", addr)
+	conn, err := connlimit.Dialer(d)(ctx, "tcp", addr) // counts streams of borrowed tunnels
 	if err != nil {
 		return nil, fmt.Errorf("cluster: TCP %s: %w", addr, err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/carrier"
@@ -74,7 +75,9 @@ type Options struct {
 	Carrier *carrier.Dialer
 	// Tunnel opens a stream to a peer that only dials out; nil means that such peers are unreachable.
 	Tunnel func(ctx context.Context, peeringID string) (net.Conn, error)
-	Logger *zap.Logger
+	// Connections bounds the calls and connections, together with those of other clients; nil means no limit.
+	Connections *connlimit.Outbound
+	Logger      *zap.Logger
 }
 
 // Links holds persistent connections to the listeners of other organisations. Regular polling keeps one connection per listener

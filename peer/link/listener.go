@@ -45,7 +45,8 @@ func Listen(o ListenerOptions) *listener.Listener {
 	conf.NextProtos = append([]string{tunnel.Protocol}, conf.NextProtos...)
 	lo := listener.Options{
 		Listener: o.Listener, Name: "federation listener", TLS: conf, Protocols: []string{tunnel.Protocol}, Logger: o.Logger,
-		Check: func(c *listener.Caller) error { return check(c, o.KnownBundles) },
+		Pinned: []string{tunnel.Protocol},
+		Check:  func(c *listener.Caller) error { return check(c, o.KnownBundles) },
 	}
 	if o.Denials != nil {
 		recorded := zaplog.NewLimiter(auditInterval) // a suspended peer keeps trying

@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
@@ -42,7 +43,7 @@ type pool struct {
 	o         *Options
 	host      string // of the requests
 	tls       *tls.Config
-	transport *http.Transport
+	transport connlimit.Transport
 	used      time.Time // guarded by Links.mu
 
 	mu      sync.Mutex
@@ -82,12 +83,12 @@ func newPool(o *Options, to Target, peering *registry.Peering) (*pool, error) {
 		target: to, o: o, host: carrier.Host(to.Address), tls: conf, peering: *peering, signer: signer, used: time.Now(),
 		conns: make(map[*conn]struct{}), tokens: make(map[string]token),
 	}
-	p.transport = &http.Transport{
+	p.transport = o.Connections.Limit(&http.Transport{
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dial(ctx) },
 		TLSNextProto:   map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/1.1 only
 		MaxIdleConns:   keptIdle, MaxIdleConnsPerHost: keptIdle, IdleConnTimeout: idleFor, ResponseHeaderTimeout: headWait,
 		MaxResponseHeaderBytes: maxHeader, DisableCompression: true,
-	}
+	})
 	return p, nil
 }
 
@@ -265,7 +266,7 @@ func (p *pool) unanswered(ctx context.Context, err error, unsent bool) error {
 type closingBody struct {
 	io.ReadCloser
 	s         *writeTracker
-	transport *http.Transport
+	transport connlimit.Transport
 }
 
 func (l *closingBody) Close() error {

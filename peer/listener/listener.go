@@ -22,6 +22,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/zaplog"
@@ -62,6 +63,9 @@ type Options struct {
 	TLS  *tls.Config
 	// Protocols are those whose connections Protocol yields. Accept yields all others.
 	Protocols []string
+	// Reserved and Pinned are protocols whose connections are never evicted (see connlimit.Inbound) if the
+	// caller has a certificate. Those of Pinned are refused when the caller's organisation has too many.
+	Reserved, Pinned []string
 	// Check returns an error if a caller may not be connected; nil admits all. The handshake has verified the certificate, but a
 	// peer may be removed right after that. So Check is called when Recheck can find the connection, and then by Recheck. There is
 	// one call at a time, which should answer from memory.
@@ -97,6 +101,9 @@ type conn struct {
 	l      *Listener
 	caller Caller
 }
+
+// NetConn returns the underlying connection.
+func (c *conn) NetConn() net.Conn { return c.Conn }
 
 func (c *conn) Close() error {
 	c.l.mu.Lock()
@@ -254,7 +261,11 @@ func (l *Listener) handshake(raw net.Conn, done func()) {
 	l.mu.Lock()
 	l.open[c] = struct{}{}
 	l.mu.Unlock()
-	if err := l.check(c); err != nil {
+	err := l.check(c)
+	if err == nil && !l.pin(c) {
+		err = errors.New("this node has no connection left for it")
+	}
+	if err != nil {
 		l.refuse(raw.RemoteAddr(), err)
 		_ = t.Close()
 		return
@@ -264,6 +275,18 @@ func (l *Listener) handshake(raw net.Conn, done func()) {
 		q = l.others
 	}
 	q.put(t)
+}
+
+// pin protects a connection from eviction if its protocol asks for that. It returns false if that is refused.
+func (l *Listener) pin(c *conn) bool {
+	switch who := c.caller; {
+	case who.Certificate == nil:
+	case slices.Contains(l.o.Reserved, who.Protocol):
+		return connlimit.Of(c).Pin(connlimit.Unlimited)
+	case slices.Contains(l.o.Pinned, who.Protocol) && len(who.Certificate.URIs) > 0:
+		return connlimit.Of(c).Pin(who.Protocol + "/" + who.Certificate.URIs[0].Host)
+	}
+	return true
 }
 
 // refuse logs and counts a refused caller. The first refusal per host and reason is logged, and then once a minute the number of
@@ -293,7 +316,7 @@ func closeAfterAlert(raw net.Conn) {
 	if raw.SetDeadline(time.Now().Add(alertTimeout)) != nil {
 		return
 	}
-	if t, ok := raw.(*net.TCPConn); ok && t.CloseWrite() != nil {
+	if t, ok := raw.(interface{ CloseWrite() error }); ok && t.CloseWrite() != nil {
 		return
 	}
 	_, _ = io.CopyN(io.Discard, raw, maxUnread)

@@ -19,7 +19,7 @@ func (s *Store) engine(what string) *pebble.Options {
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       12,
 		L0StopWritesThreshold:       36,
-		MaxOpenFiles:                512,
+		MaxOpenFiles:                s.o.OpenFiles,
 		FormatMajorVersion:          pebble.FormatValueSeparation,
 		DisableWAL:                  what != "log",
 		Logger:                      engineLog{s, what},

@@ -92,6 +92,8 @@ type Options struct {
 	// flushed.
 	CacheBytes    int64
 	MemTableBytes int64
+	// OpenFiles is how many files each engine keeps open; default 512. Pebble raises lower values to 74.
+	OpenFiles int
 
 	// Now is the clock that commands see while this node is the leader; nil means time.Now.
 	Now func() time.Time
@@ -126,6 +128,7 @@ func (o Options) withDefaults() (Options, error) {
 	o.TrailingBytes = cmp.Or(o.TrailingBytes, 256<<20)
 	o.CacheBytes = cmp.Or(o.CacheBytes, 16<<20)
 	o.MemTableBytes = cmp.Or(o.MemTableBytes, 4<<20)
+	o.OpenFiles = cmp.Or(o.OpenFiles, 512)
 	if o.Now == nil {
 		o.Now = time.Now
 	}

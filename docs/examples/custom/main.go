@@ -26,6 +26,7 @@ func main() {
 func run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	signal.Ignore(syscall.SIGPIPE) // the node outlives the reader of its log
 	books, err := shelf.New(os.Getenv("SHELF_DIR"))
 	if err != nil {
 		return err

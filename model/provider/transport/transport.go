@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/capacity"
+	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/jsonbody"
 	"github.com/nexixai/agentos/internal/memo"
 )
@@ -36,6 +37,8 @@ type Options struct {
 	Header http.Header
 	// RootCAs are the trusted certificate authorities; nil means those of the system.
 	RootCAs *x509.CertPool
+	// Connections bounds the requests and connections, together with those of other clients; nil means no limit.
+	Connections *connlimit.Outbound
 	// IdleTimeout is how long the server may be silent, before its answer and within it; 0 means DefaultIdleTimeout.
 	IdleTimeout time.Duration
 	// Explain says what a refusal means; nil judges by the status alone (Refusal.Failure).
@@ -87,16 +90,16 @@ func New(o Options) (*Client, error) {
 		o.Explain = (*Refusal).Failure
 	}
 	if o.Transport == nil {
-		o.Transport = &http.Transport{
+		o.Transport = o.Connections.Limit(&http.Transport{
 			Proxy:                  http.ProxyFromEnvironment,
-			DialContext:            (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
+			DialContext:            connlimit.Dialer((&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}).DialContext),
 			TLSClientConfig:        &tls.Config{RootCAs: o.RootCAs, MinVersion: tls.VersionTLS12},
 			TLSHandshakeTimeout:    10 * time.Second,
 			MaxResponseHeaderBytes: 256 << 10,
 			MaxIdleConnsPerHost:    1024,
 			IdleConnTimeout:        90 * time.Second,
 			ForceAttemptHTTP2:      true,
-		}
+		})
 	}
 	base, err := url.Parse(o.BaseURL)
 	if err != nil {
