@@ -214,6 +214,7 @@ func (n *Node) status() cluster.Status {
 		DiskFreeBytes: n.w.replica.DiskFree(), CertificateExpiresAt: n.cluster.credentials.tls.Leaf().NotAfter,
 		CAFingerprint: n.cluster.credentials.tls.Authority(),
 		DiskFull:      n.w.replica.CheckDisk() != nil, Diverged: n.w.replica.Diverged() != nil,
+		DiskFloorBytes: n.w.replica.DiskFloor(), Copies: cluster.Copies(n.w.replica.Followers()),
 		Clock:    time.Now().UTC(),
 		Warnings: append(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings()...),
 		Offer:    n.cluster.capabilities.own.Load(),

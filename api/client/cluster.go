@@ -91,6 +91,15 @@ type Member struct {
 	// before. Both are zero if the member doesn't say.
 	DiskFreeBytes        int64     `json:"disk_free_bytes"`
 	CertificateExpiresAt time.Time `json:"certificate_expires_at"`
+	// Transfer is nil unless the member needs a copy of the store.
+	Transfer *StoreTransfer `json:"transfer,omitempty"`
+}
+
+// StoreTransfer is the progress of the copy of the store that the leader sends to a member.
+type StoreTransfer struct {
+	SentBytes  int64  `json:"sent_bytes"`
+	TotalBytes int64  `json:"total_bytes"`
+	Problem    string `json:"problem,omitempty"` // why it doesn't proceed, if it doesn't
 }
 
 // Cluster returns the cluster as the node sees it. It also works while there is no leader.

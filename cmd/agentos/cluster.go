@@ -145,6 +145,12 @@ func (a *app) members(c *client.Cluster) {
 		t.row(name, m.Role, m.Status, m.State, m.Region, applied, lag, contact, free, m.Version, m.StoreVersion, m.ClusterAddr, m.APIURL)
 	}
 	_ = t.flush()
+	for _, m := range c.Members {
+		if p := m.Transfer; p != nil && p.TotalBytes > 0 && m.Status == "alive" {
+			fmt.Fprintf(a.out, "\ncopy of the store for %s: %s of %s sent (%d%%)\n",
+				m.StackID, fleet.Rounded(p.SentBytes), fleet.Rounded(p.TotalBytes), 100*p.SentBytes/p.TotalBytes)
+		}
+	}
 }
 
 func (a *app) showCluster(ctx context.Context, c *conn, table func(*client.Cluster)) error {

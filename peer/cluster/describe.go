@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage/replica"
 )
 
 // Description is the cluster as one node sees it; see the contract, section "Admin", Cluster.
@@ -56,6 +57,8 @@ type MemberDescription struct {
 	// DiskFreeBytes and CertificateExpiresAt are left out if the member doesn't say.
 	DiskFreeBytes        uint64    `json:"disk_free_bytes,omitempty"`
 	CertificateExpiresAt time.Time `json:"certificate_expires_at,omitzero"`
+	// Transfer is the copy of the store that the leader sends to the member; nil if it needs none.
+	Transfer *replica.CopyProgress `json:"transfer,omitempty"`
 }
 
 // describeTimeout limits how long Describe waits for members that don't respond.
@@ -89,6 +92,7 @@ func (m *Membership) Describe(ctx context.Context) *Description {
 		one := MemberDescription{
 			StackID: row.StackID, Role: cmp.Or(roles[row.ServerID], "joining"), State: string(row.State), Region: row.Region, APIURL: row.APIURL,
 			ClusterAddr: row.ClusterAddr, Version: row.Version, StoreVersion: max(row.StoreVersion, 1),
+			Transfer: states.copyFor(row.ServerID),
 		}
 		if st := states[row.StackID]; st != nil {
 			one.Status, one.Version, one.AppliedIndex, one.Hash, one.LastContactMS = "alive", st.Version, st.Applied, st.Hash, new(int64)
@@ -102,6 +106,7 @@ func (m *Membership) Describe(ctx context.Context) *Description {
 			one.Status, one.LastContactMS = m.lastKnown(row.StackID)
 		}
 		d.Members = append(d.Members, one)
+		d.Warnings = append(d.Warnings, one.transferWarnings()...)
 	}
 	d.addWarnings(voters)
 	if m.o.Warnings != nil {

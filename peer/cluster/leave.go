@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -78,14 +79,18 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	if !others {
 		return fault.New(fault.Conflict, "Node %s is the last active member; to be rid of the cluster, stop it and remove its data directory.", member.StackID)
 	}
-	servers := m.o.Log.Configuration()
-	states := m.probeAll(ctx, describeTimeout)
-	responds := func(serverID string) bool { return states.of(serverID) != nil }
-	if !HasQuorumWithout(servers, "", responds) {
+	servers, healthy, err := m.awaitHealthy(ctx, member.ServerID)
+	if err != nil {
+		return err
+	}
+	if !HasQuorumWithout(servers, "", healthy) {
 		return fault.New(fault.Conflict, "The voters that answer are not more than half, so nobody can be removed: bring the others back. If they are lost for good, one that is left can go on: agentos cluster recover.")
 	}
-	if !HasQuorumWithout(servers, member.ServerID, responds) {
-		return fault.New(fault.Conflict, "Without %s the voters that answer are not more than half of those left: bring the others back, or remove the dead ones first.", member.StackID)
+	if !HasQuorumWithout(servers, member.ServerID, healthy) {
+		return fault.New(fault.Conflict, "Without %s the voters that answer are not more than half of those left: bring the others back, let them catch up, or remove the dead ones first.", member.StackID)
+	}
+	if !HasQuorumWithout(servers, "", func(id string) bool { return id != member.ServerID && healthy(id) }) {
+		return m.demote(ctx, by, member)
 	}
 	if m.o.Status().Leader != member.ServerID {
 		return nil
@@ -95,12 +100,55 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	err := retry.Poll(ctx, 20*time.Millisecond, func() bool {
+	err = retry.Poll(ctx, 20*time.Millisecond, func() bool {
 		now := m.o.Status().Leader
 		return now != "" && now != member.ServerID
 	})
 	if err != nil {
 		return fault.New(fault.Unavailable, "Node %s leads, and no other node has taken the leadership yet; ask again.", member.StackID).With("service", "cluster").After(time.Second)
+	}
+	return nil
+}
+
+// awaitHealthy returns the servers, and which of them respond and apply a new entry. It waits for that
+// until the others are a quorum without leaving, at most for requestTimeout.
+func (m *Membership) awaitHealthy(ctx context.Context, leaving string) (servers []replica.Server, healthy func(serverID string) bool, err error) {
+	var index uint64
+	enough := func() bool {
+		states, applied := m.probeAll(ctx, describeTimeout), index
+		servers = m.o.Log.Configuration()
+		healthy = func(id string) bool { return states.of(id) != nil && states.of(id).Applied >= applied }
+		return HasQuorumWithout(servers, "", healthy) && HasQuorumWithout(servers, leaving, healthy)
+	}
+	if !enough() {
+		return servers, healthy, nil
+	}
+	err = m.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(s storage.Snapshot) error { // appends an entry
+		index = s.Index()
+		return nil
+	})
+	if err == nil {
+		wait, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		_ = retry.Poll(wait, 50*time.Millisecond, enough)
+	}
+	return servers, healthy, err
+}
+
+// demote drains a voter that the quorum depends on, such as one of two, and waits until it has lost its
+// vote. If it were removed first, the others would refuse it while they still need it for an election.
+func (m *Membership) demote(ctx context.Context, by tenancy.Actor, member registry.Member) error {
+	by = tenancy.Actor{Auth: by.Auth, CorrelationID: by.CorrelationID}
+	if _, _, _, err := m.SetState(ctx, by, member.StackID, registry.Draining); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	err := retry.Poll(ctx, 20*time.Millisecond, func() bool {
+		return !slices.ContainsFunc(m.o.Log.Configuration(), func(s replica.Server) bool { return s.Voter && s.ID == member.ServerID })
+	})
+	if err != nil {
+		return fault.New(fault.Unavailable, "Node %s is drained, but still has its vote; ask again.", member.StackID).With("service", "cluster").After(time.Second)
 	}
 	return nil
 }

@@ -27,9 +27,9 @@ type change struct {
 
 // health is the state of a server as observed by the leader.
 type health struct {
-	healthy bool // it answers, and has caught up
-	stable  bool // it has been well for at least ReconcilerOptions.Stable
-	dead    bool // it has not answered for at least ReconcilerOptions.Dead
+	healthy bool // it answers, and acknowledges new entries in time
+	stable  bool // it has been healthy for at least ReconcilerOptions.Stable, and has disk space
+	dead    bool // it has not been healthy for at least ReconcilerOptions.Dead
 }
 
 // view is everything on which the next change depends.
@@ -115,39 +115,81 @@ func (v *view) wantedVoters() int {
 	return WantedVoters(active)
 }
 
+// votersOf returns the servers that vote.
+func votersOf(servers []replica.Server) []replica.Server {
+	return slices.DeleteFunc(slices.Clone(servers), func(s replica.Server) bool { return !s.Voter })
+}
+
 // votes gives a vote to one server, or takes one away.
 func (v *view) votes() change {
-	var voters []replica.Server
-	var candidate change
-	for _, s := range v.servers {
-		if s.Voter {
-			voters = append(voters, s)
-		} else if m, ok := v.member(s.ID); ok && m.State == registry.Active && v.health[s.ID].stable && candidate.kind == changeNone {
-			candidate = change{changeVote, s.ID, s.Address}
-		}
-	}
+	voters := votersOf(v.servers)
+	staying := 0
 	for _, s := range voters {
-		if m, _ := v.member(s.ID); m.State == registry.Draining && v.quorumWithout(s.ID) {
-			if s.ID == v.self {
-				return change{kind: changeStepDown}
-			}
+		switch m, _ := v.member(s.ID); {
+		case m.State != registry.Draining:
+			staying++
+		case !v.quorumWithout(s.ID): // it keeps its vote until another member has got one
+		case s.ID == v.self:
+			return change{kind: changeStepDown}
+		default:
 			return change{kind: changeDemote, server: s.ID}
 		}
 	}
-	dead := func(s replica.Server) bool { return v.health[s.ID].dead }
-	switch missing := v.wantedVoters() - len(voters); {
-	case missing > 0, missing == 0 && slices.ContainsFunc(voters, dead): // the next step takes the dead one's vote
-		return candidate
-	case missing < 0:
-		for _, first := range []func(replica.Server) bool{dead, func(replica.Server) bool { return true }} {
-			for _, s := range slices.Backward(voters) {
-				if first(s) && s.ID != v.self && v.quorumWithout(s.ID) {
-					return change{kind: changeDemote, server: s.ID}
-				}
+	candidate, found := v.candidate()
+	if found && staying < v.wantedVoters() && v.canPromote(voters) {
+		return change{changeVote, candidate.ID, candidate.Address}
+	}
+	// A dead voter loses its vote before its successor gets one, so that the quorum never depends on
+	// the successor.
+	surplus := len(voters) > v.wantedVoters()
+	for _, demote := range []func(health) bool{
+		func(h health) bool { return h.dead && (found || surplus) },
+		func(h health) bool { return !h.healthy && surplus },
+		func(health) bool { return surplus },
+	} {
+		for _, s := range slices.Backward(voters) {
+			if s.ID != v.self && demote(v.health[s.ID]) && v.quorumWithout(s.ID) {
+				return change{kind: changeDemote, server: s.ID}
 			}
 		}
 	}
 	return change{}
+}
+
+// candidate returns a non-voter that is fit for a vote.
+func (v *view) candidate() (replica.Server, bool) {
+	for _, s := range v.servers {
+		if m, ok := v.member(s.ID); ok && !s.Voter && m.State == registry.Active && v.health[s.ID].stable {
+			return s, true
+		}
+	}
+	return replica.Server{}, false
+}
+
+// canPromote reports whether the healthy voters remain a quorum with one more voter, even if that one
+// fails at once. The second voter is the exception: every cluster has to pass through two.
+func (v *view) canPromote(voters []replica.Server) bool {
+	healthy := 0
+	for _, s := range voters {
+		if v.health[s.ID].healthy {
+			healthy++
+		}
+	}
+	return len(voters) == 1 || healthy > (len(voters)+1)/2
+}
+
+// blockingVoter returns a voter without which the voters that keep up are a quorum, if they are none
+// with it. Otherwise it returns "".
+func blockingVoter(servers []replica.Server, keepsUp func(serverID string) bool) string {
+	if HasQuorumWithout(servers, "", keepsUp) {
+		return ""
+	}
+	for _, s := range votersOf(servers) {
+		if HasQuorumWithout(servers, s.ID, keepsUp) {
+			return s.ID
+		}
+	}
+	return ""
 }
 
 // waiting reports whether a change may become due without a new event, because a server is being observed.

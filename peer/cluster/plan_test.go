@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -44,6 +45,9 @@ func (w *world) step(t interface{ Fatalf(string, ...any) }) bool {
 		if !w.servers[at].Voter && !w.stable[id] {
 			t.Fatalf("%s gets a vote without having been well", id)
 		}
+		if well := w.well(); !w.servers[at].Voter && w.voters() > 1 && well <= (w.voters()+1)/2 {
+			t.Fatalf("with %d of %d voters well, the quorum would depend on the new voter %s", well, w.voters(), id)
+		}
 		w.servers[at].Voter, w.servers[at].Address = true, address
 	case cluster.ChangeDemote:
 		w.servers[at].Voter = false
@@ -62,16 +66,7 @@ func (w *world) step(t interface{ Fatalf(string, ...any) }) bool {
 		if id == w.self {
 			t.Fatalf("the leader takes itself out")
 		}
-		voters, well := 0, 0
-		for _, s := range w.servers {
-			if s.Voter {
-				voters++
-				if s.ID == w.self || w.stable[s.ID] {
-					well++
-				}
-			}
-		}
-		if well <= voters/2 {
+		if voters, well := w.voters(), w.well(); well <= voters/2 {
 			t.Fatalf("after %s of %s %d of %d voters are well: no quorum", kind, id, well, voters)
 		}
 	}
@@ -81,6 +76,16 @@ func (w *world) step(t interface{ Fatalf(string, ...any) }) bool {
 func (w *world) voters() (n int) {
 	for _, s := range w.servers {
 		if s.Voter {
+			n++
+		}
+	}
+	return n
+}
+
+// well returns the number of healthy voters.
+func (w *world) well() (n int) {
+	for _, s := range w.servers {
+		if s.Voter && (s.ID == w.self || w.stable[s.ID]) {
 			n++
 		}
 	}
@@ -168,6 +173,37 @@ func TestPlan_converges(t *testing.T) {
 			rt.Fatalf("%d voters of %d active members", w.voters(), active)
 		}
 	})
+}
+
+// TestPlan_drainSoleVoter checks that the only voter hands over to a member that joined as it was drained.
+func TestPlan_drainSoleVoter(t *testing.T) {
+	w := &world{
+		self:    "a.1",
+		members: []registry.Member{{StackID: "a", ServerID: "a.1", State: registry.Draining}, {StackID: "b", ServerID: "b.1", State: registry.Active}},
+		servers: []replica.Server{{ID: "a.1", Voter: true}, {ID: "b.1"}},
+		stable:  map[string]bool{"a.1": true, "b.1": true},
+	}
+	for range 10 {
+		w.step(t)
+	}
+	if want := []replica.Server{{ID: "a.1"}, {ID: "b.1", Voter: true}}; !slices.Equal(w.servers, want) {
+		t.Errorf("the servers are %+v, want %+v", w.servers, want)
+	}
+}
+
+// TestBlockingVoter checks that a lagging voter loses its vote only if that lets the others write.
+func TestBlockingVoter(t *testing.T) {
+	for _, c := range []struct{ voters, lagging, want string }{
+		{"ab", "", ""}, {"ab", "b", "b"}, {"abc", "c", ""}, {"abc", "bc", ""}, {"abcd", "d", ""}, {"abcd", "cd", "c"}, {"abcd", "bcd", ""},
+	} {
+		servers := []replica.Server{{ID: "nonvoter"}}
+		for _, id := range c.voters {
+			servers = append(servers, replica.Server{ID: string(id), Voter: true})
+		}
+		if got := cluster.BlockingVoter(servers, func(id string) bool { return !strings.Contains(c.lagging, id) }); got != c.want {
+			t.Errorf("voters %s, lagging %q: got %q, want %q", c.voters, c.lagging, got, c.want)
+		}
+	}
 }
 
 func TestWantedVoters(t *testing.T) {

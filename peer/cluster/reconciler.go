@@ -17,6 +17,7 @@ const MaxVoters = 5
 // Log manages the store's own list of servers, which the reconciler keeps consistent with the member list.
 type Log interface {
 	Configuration() []replica.Server
+	Followers() map[string]replica.Follower
 	AddVoter(ctx context.Context, id, address string) error
 	AddNonvoter(ctx context.Context, id, address string) error
 	Demote(ctx context.Context, id string) error
@@ -26,15 +27,15 @@ type Log interface {
 
 // ReconcilerOptions configure a Reconciler.
 type ReconcilerOptions struct {
-	// Stable is how long a member must have been healthy before it gets a vote. Dead is how long a voter may be silent before a
-	// healthy non-voter replaces it.
+	// Stable is how long a member must have kept up with the log before it gets a vote. Dead is how
+	// long a voter may fail to keep up before a stable non-voter replaces it.
 	Stable, Dead time.Duration
-	// Now returns the time by which Stable and Dead are measured. It stands still while this process is stopped (package running).
+	// Now returns the time by which Dead is measured. It stands still while this process is stopped (package running).
 	Now func() time.Time
 }
 
 // Reconciler is the leader's task for managing members. New members are added to the log's configuration, first without a vote. Those
-// that have caught up and stayed healthy get a vote, up to the largest odd number of members and at most MaxVoters. Removed
+// that have kept up with the log for a while get a vote, up to the largest odd number of members and at most MaxVoters. Removed
 // members are taken out. The reconciler makes one change at a time, and none that would leave less than a quorum. When all members
 // have supported a higher store version for long enough, it raises the cluster's version. When all have followed a new CA, it gives up the former one.
 type Reconciler struct {
@@ -42,10 +43,10 @@ type Reconciler struct {
 	m    *Membership
 	log  *zap.Logger
 	task *leader.Task
+	// quorum is a task of its own, because it must not wait for members that don't respond.
+	quorum *leader.Task
 
-	// Times by server id, used by the task only.
-	healthy map[string]time.Time // since when it has responded and been caught up
-	silent  map[string]time.Time // since when it hasn't responded
+	unhealthy map[string]time.Time // server id → since when it hasn't kept up; used by task only
 }
 
 // NewReconciler returns a Reconciler for the members of m, and registers it to run while this node
@@ -54,7 +55,10 @@ func NewReconciler(m *Membership, o ReconcilerOptions) *Reconciler {
 	r := &Reconciler{o: o, m: m, log: m.log}
 	r.task = leader.Start(leader.Options{
 		Store: m.o.Store, Name: "members", Pass: r.pass, MaxBackoff: checkInterval, Logger: m.log,
-		Begin: func() { r.healthy, r.silent = make(map[string]time.Time), make(map[string]time.Time) },
+		Begin: func() { r.unhealthy = make(map[string]time.Time) },
+	})
+	r.quorum = leader.Start(leader.Options{
+		Store: m.o.Store, Name: "quorum", Pass: r.keepQuorum, MaxBackoff: checkInterval, Logger: m.log,
 	})
 	m.o.Members.Subscribe(r.Wake)
 	return r
@@ -96,7 +100,25 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	if c.kind == changeNone {
 		return v.waiting(), nil
 	}
+	defer r.quorum.Wake()
 	return true, r.apply(ctx, c)
+}
+
+// blockedAfter is how long commands may wait for a voter that the quorum can do without.
+const blockedAfter = 1500 * time.Millisecond
+
+// keepQuorum demotes a voter that responds to heartbeats but blocks all commands, for example because
+// its link is slow or its disk is full. Only with an even number of voters does that shrink the quorum.
+func (r *Reconciler) keepQuorum(ctx context.Context) (time.Duration, error) {
+	servers, followers := r.m.o.Log.Configuration(), r.m.o.Log.Followers()
+	if len(votersOf(servers))%2 == 1 {
+		return leader.Idle, nil
+	}
+	if id := blockingVoter(servers, func(id string) bool { return followers[id].Lag < blockedAfter }); id != "" {
+		r.log.Warn("a voter doesn't keep up and blocks all writes; it loses its vote until it does", zap.String("server_id", id))
+		return checkInterval, r.apply(ctx, change{kind: changeDemote, server: id})
+	}
+	return checkInterval, nil
 }
 
 // transfer transfers leadership to the member with that stack id, or to any if it is "".
@@ -135,36 +157,36 @@ func (r *Reconciler) apply(ctx context.Context, c change) error {
 	return nil
 }
 
-// maxLag is how many entries a member may be behind and still count as caught up: under load, no follower is ever level.
-const maxLag = 2000
-
 // view collects the current state of all members.
 func (r *Reconciler) view(ctx context.Context) *view {
-	own := r.m.o.Status()
-	v := &view{self: own.ServerID, members: r.m.o.Members.Members(), servers: r.m.o.Log.Configuration(), health: make(map[string]health)}
+	v := &view{self: r.m.o.Status().ServerID, members: r.m.o.Members.Members(), health: make(map[string]health)}
 	responses := r.m.probeAll(ctx, requestTimeout)
-	now := r.o.Now()
+	v.servers = r.m.o.Log.Configuration() // after the probes, which may take seconds
+	followers, now := r.m.o.Log.Followers(), r.o.Now()
 	for _, s := range v.servers {
 		if s.ID == v.self {
 			v.health[s.ID] = health{healthy: true, stable: true}
 			continue
 		}
-		st := responses.of(s.ID)
-		healthy, responds := since(r.healthy, s.ID, st != nil && st.Applied+maxLag >= own.Applied, now)
-		silent, _ := since(r.silent, s.ID, st == nil, now)
-		v.health[s.ID] = health{healthy: responds, stable: responds && healthy >= r.o.Stable, dead: silent >= r.o.Dead}
+		st, keptUp := responses.of(s.ID), followers[s.ID].KeptUp
+		healthy := st != nil && keptUp > 0
+		v.health[s.ID] = health{
+			healthy: healthy,
+			stable:  healthy && keptUp >= r.o.Stable && !st.DiskFull,
+			dead:    since(r.unhealthy, s.ID, !healthy, now) >= r.o.Dead,
+		}
 	}
 	return v
 }
 
 // since records whether a condition holds for a server now, and returns for how long it has held.
-func since(times map[string]time.Time, server string, holds bool, now time.Time) (time.Duration, bool) {
+func since(times map[string]time.Time, server string, holds bool, now time.Time) time.Duration {
 	if !holds {
 		delete(times, server)
-		return 0, false
+		return 0
 	}
 	if _, ok := times[server]; !ok {
 		times[server] = now
 	}
-	return now.Sub(times[server]), true
+	return now.Sub(times[server])
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/storage/replica"
 )
 
 // requestTimeout limits one request between members, from dialling to the answer.
@@ -96,6 +97,10 @@ type Status struct {
 	DiskFull bool `json:"disk_full,omitempty"`
 	// Diverged says that the member has stopped serving, because its state differs from the cluster's.
 	Diverged bool `json:"diverged,omitempty"`
+	// DiskFloorBytes is the free space below which the member accepts nothing new.
+	DiskFloorBytes int64 `json:"disk_floor_bytes,omitempty"`
+	// Copies are the copies of the store that the member sends as the leader, by the receiver's server id.
+	Copies map[string]*replica.CopyProgress `json:"copies,omitempty"`
 	// CertificateExpiresAt is the end of the certificate with which the member answers. It is renewed long before.
 	CertificateExpiresAt time.Time `json:"certificate_expires_at,omitzero"`
 	// CAFingerprint is that of the CA that has signed this certificate.

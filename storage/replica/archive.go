@@ -28,17 +28,17 @@ type archive struct {
 	*io.PipeReader
 	size int64
 	done chan struct{}
-	end  func()
+	end  []func() // called by Close
 }
 
 // Close stops the stream and releases the directory.
 func (a *archive) Close() error {
 	err := a.PipeReader.Close()
 	<-a.done
-	if a.end != nil {
-		a.end()
-		a.end = nil
+	for _, end := range a.end {
+		end()
 	}
+	a.end = nil
 	return err
 }
 

@@ -37,6 +37,7 @@ type logStore struct {
 	full    func() bool   // reports whether free space is below LogFloorBytes
 	every   int64         // bytes written between two signals on grown
 	grown   chan struct{} // capacity 1
+	spacing int64         // bytes written between two marks
 
 	writing sync.Mutex   // serializes writes, each including its sync: see walcheck.go
 	busy    atomic.Int64 // start of the write in progress, in Unix nanoseconds; 0 if there is none
@@ -47,12 +48,6 @@ type logStore struct {
 	written     int64 // bytes of entries since the store was opened
 	signalled   int64 // value of written at the last signal on grown
 	marks       []logMark
-}
-
-// logMark records how many bytes had been written when index was. There is about one mark per MiB.
-type logMark struct {
-	index   uint64
-	written int64
 }
 
 const (
@@ -84,7 +79,10 @@ func openLog(db *pebble.DB, t *tail, fail func(error)) (*logStore, error) {
 	if it.Last() {
 		l.last = binary.BigEndian.Uint64(it.Key()[1:])
 	}
-	return l, it.Close()
+	if err := it.Close(); err != nil {
+		return nil, err
+	}
+	return l, l.markExisting()
 }
 
 // verify reads every entry from index on, so that a damaged one is reported before raft reads it.
@@ -209,13 +207,13 @@ func (l *logStore) store(entries []*raft.Log) error {
 		l.first = entries[0].Index
 	}
 	l.last, l.replacing = entries[len(entries)-1].Index, false
+	if n := len(l.marks); n == 0 || l.written-l.marks[n-1].written > l.spacing {
+		l.marks = append(l.marks, logMark{entries[0].Index, l.written})
+	}
 	l.written += int64(size)
 	if l.written-l.signalled >= l.every {
 		l.signalled = l.written
 		retry.Signal(l.grown)
-	}
-	if n := len(l.marks); n == 0 || l.written-l.marks[n-1].written > 1<<20 {
-		l.marks = append(l.marks, logMark{l.last, l.written})
 	}
 	return nil
 }
@@ -239,7 +237,7 @@ func (l *logStore) follows(entries []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. Raft calls it to truncate the beginning (after a snapshot), the end (entries that
+// DeleteRange implements raft.LogStore. Store.truncate removes the beginning with it, and raft the end (entries that
 // conflict with another leader's) or everything (after installing a snapshot). The beginning is never truncated beyond what the
 // state has flushed. The last flushed entry is kept as well: a leader that has sent the state refers to it in what it sends next.
 //
@@ -295,9 +293,7 @@ func (l *logStore) DeleteRange(from, to uint64) error {
 		l.last = from - 1
 	}
 	l.replacing = l.replacing || overruled
-	for len(l.marks) > 0 && l.marks[0].index < l.first {
-		l.marks = l.marks[1:]
-	}
+	l.trimMarks()
 	return nil
 }
 
@@ -320,16 +316,4 @@ func (l *logStore) bytes() int64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.written
-}
-
-// trailing returns how many of the newest entries fit into limit bytes, counting only entries written by this process.
-func (l *logStore) trailing(limit int64) uint64 {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	for _, m := range l.marks {
-		if l.written-m.written <= limit {
-			return l.last - m.index + 1
-		}
-	}
-	return 0
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -48,7 +49,7 @@ func (s *Store) Remove(ctx context.Context, id string) error {
 }
 
 // Transfer hands leadership to the voter id, or, if id is empty, to the first other voter that responds. It returns
-// fault.Unavailable if no such voter responds at the moment. It returns once this node is no longer the leader; whether id was
+// fault.Unavailable if no such voter keeps up and responds. It returns once this node is no longer the leader; whether id was
 // elected is shown by Status.
 func (s *Store) Transfer(ctx context.Context, id string) error {
 	if s.stopped() || s.failed.Load() {
@@ -67,6 +68,8 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 	if term == 0 {
 		return errQuorum(raft.ErrNotLeader)
 	}
+	followers := s.Followers() // raft refuses all commands while it waits for the successor to catch up
+	voters = slices.DeleteFunc(voters, func(v raft.Server) bool { return followers[string(v.ID)].Lag > maxRound })
 	to, ok := s.firstToRespond(ctx, term, voters)
 	if !ok {
 		return fault.New(fault.Unavailable, "No voter that could take over the leadership answered.").With("service", "quorum").After(time.Second)

@@ -23,19 +23,20 @@ type way struct{ from, to string }
 type wire struct {
 	latency time.Duration // the least delay of every direction
 
-	mu    sync.Mutex
-	cut   map[way]bool
-	lag   map[way]time.Duration
-	held  map[way]chan struct{} // closed to release the data
-	sent  map[way]int64         // bytes
-	most  map[way]int64         // value of sent after which the direction is held
-	conns map[*wireConn]bool
-	nodes map[string]*node // by address
+	mu     sync.Mutex
+	cut    map[way]bool
+	silent map[way]bool // the other end doesn't learn that a connection was closed
+	lag    map[way]time.Duration
+	held   map[way]chan struct{} // closed to release the data
+	sent   map[way]int64         // bytes
+	most   map[way]int64         // value of sent after which the direction is held
+	conns  map[*wireConn]bool
+	nodes  map[string]*node // by address
 }
 
 func newWire() *wire {
 	return &wire{
-		cut: make(map[way]bool), lag: make(map[way]time.Duration), held: make(map[way]chan struct{}), sent: make(map[way]int64),
+		cut: make(map[way]bool), silent: make(map[way]bool), lag: make(map[way]time.Duration), held: make(map[way]chan struct{}), sent: make(map[way]int64),
 		most: make(map[way]int64), conns: make(map[*wireConn]bool), nodes: make(map[string]*node),
 	}
 }
@@ -114,6 +115,7 @@ func (w *wire) mend() {
 
 func (w *wire) mendLocked() {
 	clear(w.cut)
+	clear(w.silent)
 	clear(w.lag)
 	for _, ch := range w.held {
 		close(ch)
@@ -213,6 +215,10 @@ func (c *wireConn) move() {
 func (c *wireConn) Close() error {
 	c.once.Do(func() { close(c.gone) })
 	c.w.mu.Lock()
+	if c.w.silent[c.way] && c.lossy { // mend closes it
+		c.w.mu.Unlock()
+		return c.Conn.SetDeadline(time.Now())
+	}
 	delete(c.w.conns, c)
 	c.w.mu.Unlock()
 	return c.Conn.Close()

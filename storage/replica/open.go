@@ -120,7 +120,7 @@ func (s *Store) openLog() error {
 	}
 	s.logs.full = func() bool { return !s.disk.hasRoom(s.disk.lower) }
 	s.logs.diverge = s.diverge
-	s.logs.every = s.o.SnapshotBytes
+	s.logs.every, s.logs.spacing = s.o.SnapshotBytes, s.o.TrailingBytes/marksPerTrailing
 	return nil
 }
 

@@ -54,6 +54,9 @@ type Options struct {
 	Stream Stream
 	// Forward sends commands to the leader if it is another node; if it is nil, commands wait until this node is the leader.
 	Forward Forwarder
+	// Room returns how many bytes another member can store before it reaches its disk floor. It is
+	// called before a copy of the state is sent, and may block for a few seconds. Optional.
+	Room func(serverID string) (bytes int64, known bool)
 
 	// MayLead is called with the state when this member has become leader, before it evaluates any command. While it returns an
 	// error, no commands are evaluated, and it is called again for as long as the member remains leader. nil means always. It
@@ -85,7 +88,7 @@ type Options struct {
 	SnapshotInterval time.Duration
 	SnapshotBytes    int64
 	// TrailingBytes is how much log is kept behind a truncation for lagging members; default 256 MiB. A server without other
-	// members keeps almost none.
+	// members keeps almost none. For a member that receives a copy of the state, the leader keeps as much as it needs.
 	TrailingBytes int64
 	// CacheBytes is the size of the block cache shared by both engines; default 16 MiB. MemTableBytes is the write buffer of
 	// the state; default 4 MiB. The log's is twice that, because most of the log is truncated before it would have to be

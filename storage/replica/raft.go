@@ -20,9 +20,6 @@ const (
 	// knows a newer term: the follower then gets no more entries while heartbeats continue, and raft can't be shut down
 	// (hashicorp/raft issue 612). Since only one group is in flight at a time, pipelining would gain nothing anyway.
 	noPipeline = 1
-	// aloneTrailing is the minimum number of entries that a truncation keeps. It must not be zero: the log relies on raft
-	// deleting all entries only after installing a snapshot.
-	aloneTrailing = 2
 	// stallAlone and stall are how many seconds a write may hang before the process is terminated, without and with other
 	// members. A leader with a hanging disk would keep sending heartbeats and remain leader.
 	stallAlone, stall = 60, 10
@@ -41,7 +38,7 @@ func (s *Store) raftConfig(hc hclog.Logger) *raft.Config {
 	c.ElectionTimeout = t.election + time.Millisecond
 	c.LeaderLeaseTimeout, c.CommitTimeout = t.lease, t.commit
 	c.MaxAppendEntries = 32
-	c.TrailingLogs = aloneTrailing
+	c.TrailingLogs = 1 << 62 // Store.truncate does that
 	c.SnapshotInterval, c.SnapshotThreshold = never, 1<<62
 	c.NoSnapshotRestoreOnStart = true
 	c.NoLegacyTelemetry = true
@@ -59,9 +56,9 @@ func (s *Store) transport(hc hclog.Logger) raft.Transport {
 		Stream: newStream(s.o.Stream), MaxPool: 4, MaxRPCsInFlight: noPipeline, Timeout: 10 * time.Second, Logger: hc, MsgpackUseNewTimeFormat: true,
 	})
 	if _, ok := s.o.Stream.(ServerDialer); ok {
-		return byServer{t}
+		return trackedTransport{byServer{t}, s}
 	}
-	return t
+	return trackedTransport{t, s}
 }
 
 func (s *Store) startRaft() error {
@@ -154,32 +151,27 @@ func (s *Store) snapshotLoop() {
 		case <-s.stop:
 			return
 		}
-		f := s.flushed.Load()
-		if f != nil && f.meta.index >= s.position.Load().index {
-			continue
+		var err error
+		f, now := s.flushed.Load(), s.logs.bytes()
+		unflushed := f == nil || f.meta.index < s.position.Load().index
+		if unflushed && (time.Since(last) >= s.o.SnapshotInterval || now-bytes >= s.o.SnapshotBytes) {
+			last, bytes = time.Now(), now
+			err = s.snapshot()
+		} else { // a follower may no longer need its entries, or the disk may be filling up
+			err = s.truncate(2 * s.o.SnapshotBytes)
 		}
-		now := s.logs.bytes()
-		if time.Since(last) < s.o.SnapshotInterval && now-bytes < s.o.SnapshotBytes {
-			continue
-		}
-		last, bytes = time.Now(), now
-		if err := s.snapshot(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !s.stopped() {
+		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !s.stopped() {
 			s.log.Debug("no snapshot now", zap.Error(err))
 		}
 	}
 }
 
-// snapshot flushes the state and makes raft truncate the log, except for what lagging members may still need.
+// snapshot flushes the state and truncates the log, except for what other members may still need.
 func (s *Store) snapshot() error {
-	rc := s.raft.ReloadableConfig()
-	rc.TrailingLogs = aloneTrailing
-	if !s.alone() {
-		rc.TrailingLogs = max(aloneTrailing, s.logs.trailing(s.o.TrailingBytes))
-	}
-	if err := s.raft.ReloadConfig(rc); err != nil {
+	if err := s.raft.Snapshot().Error(); err != nil {
 		return err
 	}
-	return s.raft.Snapshot().Error()
+	return s.truncate(0)
 }
 
 // watchDisk terminates the process if a write hangs: leadership can't be transferred in that case, because raft itself is

@@ -23,8 +23,8 @@ type Backup struct {
 }
 
 // Backup returns a stream with a copy of the current state and a checksum for each file; Restore reads it. The caller must
-// close the stream, and may do so early. Only one copy, including those for lagging members, can be in progress at a time:
-// Backup blocks until it is its turn.
+// close the stream, and may do so early. Only one backup can be in progress at a time: Backup blocks until it is its
+// turn. Backups and the copies for other members don't wait for each other.
 func (s *Store) Backup(ctx context.Context) (*Backup, error) { return s.BackupAbout(ctx, nil) }
 
 // BackupAbout is Backup with a note at the beginning of the stream, of at most 64 KiB, which ReadAbout returns.
@@ -35,10 +35,13 @@ func (s *Store) BackupAbout(ctx context.Context, about []byte) (*Backup, error) 
 	if err := s.waitApplied(ctx, s.returned.Load()); err != nil {
 		return nil, err
 	}
+	s.backupMu.Lock()
 	m, r, err := s.openCheckpoint(about)
 	if err != nil {
+		s.backupMu.Unlock()
 		return nil, err
 	}
+	r.end = append(r.end, s.backupMu.Unlock)
 	return &Backup{ReadCloser: r, Index: m.Index, Size: m.Size}, nil
 }
 

@@ -121,29 +121,24 @@ func (s *Store) noteFlushed(at flushed) {
 	}
 }
 
-// openCheckpoint creates a checkpoint and returns it as a stream, with a note if about is set. Only one can be in progress at a time; further calls wait.
-func (s *Store) openCheckpoint(about []byte) (*raft.SnapshotMeta, io.ReadCloser, error) {
+// openCheckpoint creates a checkpoint and returns it as a stream, with a note if about is set.
+func (s *Store) openCheckpoint(about []byte) (*raft.SnapshotMeta, *archive, error) {
 	if !s.disk.hasRoom(s.disk.lower) {
 		return nil, nil, errNoRoom()
 	}
-	s.sendMu.Lock()
 	at, dir, err := s.checkpoint(s.dir.path("st", fmt.Sprintf("send-%d", s.serial.Add(1))))
 	if err != nil {
-		s.sendMu.Unlock()
 		return nil, nil, err
 	}
 	out, err := packAbout(s.disk, dir, about)
 	if err != nil {
-		err = errors.Join(err, s.disk.RemoveAll(dir))
-		s.sendMu.Unlock()
-		return nil, nil, err
+		return nil, nil, errors.Join(err, s.disk.RemoveAll(dir))
 	}
-	out.end = func() {
+	out.end = append(out.end, func() {
 		if err := s.disk.RemoveAll(dir); err != nil {
 			s.log.Warn("removing a sent checkpoint failed", zap.Error(err))
 		}
-		s.sendMu.Unlock()
-	}
+	})
 	return at.describe(flushedID, out.size), out, nil
 }
 

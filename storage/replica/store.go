@@ -40,6 +40,8 @@ type Store struct {
 	trans raft.Transport
 	fsm   *fsm
 
+	followers followers
+
 	swap     sync.RWMutex
 	cur      *state // nil once closed
 	position atomic.Pointer[meta]
@@ -47,7 +49,7 @@ type Store struct {
 	flushed    atomic.Pointer[flushed]
 	installMu  sync.Mutex
 	received   *installed
-	sendMu     sync.Mutex   // held while a checkpoint is streamed
+	backupMu   sync.Mutex   // held while a backup is streamed
 	snapshotMu sync.Mutex   // held while the state is replaced and while raft records a local snapshot; see localSnapshot.Persist
 	applying   atomic.Int64 // start of the commit to the state in progress, in Unix nanoseconds; 0 if there is none
 	serial     atomic.Uint64

@@ -7725,6 +7725,14 @@ components:
         diverged: {type: boolean, description: "True if it has stopped serving, because its data differs from the cluster's. Missing otherwise."}
         disk_free_bytes: {type: integer, format: int64, minimum: 1, description: Free space of the disk with its store. Missing if it isn't known.}
         certificate_expires_at: {type: string, format: date-time, description: "The end of its certificate, which it renews long before. Missing if it isn't known."}
+        transfer:
+          type: object
+          description: The copy of the store that the leader sends to it. Missing if it needs none, or if the leader doesn't say.
+          required: [sent_bytes, total_bytes]
+          properties:
+            sent_bytes: {type: integer, format: int64, minimum: 0}
+            total_bytes: {type: integer, format: int64, minimum: 0}
+            problem: {type: string, description: "Why the copy doesn't proceed, if it doesn't. The leader keeps trying."}
     LeaderTransfer:
       type: object
       properties:
