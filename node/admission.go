@@ -78,3 +78,9 @@ func (n *Node) serverOf(stackID string) string {
 	m, _ := n.listed(stackID)
 	return m.ServerID
 }
+
+// keyOf returns the hash of a member's public key, or "" if it isn't listed.
+func (n *Node) keyOf(stackID string) string {
+	m, _ := n.listed(stackID)
+	return m.PublicKey
+}

@@ -10,23 +10,25 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust"
 )
 
-// syncCertificate renews the node's certificate when it is old or when the organisation has replaced its CA, and adopts the CAs of the cluster's
-// record.
+// syncCertificate renews the node's certificate when it is old or not valid yet, or when the
+// organisation has replaced its CA, and adopts the CAs of the cluster's record.
 func (n *Node) syncCertificate(ctx context.Context) error {
 	record, now := n.cluster.members.Load().Cluster(), n.cluster.credentials.tls
 	if record.ID == "" { // this node's copy of the store doesn't have it yet
 		return nil
 	}
-	signs, err := trust.BundleFingerprint(record.CA)
+	authorities, _, err := trust.ParseBundle(record.CA)
 	if err != nil {
 		return err
 	}
-	bundle, replaced := record.Bundle(), now.Authority() != signs
-	if !replaced && time.Now().Before(now.RenewAt()) {
+	signs, bundle := trust.Fingerprint(authorities[0]), record.Bundle()
+	due := !now.Valid() || !time.Now().Before(now.RenewAt())
+	if now.Authority() == signs && (!due || time.Now().After(authorities[0].NotAfter)) { // no certificate outlasts its CA
 		if bytes.Equal(bundle, now.BundlePEM()) {
 			return nil
 		}
@@ -64,18 +66,37 @@ func (n *Node) installCertificate(cert, bundle []byte) error {
 	return WriteFile(n.dir.trust(caName), bundle, 0o644)
 }
 
-// readmit gets a new certificate for a node that the others refuse, because it was away while the organisation gave up the CA of its own. refused is
-// what they said; nil means that they don't refuse it.
+// readmit gets a new certificate for a node that the others refuse: they are of a release that
+// doesn't accept members by their keys, or their member list lacks this node. refused is what they
+// said; nil means that they don't refuse it.
 func (n *Node) readmit(ctx context.Context, refused error) error {
 	if !cluster.Refused(refused) {
 		return nil
 	}
 	cert, bundle, err := n.cluster.membership.Readmit(ctx, n.hosts())
+	if err != nil && !fault.Is(err, fault.Forbidden) && !n.cluster.credentials.tls.Valid() {
+		return n.useProvisionalCertificate()
+	}
 	if err != nil {
 		n.log.Debug("no member gave this node another certificate", zap.Error(err))
 		return nil // refused says what is wrong
 	}
 	return n.installCertificate(cert, bundle)
+}
+
+// useProvisionalCertificate replaces an invalid certificate in memory only, because the node may have
+// been removed. If it is still a member, the next renewal saves a regular one.
+func (n *Node) useProvisionalCertificate() error {
+	c := n.cluster.credentials
+	cert, bundle, err := n.cluster.membership.SignProvisional(&c.key.PublicKey)
+	if err != nil {
+		return fmt.Errorf("certificate: %v", err) // not wrapped, as in syncCertificate
+	}
+	keyPEM, err := os.ReadFile(n.dir.trust(nodeKeyName))
+	if err != nil {
+		return err
+	}
+	return c.tls.Replace(cert, keyPEM, bundle)
 }
 
 // retiredCAs returns the organisation's CAs that are no longer trusted.
@@ -84,4 +105,16 @@ func (n *Node) retiredCAs() []byte {
 		return cluster.RetiredCAs(members.Cluster())
 	}
 	return nil
+}
+
+// caWarnings returns a warning if the organisation's CA is not valid by this machine's clock. Only an
+// operator replaces it, because the clock may be what is wrong.
+func (n *Node) caWarnings() []string {
+	authorities, _, err := trust.ParseBundle(n.cluster.credentials.tls.BundlePEM())
+	if err != nil || trust.ValidAt(authorities[0], time.Now()) {
+		return nil
+	}
+	return []string{fmt.Sprintf("By the clock of %s, the CA is not valid now, but from %s to %s: partners and joining nodes "+
+		"refuse it. If that clock is right, replace the CA: agentos cluster rotate-ca", n.dir.id.StackID,
+		authorities[0].NotBefore.Format(time.RFC3339), authorities[0].NotAfter.Format(time.RFC3339))}
 }

@@ -52,7 +52,8 @@ func (n *Node) openTransport(ctx context.Context) error {
 		return errors.Join(err, ln.Close())
 	}
 	c.transport = cluster.NewTransport(cluster.TransportOptions{
-		Listener: ln, Advertise: boundAs(n.o.ClusterAdvertise, ln.Addr()), Credentials: c.credentials.tls, Admit: n.admit, Server: n.serverOf, RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
+		Listener: ln, Advertise: boundAs(n.o.ClusterAdvertise, ln.Addr()), Credentials: c.credentials.tls, Admit: n.admit, Server: n.serverOf,
+		Key: n.keyOf, RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
 	})
 	n.down.push("cluster listener", func(context.Context) error {
 		err := c.transport.Close()
@@ -216,7 +217,7 @@ func (n *Node) status() cluster.Status {
 		DiskFull:      n.w.replica.CheckDisk() != nil, Diverged: n.w.replica.Diverged() != nil,
 		DiskFloorBytes: n.w.replica.DiskFloor(), Copies: cluster.Copies(n.w.replica.Followers()),
 		Clock:    time.Now().UTC(),
-		Warnings: append(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings()...),
+		Warnings: slices.Concat(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings(), n.caWarnings()),
 		Offer:    n.cluster.capabilities.own.Load(),
 	}
 }

@@ -89,6 +89,7 @@ func (n *Node) startMembership(ctx context.Context) error {
 			return err
 		}
 		_ = c.membership.Announce(ctx) // so that all know its store version when it is ready; maintainMembership repeats what fails
+		_ = n.syncCertificate(ctx)     // so that partners never see an expired certificate
 	case ctx.Err() != nil || c.credentials.founding != nil || !fault.Is(err, fault.Unavailable):
 		return fmt.Errorf("store: %w", err)
 	default:
@@ -142,7 +143,11 @@ func (n *Node) maintainMembership(ctx context.Context) {
 			n.log.Warn("the member list couldn't be updated with this node's data yet", zap.Error(err))
 			next = soon
 		}
-		next = min(next, max(time.Until(n.cluster.credentials.tls.RenewAt()), 100*time.Millisecond))
+		if untilRenewal := time.Until(n.cluster.credentials.tls.RenewAt()); untilRenewal > 0 {
+			next = min(next, untilRenewal)
+		} else {
+			next = soon
+		}
 	}
 }
 

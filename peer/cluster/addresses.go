@@ -101,16 +101,14 @@ func (t *Transport) Dial(ctx context.Context, addr, want string, p Protocol) (ne
 // dialAt opens a connection to the node at addr, which must be want unless want is "".
 func (t *Transport) dialAt(ctx context.Context, addr, want string, p Protocol) (net.Conn, error) {
 	var name string
-	conf := t.o.Credentials.ClusterClient(func(who trust.ID, leaf *x509.Certificate) error {
+	admit := func(who trust.ID, leaf *x509.Certificate) error {
 		if want != "" && who.Name != want {
 			return fault.New(fault.Unauthorized, "At %s answers %s, not %s.", addr, who.Name, want)
 		}
 		name = who.Name
-		if t.o.Admit != nil {
-			return t.o.Admit(who, leaf)
-		}
-		return nil
-	})
+		return t.o.Admit(who, leaf)
+	}
+	conf := t.acceptListedKeys(t.o.Credentials.ClusterClient(admit), admit)
 	conf.NextProtos = []string{string(p)}
 	conn, err := t.o.Dial.dial(ctx, addr, conf)
 	if err == nil && want == "" {

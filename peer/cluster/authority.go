@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"crypto/x509"
+	"encoding/pem"
+	"fmt"
 	"time"
 
 	"go.uber.org/zap"
@@ -181,17 +183,42 @@ func (m *Membership) describeCA(c *registry.Cluster, responses states) *CADescri
 }
 
 // Readmit returns a new certificate, and the CAs by which nodes are verified now, for a member whose own certificate is of a CA that isn't trusted
-// any more. It identifies itself by its key, which the member list has.
+// any more. It identifies itself by its key, which the member list has. fault.Forbidden means that a member's list doesn't.
 func (m *Membership) Readmit(ctx context.Context, hosts []string) (cert, bundle []byte, err error) {
-	err = fault.New(fault.Unavailable, "There are no other members.")
+	err = fault.New(fault.Unavailable, "No member has signed a certificate.")
 	for _, other := range m.others() {
-		var r *Response
-		r, err = m.o.Transport.callOn(ctx, Inquiry, other.ClusterAddr, other.StackID, Request{Renew: &RenewRequest{Hosts: hosts}})
-		if err == nil && r.Certificate != "" && r.CABundle != "" {
+		r, failed := m.o.Transport.callOn(ctx, Inquiry, other.ClusterAddr, other.StackID, Request{Renew: &RenewRequest{Hosts: hosts}})
+		switch {
+		case failed == nil && r.Certificate != "" && r.CABundle != "":
 			return []byte(r.Certificate), []byte(r.CABundle), nil
+		case r != nil && fault.Is(failed, fault.Forbidden):
+			err = failed
 		}
 	}
 	return nil, nil, err
+}
+
+// SignProvisional returns a certificate for this node that is valid for a minute: long enough to ask
+// the others whether it is still a member.
+func (m *Membership) SignProvisional(pub *ecdsa.PublicKey) (cert, bundle []byte, err error) {
+	a, err := m.authority()
+	if err != nil {
+		return nil, nil, err
+	}
+	c := m.o.Members.Cluster()
+	who := trust.ID{TrustDomain: a.TrustDomain(), Role: trust.Node, Name: m.o.Self().StackID}
+	cert, err = a.Sign(trust.Request{ID: who, Public: pub, Life: time.Minute}, time.Now())
+	return append(cert, c.Endorsements()...), c.Bundle(), err
+}
+
+// checkIssued returns an error unless the certificate in PEM that a member has just signed is valid.
+func checkIssued(certPEM, signer string) error {
+	if block, _ := pem.Decode([]byte(certPEM)); block != nil {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && trust.ValidAt(cert, time.Now()) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the certificate that %s has signed is not valid now: compare the clocks", signer)
 }
 
 // readmit gives a member a new certificate whose present one is of a CA that is no longer trusted. That proves nothing any more, but the member list

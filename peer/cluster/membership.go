@@ -336,7 +336,10 @@ func (m *Membership) Renew(ctx context.Context, pub *ecdsa.PublicKey, hosts []st
 	}
 	for _, other := range m.others() {
 		var r *Response
-		if r, err = m.o.Transport.Call(ctx, other.ClusterAddr, other.StackID, Request{Renew: &RenewRequest{Hosts: hosts}}); err == nil && r.Certificate != "" {
+		if r, err = m.o.Transport.Call(ctx, other.ClusterAddr, other.StackID, Request{Renew: &RenewRequest{Hosts: hosts}}); err != nil {
+			continue
+		}
+		if err = checkIssued(r.Certificate, other.StackID); err == nil {
 			return []byte(r.Certificate), nil
 		}
 	}

@@ -8,7 +8,6 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"sync"
@@ -54,6 +53,9 @@ type TransportOptions struct {
 	// Admit decides about a node whose certificate has been verified, according to the member list: removed members are refused.
 	// nil admits all.
 	Admit trust.Admit
+	// Key returns the KeyHash of a member according to the member list, or "" if it has none. A node
+	// with that key is authenticated by it, whatever the dates and the CA of its certificate. Optional.
+	Key func(stackID string) string
 	// Server returns the server id of a member according to the member list, or "" if it isn't listed there. nil knows nobody.
 	Server func(stackID string) string
 	// RetiredCAs returns the CAs of the organisation that are no longer trusted, in PEM; nil means that there are none.
@@ -84,7 +86,7 @@ func NewTransport(o TransportOptions) *Transport {
 		o.Advertise = o.Listener.Addr().String()
 	}
 	if o.Admit == nil {
-		o.Admit = func(trust.ID, *x509.Certificate) error { return nil }
+		o.Admit = admitAll
 	}
 	if o.RetiredCAs == nil {
 		o.RetiredCAs = func() []byte { return nil }
@@ -100,9 +102,9 @@ func NewTransport(o TransportOptions) *Transport {
 
 // serverConfig requires a certificate from members, and none from joining nodes.
 func (t *Transport) serverConfig() *tls.Config {
-	member := t.o.Credentials.ClusterServer(t.o.Admit)
+	member := t.acceptListedKeys(t.o.Credentials.ClusterServer(t.o.Admit), t.o.Admit)
 	member.NextProtos = []string{string(Raft), string(Commands), string(Requests), string(Tunnels)}
-	refused := t.o.Credentials.InquiryServer(t.o.RetiredCAs)
+	refused := t.acceptListedKeys(t.o.Credentials.InquiryServer(t.o.RetiredCAs), admitAll)
 	refused.NextProtos = []string{string(Inquiry)}
 	joiner := t.o.Credentials.JoinServer()
 	joiner.NextProtos = []string{string(Join)}
@@ -125,23 +127,18 @@ func (t *Transport) serverConfig() *tls.Config {
 	}
 }
 
-// check returns an error if a caller is a member that is no longer admitted, or has a certificate of a CA that is no longer trusted.
-func (t *Transport) check(c *listener.Caller) error {
+// check returns an error if a caller is a member that is no longer admitted, or an unlisted node
+// with a certificate of a CA that is no longer trusted.
+func (t *Transport) check(c *listener.Caller) (err error) {
 	if c.Certificate == nil || c.Protocol == string(Inquiry) {
 		return nil
 	}
-	who, err := trust.IDOf(c.Certificate)
-	if err != nil {
-		return err
-	}
-	// A connection outlives its certificate, which was valid when it was opened.
-	own := func(string) ([]byte, error) { return t.o.Credentials.BundlePEM(), nil }
-	at := time.Now()
-	if end := c.Certificate.NotAfter; at.After(end) {
-		at = end
-	}
-	if _, err := trust.VerifyPeer(c.Certificates, own, at); err != nil {
-		return err
+	who, listed := t.listedKey(c.Certificate)
+	if !listed { // a connection outlives its certificate, which was valid when it was opened
+		own := func(string) ([]byte, error) { return t.o.Credentials.BundlePEM(), nil }
+		if who, err = trust.VerifyIssuer(c.Certificates, own); err != nil {
+			return err
+		}
 	}
 	return t.o.Admit(who, c.Certificate)
 }

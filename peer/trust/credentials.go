@@ -54,6 +54,7 @@ func NewCredentials(certPEM, keyPEM, caPEM []byte, now func() time.Time) (*Crede
 
 // Replace installs a renewed certificate, which endorsements of its CA may follow. It returns an error and keeps the old one if the bundle doesn't verify the new
 // certificate, or if that is for a different identity than the old one, unless that comes from NewWaitingCredentials.
+// Validity periods are ignored, because a node needs its expired certificate to get a new one.
 func (c *Credentials) Replace(certPEM, keyPEM, caPEM []byte) error {
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
@@ -63,7 +64,7 @@ func (c *Credentials) Replace(certPEM, keyPEM, caPEM []byte) error {
 	if err != nil {
 		return err
 	}
-	who, err := VerifyPeer(shown, func(string) ([]byte, error) { return caPEM, nil }, c.now())
+	who, err := VerifyIssuer(shown, func(string) ([]byte, error) { return caPEM, nil })
 	if err != nil {
 		return err
 	}
@@ -116,4 +117,12 @@ func (c *Credentials) RenewAt() time.Time {
 	leaf := c.Leaf()
 	signed := leaf.NotBefore.Add(backdate)
 	return signed.Add(leaf.NotAfter.Sub(signed) * 2 / 3)
+}
+
+// Valid reports whether the certificate is within its validity period.
+func (c *Credentials) Valid() bool { return ValidAt(c.Leaf(), c.now()) }
+
+// ValidAt reports whether a time is within a certificate's validity period.
+func ValidAt(cert *x509.Certificate, at time.Time) bool {
+	return !at.Before(cert.NotBefore) && !at.After(cert.NotAfter)
 }

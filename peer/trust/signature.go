@@ -33,6 +33,9 @@ func (c *Credentials) Sign(statement []byte) (Signature, error) {
 	if !ok || ca == nil {
 		return Signature{}, errors.New("trust: this node has no certificate to sign with")
 	}
+	if !ValidAt(now.cert.Leaf, c.now()) { // the signature would be stored, and never verify
+		return Signature{}, fault.New(fault.Unavailable, "This node can't sign until it has renewed its certificate.").With("service", "ca")
+	}
 	sum := sha256.Sum256(statement)
 	value, err := key.Sign(rand.Reader, sum[:], crypto.SHA256)
 	if err != nil {

@@ -159,6 +159,28 @@ func (c *Credentials) verify(bundles Bundles, admit Admit) func(tls.ConnectionSt
 // VerifyPeer verifies the certificates that the other side has sent, and returns the identity in the first. A CA signs nodes directly. The
 // others may say which CA has taken the place of one that is trusted; see Authority.Endorse.
 func VerifyPeer(shown []*x509.Certificate, bundles Bundles, now time.Time) (ID, error) {
+	return verifyChain(shown, bundles, now, slices.Clone)
+}
+
+// VerifyIssuer is like VerifyPeer, but ignores all validity periods. It is for a node's own
+// certificate and for open connections, and must not authenticate a new caller.
+func VerifyIssuer(shown []*x509.Certificate, bundles Bundles) (ID, error) {
+	now := time.Now()
+	return verifyChain(shown, bundles, now, func(certs []*x509.Certificate) (valid []*x509.Certificate) {
+		for _, cert := range certs {
+			c := *cert // signatures are checked on the raw bytes, which stay the same
+			c.NotBefore, c.NotAfter = now, now
+			valid = append(valid, &c)
+		}
+		return valid
+	})
+}
+
+// verifyChain verifies the shown certificates at a time, after passing them and the CAs through adjust.
+func verifyChain(
+	shown []*x509.Certificate, bundles Bundles, now time.Time, adjust func([]*x509.Certificate) []*x509.Certificate,
+) (ID, error) {
+	shown = adjust(shown)
 	leaf := shown[0]
 	claimed, err := IDOf(leaf) // only selects the bundle; nothing has been verified yet
 	if err != nil {
@@ -178,7 +200,7 @@ func VerifyPeer(shown []*x509.Certificate, bundles Bundles, now time.Time) (ID, 
 	if domain != claimed.TrustDomain {
 		return ID{}, fault.New(fault.Unauthorized, "The CA for %s is that of %s.", claimed.TrustDomain, domain)
 	}
-	roots := x509.NewCertPool()
+	authorities, roots := adjust(authorities), x509.NewCertPool()
 	for _, ca := range append(authorities, endorsed(authorities, shown[1:], domain, now)...) {
 		roots.AddCert(ca)
 	}

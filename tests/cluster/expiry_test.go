@@ -1,0 +1,198 @@
+package cluster_test
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+const day = 24 * time.Hour
+
+// datedCA is a CA whose key the test has, so that it can give a stopped node the certificate that
+// the node would have after a long time switched off, or after a start with a wrong clock.
+type datedCA struct {
+	*trust.Authority
+	flags []string
+}
+
+func newDatedCA(t *testing.T, created time.Time) datedCA {
+	t.Helper()
+	ca, err := trust.NewAuthority("acme", "acme.agentos.internal", created)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := ca.KeyPEM()
+	if err != nil {
+		t.Fatal(err)
+	}
+	certFile, keyFile := filepath.Join(t.TempDir(), "ca.crt"), filepath.Join(t.TempDir(), "ca.key")
+	mustWrite(t, certFile, ca.CertificatePEM())
+	mustWrite(t, keyFile, key)
+	return datedCA{ca, []string{"--ca-cert-file=" + certFile, "--ca-key-file=" + keyFile}}
+}
+
+func mustWrite(t *testing.T, name string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(name, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// redate replaces the certificate of a stopped node by one that was issued at now plus shift.
+func (ca datedCA) redate(t *testing.T, n *harness.Node, shift time.Duration) {
+	t.Helper()
+	cert, err := ca.Sign(trust.Request{
+		ID:     trust.ID{TrustDomain: ca.TrustDomain(), Role: trust.Node, Name: n.Name},
+		Public: n.Certificate(t).PrivateKey.(*ecdsa.PrivateKey).Public(),
+	}, time.Now().Add(shift))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustWrite(t, filepath.Join(n.DataDir, "trust", "node.crt"), cert)
+}
+
+// awaitRenewed waits until the nodes serve, and have saved a valid certificate.
+func awaitRenewed(t *testing.T, tn *harness.Tenant, nodes ...*harness.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+			return !n.Running() || trust.ValidAt(n.Certificate(t).Leaf, time.Now())
+		}) || !n.Running() {
+			t.Fatalf("%s has no valid certificate:\n%s", n.Name, n.Output())
+		}
+		n.AwaitReady(t)
+		tn.Client = n.Client(tn.Key)
+		tn.Journal(t, tn.Create(t, "/say again", nil))
+	}
+}
+
+// TestExpiry_SingleNode starts a node whose certificate has expired, or is not valid yet.
+//
+// Requirements: N4.
+func TestExpiry_SingleNode(t *testing.T) {
+	t.Parallel()
+	ca := newDatedCA(t, time.Now().Add(-1000*day))
+	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, ca.flags...)
+	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[0]
+	for _, shift := range []time.Duration{-500 * day, 70 * day} {
+		n.Stop(t)
+		ca.redate(t, n, shift)
+		n.Launch(t)
+		awaitRenewed(t, tn, n)
+	}
+}
+
+// TestExpiry_Members lets the certificate of one member expire, then those of all, and then that of
+// the member from which the cluster is recovered. A member that was removed meanwhile stays out.
+//
+// Requirements: N3, N4.
+func TestExpiry_Members(t *testing.T) {
+	t.Parallel()
+	ca := newDatedCA(t, time.Now().Add(-1000*day))
+	c := harness.NewCluster(t, suite.Binary(t), &starter, 3, ca.flags...)
+	tn, last := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
+	last.Kill(t)
+	ca.redate(t, last, -100*day)
+	last.Launch(t)
+	awaitRenewed(t, tn, last)
+
+	c.EachRunning(func(n *harness.Node) { n.Kill(t) })
+	for i, shift := range []time.Duration{-100 * day, -500 * day, 70 * day} {
+		ca.redate(t, c.Nodes[i], shift)
+		c.Nodes[i].Launch(t)
+	}
+	awaitRenewed(t, tn, c.Nodes...)
+	c.AwaitVoters(t, 3)
+
+	last.Kill(t)
+	c.AwaitVoters(t, 2)
+	agentos(t, append([]string{"cluster", "remove", last.Name, "--yes-really"}, adminFlags(t, c, 0)...)...)
+	ca.redate(t, last, -100*day)
+	expired := last.Certificate(t).Leaf.Raw
+	last.Launch(t)
+	if code := last.Wait(t); code == 0 || !strings.Contains(last.Output(), "was removed") {
+		t.Errorf("the removed node exits with %d:\n%s", code, last.Output())
+	}
+	if !bytes.Equal(expired, last.Certificate(t).Leaf.Raw) {
+		t.Error("the removed node has a new certificate")
+	}
+
+	c.EachRunning(func(n *harness.Node) { n.Kill(t) })
+	survivor := c.Nodes[0]
+	ca.redate(t, survivor, -100*day)
+	agentos(t, "cluster", "recover", "--data-dir", survivor.DataDir, "--yes-really")
+	survivor.Launch(t)
+	awaitRenewed(t, tn, survivor)
+}
+
+// TestExpiry_AmongEarlierRelease returns an upgraded member with an expired certificate to members of
+// a release that refuses such certificates on every protocol.
+//
+// Requirements: N4, N5.
+func TestExpiry_AmongEarlierRelease(t *testing.T) {
+	t.Parallel()
+	ca := newDatedCA(t, time.Now().Add(-1000*day))
+	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3, ca.flags...)
+	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
+	c.Equal(t)
+	n.Stop(t)
+	ca.redate(t, n, -100*day)
+	n.Binary = suite.Binary(t)
+	n.Launch(t)
+	n.AwaitReady(t)
+	c.AwaitVoters(t, 3)
+	tn.Client = n.Client(tn.Key)
+	tn.Journal(t, tn.Create(t, "/say again", nil))
+}
+
+// TestExpiry_CA creates clusters under a clock that is far ahead or behind, so that their CA is not
+// valid. They serve, warn, and get a valid CA by the command that the warning names.
+//
+// Requirements: N4.
+func TestExpiry_CA(t *testing.T) {
+	t.Parallel()
+	for _, shift := range []time.Duration{70 * day, -5000 * day} {
+		c := harness.NewCluster(t, suite.Binary(t), &starter, 1, newDatedCA(t, time.Now().Add(shift)).flags...)
+		tn := harness.NewTenant(t, c.Admin(t, 0), nil)
+		tn.Journal(t, tn.Create(t, "/say served", nil))
+		warns := func() bool { return strings.Contains(string(c.Describe(t, 0).Body), "the CA is not valid now") }
+		if !warns() {
+			t.Errorf("no warning: %s", c.Describe(t, 0).Body)
+		}
+		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:rotate-ca", nil)
+		if !harness.Poll(bound, 50*time.Millisecond, func() bool { return !warns() }) {
+			t.Fatalf("the warning stays:\n%s", c.Nodes[0].Output())
+		}
+		awaitRenewed(t, tn, c.AddNode(t, "stk_n2"))
+		c.EachRunning(func(n *harness.Node) { n.Kill(t) })
+	}
+}
+
+// TestExpiry_Suspended suspends a member while its certificate expires and the CA is replaced more
+// often than its endorsements reach back.
+//
+// Requirements: N4.
+func TestExpiry_Suspended(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, suite.Binary(t), &starter, 3, "--certificate-life=12s")
+	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
+	agentos(t, append([]string{"cluster", "transfer", c.Nodes[0].Name}, adminFlags(t, c, 0)...)...)
+	n.Signal(t, syscall.SIGSTOP)
+	for range trust.MaxEndorsements + 1 {
+		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:rotate-ca", nil)
+		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:retire-ca", nil)
+	}
+	harness.Poll(bound, 100*time.Millisecond, func() bool { return time.Now().After(n.Certificate(t).Leaf.NotAfter) })
+	n.Signal(t, syscall.SIGCONT)
+	c.AwaitVoters(t, 3)
+	awaitRenewed(t, tn, n)
+	c.Equal(t)
+}
