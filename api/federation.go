@@ -5,12 +5,14 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/check"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
@@ -46,6 +48,15 @@ type Federation struct {
 	RecordContact func(peeringID string, addresses ...string)
 	// RecordActivity is called if that node has said that the peering isn't idle there; it may be nil.
 	RecordActivity func(peeringID string)
+	// InstanceID identifies this process, and Instances tells those of peers apart. Both are optional.
+	InstanceID string
+	Instances  Instances
+}
+
+// Instances tells apart processes with the same identity. *directory.Directory implements it.
+type Instances interface {
+	AdmitInstance(ctx context.Context, peeringID, stackID, instanceID string) error
+	SeenDuplicates(p *registry.Peering) []string
 }
 
 // peerNode returns a route for every admitted peer.
@@ -69,7 +80,7 @@ var federationRoutes = []Route{
 	{Method: "POST", Template: "/v1/federation/runs:notify", Node: true, serve: (*call).notifyRuns},
 	{Method: "POST", Template: ledger.SyncPath, Node: true, MaxBody: ledger.MaxRequest, serve: (*call).syncLedger},
 	{Method: "POST", Template: check.WayBackPath, Node: true, serve: (*call).probeWayBack},
-	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: health("federation")},
+	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: (*call).federationHealth},
 	{Method: "POST", Template: pairing.JoinPath, Open: true, MaxBody: pairing.MaxJoinBody, serve: (*call).joinPeering},
 	{Method: "POST", Template: introduction.MessagePath, Node: true, MaxBody: introduction.MaxMessage, serve: (*call).takeIntroduction},
 	peerNode(introduction.CardsPath, (*call).peerCards),
@@ -85,6 +96,22 @@ func (s *Server) FederationRoutes() []Route { return federationRoutes }
 
 // FederationHandler serves the federation listener. It relies on TLS having verified every certificate that a client presents.
 func (s *Server) FederationHandler() http.Handler { return s.handler(s.federation) }
+
+// federationHealth responds with the listener's health, and tells peers which process answers.
+func (c *call) federationHealth() error {
+	if c.r.TLS != nil && len(c.r.TLS.PeerCertificates) > 0 {
+		c.nameInstance()
+	}
+	return health("federation")(c)
+}
+
+// nameInstance adds this process's instance id to the response. A node that has lost its cluster
+// doesn't claim its identity, which the cluster may have given to another process.
+func (c *call) nameInstance() {
+	if f := c.s.o.Federation; f != nil && f.InstanceID != "" && (f.Connected == nil || f.Connected() == nil) {
+		c.w.Header().Set(instance.Header, f.InstanceID)
+	}
+}
 
 // peer is a calling node of another organisation, authenticated by the certificate of its connection.
 type peer struct {
@@ -127,10 +154,26 @@ func (c *call) admitPeer() error {
 			return err
 		}
 	}
-	if c.route.Node {
-		return nil
+	if err := c.admitInstance(p); err != nil || c.route.Node {
+		return err
 	}
 	return c.actForTenant(p)
+}
+
+// admitInstance refuses a second process with the identity of a peer's node, and tells polling nodes of
+// the duplicates that this node has seen.
+func (c *call) admitInstance(p *peer) error {
+	instances := c.s.o.Federation.Instances
+	if instances == nil {
+		return nil
+	}
+	err := instances.AdmitInstance(c.ctx(), p.peering.ID, p.id.Name, c.r.Header.Get(instance.Header))
+	if c.route.Node && c.r.Method == http.MethodGet {
+		if seen := instances.SeenDuplicates(&p.peering); len(seen) > 0 {
+			c.w.Header().Set(instance.DuplicatesHeader, strings.Join(seen, ", "))
+		}
+	}
+	return err
 }
 
 // actForTenant verifies the forward token. The caller gets only those rights that its own side claims and this side grants.

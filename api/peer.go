@@ -113,6 +113,7 @@ func (c *call) replyTagged(tag string, m member) error {
 		ready, free := c.s.o.Federation.Load()
 		h.Set("X-AgentOS-Ready", strconv.FormatBool(ready))
 		h.Set("X-AgentOS-Free-Slots", strconv.Itoa(free))
+		c.nameInstance()
 	}
 	c.outHeaders()
 	if c.notModified(`"` + tag + `"`) {

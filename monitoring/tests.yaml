@@ -57,6 +57,12 @@ tests:
       - {eval_time: 20m, expr: 'count(ALERTS{alertname="AgentOSRestarting", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_duplicate_identities{job="agentos", instance="a"}', values: '0x10 1x10'}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSDuplicateIdentity", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 12m, expr: 'count(ALERTS{alertname="AgentOSDuplicateIdentity", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_member_clock_offset_seconds{job="agentos", instance="a", member="b"}', values: '0x10 -2x20'}
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSClockOffset", alertstate="firing"})', exp_samples: []}

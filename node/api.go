@@ -80,6 +80,9 @@ func (n *Node) newAPI() (*api.Server, error) {
 			RecordContact: n.federation.peers.RecordCall,
 
 			RecordActivity: n.federation.peers.RecordActivity,
+
+			InstanceID: n.instance.id,
+			Instances:  n.federation.peers,
 		},
 		Recover:        n.recoverAdmin,
 		AdminApart:     n.o.Mode == Prod,

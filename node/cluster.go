@@ -53,7 +53,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	}
 	c.transport = cluster.NewTransport(cluster.TransportOptions{
 		Listener: ln, Advertise: boundAs(n.o.ClusterAdvertise, ln.Addr()), Credentials: c.credentials.tls, Admit: n.admit, Server: n.serverOf,
-		Key: n.keyOf, RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
+		Key: n.keyOf, Claims: n.claims(), RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
 	})
 	n.down.push("cluster listener", func(context.Context) error {
 		err := c.transport.Close()
@@ -113,7 +113,7 @@ func (n *Node) timing(fast, standard time.Duration) time.Duration {
 }
 
 // openCluster introduces the node to the other members and starts answering them. The store is open, but not started yet.
-func (n *Node) openCluster(context.Context) error {
+func (n *Node) openCluster(ctx context.Context) error {
 	c, store, log := &n.cluster, n.w.replica, n.log.Named("members")
 	c.changed = make(chan struct{}, 1)
 	c.capabilities.wake = make(chan struct{}, 1)
@@ -152,6 +152,9 @@ func (n *Node) openCluster(context.Context) error {
 	}
 	c.gossiping = c.gossip.Members
 	n.down.push("gossip", func(ctx context.Context) error {
+		if n.instance.refused.Load() != nil { // the member hasn't left
+			return c.gossip.Close()
+		}
 		last, cancel := leaveContext(ctx)
 		defer cancel()
 		if err := c.gossip.Leave(last); err != nil { // perhaps the whole cluster is stopping
@@ -163,7 +166,7 @@ func (n *Node) openCluster(context.Context) error {
 	c.serving.Go(func() { c.transport.ServeRequests(cluster.Requests, n.handleRequest) })
 	c.serving.Go(func() { c.transport.ServeRequests(cluster.Inquiry, c.membership.HandleInquiry) })
 	n.down.push("leadership", n.transferLeadership)
-	return nil
+	return n.checkLastAddress(ctx)
 }
 
 func (n *Node) handleCommands(ctx context.Context, batch []byte) []byte {
@@ -217,7 +220,7 @@ func (n *Node) status() cluster.Status {
 		DiskFull:      n.w.replica.CheckDisk() != nil, Diverged: n.w.replica.Diverged() != nil,
 		DiskFloorBytes: n.w.replica.DiskFloor(), Copies: cluster.Copies(n.w.replica.Followers()),
 		Clock:    time.Now().UTC(),
-		Warnings: slices.Concat(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings(), n.caWarnings()),
+		Warnings: slices.Concat(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings(), n.caWarnings(), n.duplicateWarnings()),
 		Offer:    n.cluster.capabilities.own.Load(),
 	}
 }

@@ -35,6 +35,8 @@ type identity struct {
 	// Organization and TrustDomain are those of the cluster; "" in directories created before these fields existed.
 	Organization string `json:"organization,omitempty"`
 	TrustDomain  string `json:"trust_domain,omitempty"`
+	// ClusterAddr is the advertised cluster address of the last start; see checkLastAddress.
+	ClusterAddr string `json:"cluster_addr,omitempty"`
 	// Production is set once the node has run in prod, or was restored from a backup of one that had.
 	Production bool `json:"production,omitempty"`
 	// Joined is set for a node that joined a cluster instead of creating one; its ClusterID is empty until it is admitted.

@@ -92,13 +92,14 @@ func (n *Node) openPeers(context.Context) error {
 	n.down.close("tunnels of peers", f.tunnels.Close)
 	f.links = link.New(link.Options{
 		Credentials: n.cluster.credentials.tls, Peerings: n.cluster.peerings, ClusterID: n.dir.id.ClusterID, Logger: n.log.Named("link"),
-		Carrier: f.carrier, Tunnel: f.tunnels.Open, Connections: w.descriptors.outbound,
+		Carrier: f.carrier, Tunnel: f.tunnels.Open, Connections: w.descriptors.outbound, InstanceID: n.instance.id,
 	})
 	n.down.close("links", f.links.Close)
 	f.peers = directory.New(directory.Options{
 		Store: n.w.store, Commands: n.w.commands.reports, Peerings: n.cluster.peerings, Links: f.links, Offer: n.offer, Members: n.ownNodes,
 		Addresses: n.federationAddresses, Routed: w.routes.HasTarget, Resumed: w.running.Resumed, FollowsCAs: n.followsCAs, Logger: n.log.Named("peers"),
 		Self:       registry.Info{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID},
+		Duplicates: n.instance.duplicates,
 		RestoredAt: func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
 	})
 	n.down.close("peers", f.peers.Close)

@@ -79,6 +79,9 @@ func (n *Node) startMembership(ctx context.Context) error {
 		first = ctx
 	}
 	err := n.w.replica.Ready(first)
+	if refused := n.instance.refused.Load(); refused != nil {
+		return refused
+	}
 	if wrong := n.checkVersion(ctx); wrong != nil { // it may have been raised while this node was down
 		return wrong
 	}

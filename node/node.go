@@ -39,6 +39,7 @@ type Node struct {
 	w          wiring
 	cluster    clusterParts
 	federation federation
+	instance   instanceParts
 
 	mu      sync.Mutex
 	started bool

@@ -80,6 +80,9 @@ func (n *Node) newTunnelServer() *tunnel.Server {
 			m, _ := c.members.Load().Member(stackID)
 			return c.transport.Dial(ctx, m.ClusterAddr, stackID, cluster.Tunnels)
 		},
+		AdmitInstance: func(ctx context.Context, peeringID, stackID, instanceID string) error {
+			return n.federation.peers.AdmitInstance(ctx, peeringID, stackID, instanceID)
+		},
 		Opened: func(peeringID string) { n.federation.peers.RecordCall(peeringID) },
 		Logger: n.log.Named("tunnel"),
 	})
@@ -98,6 +101,7 @@ func (n *Node) serveTunnels() (drain func()) {
 		Peerings:    n.cluster.peerings,
 		Credentials: n.cluster.credentials.tls,
 		ClusterID:   n.dir.id.ClusterID,
+		InstanceID:  n.instance.id,
 		Carrier:     f.carrier,
 		Admit:       f.listener.Admit,
 		Logger:      n.log.Named("tunnel"),

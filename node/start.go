@@ -35,6 +35,7 @@ import (
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
@@ -180,6 +181,7 @@ func (n *Node) prepare(context.Context) error {
 	n.planDescriptors()
 	w.metrics.total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.", w.descriptors.inbound.Evicted)
 	w.metrics.total("log_dropped_lines_total", "Log lines that were dropped because standard error did not accept them.", n.droppedLogLines)
+	n.instance.id, n.instance.duplicates = instance.NewID(n.dir.id.ServerID), instance.NewDuplicates(n.log)
 	if n.o.OwnsProcess {
 		if err := metric.NewSink(w.metrics.registry, 0); err != nil { // before raft is created, which looks up its sink only once
 			return fmt.Errorf("figures of libraries: %w", err)

@@ -60,6 +60,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has restarted {{ $value }} times within an hour."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSRestarting'
+      - alert: AgentOSDuplicateIdentity
+        expr: max by (job) (agentos_duplicate_identities) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A node of {{ $labels.job }} or of a partner runs twice, probably on a copy of its data directory."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSDuplicateIdentity'
       - alert: AgentOSClockOffset
         expr: max by (job, member) (abs(agentos_member_clock_offset_seconds)) > 0.5
         for: 5m

@@ -50,6 +50,9 @@ func (a *addresses) all() []string {
 // Dial opens a connection to another node's cluster listener. want is the stack id of the node that must answer, and addr its
 // address in the member list; if it was last seen elsewhere, that place is tried too. If want is "", any member at addr may answer.
 func (t *Transport) Dial(ctx context.Context, addr, want string, p Protocol) (net.Conn, error) {
+	if err := t.claim(ctx, addr, want, p); err != nil {
+		return nil, err
+	}
 	seen := t.lastSeen.of(want)
 	if want == "" || seen == "" || seen == addr {
 		return t.dialAt(ctx, addr, want, p)

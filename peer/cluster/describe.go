@@ -98,7 +98,11 @@ func (m *Membership) Describe(ctx context.Context) *Description {
 			one.Status, one.Version, one.AppliedIndex, one.Hash, one.LastContactMS = "alive", st.Version, st.Applied, st.Hash, new(int64)
 			one.DiskFreeBytes, one.CertificateExpiresAt = st.DiskFreeBytes, st.CertificateExpiresAt
 			one.Diverged = st.Diverged
-			d.Warnings = slices.Concat(d.Warnings, st.Warnings, storeWarnings(st, &own))
+			for _, w := range slices.Concat(st.Warnings, storeWarnings(st, &own)) {
+				if !slices.Contains(d.Warnings, w) { // several members may know of the same
+					d.Warnings = append(d.Warnings, w)
+				}
+			}
 			if own.Applied > st.Applied {
 				one.Lag = own.Applied - st.Applied
 			}

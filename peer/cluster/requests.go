@@ -6,12 +6,14 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"net"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage/replica"
@@ -20,9 +22,15 @@ import (
 // requestTimeout limits one request between members, from dialling to the answer.
 const requestTimeout = 3 * time.Second
 
-// Request goes from one member to another. Exactly one field is set. A field that the other member doesn't know is
+// Request goes from one member to another. Exactly one field besides From is set. A field that the other member doesn't know is
 // answered with an error, so that different versions can work together.
 type Request struct {
+	// From is the caller's process. The request is refused if another one holds the caller's identity.
+	From *instance.Process `json:"from,omitempty"`
+	// Claim asks for nothing but that check.
+	Claim *struct{} `json:"claim,omitempty"`
+	// Identify asks which process answers, and names one that claims the same identity.
+	Identify *instance.Process `json:"identify,omitempty"`
 	// Status asks for the other member's current state.
 	Status *StatusRequest `json:"status,omitempty"`
 	// Announce gives the caller's current address to the other member, which forwards it to the leader. It must be the caller's
@@ -38,9 +46,9 @@ type Request struct {
 	ProbePeer json.RawMessage `json:"probe_peer,omitempty"`
 }
 
-// timeout limits the request. A probe has to outlast the other member's attempt to connect.
+// timeout limits the request. A probe or a claim has to outlast the other member's attempt to connect.
 func (q *Request) timeout() time.Duration {
-	if q.ProbePeer != nil {
+	if q.ProbePeer != nil || q.Claim != nil {
 		return 3 * requestTimeout
 	}
 	return requestTimeout
@@ -67,7 +75,10 @@ type Response struct {
 	// Members is the member list as it was read from more than half of the voters.
 	Members []registry.Member `json:"members,omitempty"`
 	Probed  json.RawMessage   `json:"probed,omitempty"`
-	Error   *responseError    `json:"error,omitempty"`
+	// Instance answers Identify. Holder refuses a request, and is the process that holds the caller's identity.
+	Instance *instance.Process `json:"instance,omitempty"`
+	Holder   *instance.Process `json:"holder,omitempty"`
+	Error    *responseError    `json:"error,omitempty"`
 }
 
 type responseError struct {
@@ -127,16 +138,32 @@ func (t *Transport) callOn(ctx context.Context, p Protocol, address, want string
 		return nil, err
 	}
 	defer conn.Close()
-	raw, err := json.Marshal(q)
-	if err != nil {
-		return nil, fmt.Errorf("cluster: request: %w", err)
+	if p == Requests {
+		q.From = t.process()
 	}
+	r, err := exchange(ctx, conn, q)
+	switch {
+	case r == nil:
+		return nil, fmt.Errorf("cluster: request to %s at TCP %s: %w", want, address, err)
+	case r.Holder != nil && q.From != nil:
+		t.o.Claims.Refused(want, *r.Holder)
+		return nil, fmt.Errorf("cluster: request to %s at TCP %s: %w", want, address, errNotHolder)
+	}
+	return r, err
+}
+
+// exchange sends one request on conn. Its results are those of Call.
+func exchange(ctx context.Context, conn net.Conn, q Request) (*Response, error) {
 	var r Response
-	if raw, err = roundTrip(ctx, conn, raw); err == nil {
+	raw, err := json.Marshal(q)
+	if err == nil {
+		raw, err = roundTrip(ctx, conn, raw)
+	}
+	if err == nil {
 		err = json.Unmarshal(raw, &r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cluster: request to %s at TCP %s: %w", want, address, err)
+		return nil, err
 	}
 	if r.Error != nil {
 		return &r, fault.New(r.Error.Code, "%s", r.Error.Message)
@@ -152,13 +179,13 @@ type Handler func(ctx context.Context, caller trust.ID, leaf *x509.Certificate, 
 func (t *Transport) ServeRequests(p Protocol, handle Handler) {
 	t.serve(p, func(ctx context.Context, conn *tls.Conn) {
 		_ = conn.SetDeadline(time.Now().Add(2 * requestTimeout))
-		if err := serveRequest(ctx, conn, handle); err != nil {
+		if err := t.serveRequest(ctx, conn, p, handle); err != nil {
 			t.log.Info("a member's request was not answered", zap.Stringer("remote", conn.RemoteAddr()), zap.Error(err))
 		}
 	})
 }
 
-func serveRequest(ctx context.Context, conn *tls.Conn, handle Handler) error {
+func (t *Transport) serveRequest(ctx context.Context, conn *tls.Conn, p Protocol, handle Handler) error {
 	raw, err := readFrame(conn)
 	if err != nil {
 		return err
@@ -175,7 +202,13 @@ func serveRequest(ctx context.Context, conn *tls.Conn, handle Handler) error {
 	if err != nil {
 		return err
 	}
-	r, err := handle(ctx, who, leaf, q)
+	var r *Response
+	if p == Requests {
+		r, err = t.arbitrate(ctx, who.Name, &q)
+	}
+	if r == nil && err == nil {
+		r, err = handle(ctx, who, leaf, q)
+	}
 	if err != nil {
 		f := fault.Of(err)
 		r = &Response{Error: &responseError{Code: f.Code, Message: f.Message}}

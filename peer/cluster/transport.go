@@ -2,7 +2,7 @@
 // to the leader, requests between members, and the joining of new nodes. Each has its own protocol, selected by ALPN
 // before any data is read. See DESIGN.md.
 //
-// It imports peer/gossip, peer/listener, peer/registry, peer/trust, storage, storage/replica, tenancy and internal/….
+// It imports peer/gossip, peer/instance, peer/listener, peer/registry, peer/trust, storage, storage/replica, tenancy and internal/….
 package cluster
 
 import (
@@ -17,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/listener"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -60,6 +61,8 @@ type TransportOptions struct {
 	Server func(stackID string) string
 	// RetiredCAs returns the CAs of the organisation that are no longer trusted, in PEM; nil means that there are none.
 	RetiredCAs func() []byte
+	// Claims tells apart processes with the same identity; nil admits all of them.
+	Claims *Claims
 	// Dial opens connections to other nodes; nil dials over TCP.
 	Dial   Dial
 	Logger *zap.Logger
@@ -75,6 +78,8 @@ type Transport struct {
 	log      *zap.Logger
 	listener *listener.Listener
 	lastSeen addresses
+	holders  instance.Arbiter // by stack id
+	evicting sync.Map         // the stack ids for which evict is running
 }
 
 // NewTransport returns a Transport that accepts connections until Close.
@@ -139,6 +144,9 @@ func (t *Transport) check(c *listener.Caller) (err error) {
 		if who, err = trust.VerifyIssuer(c.Certificates, own); err != nil {
 			return err
 		}
+	}
+	if _, ok := t.evicting.Load(who.Name); ok && (c.Protocol == string(Raft) || c.Protocol == string(Commands)) {
+		return fault.New(fault.Conflict, "%s runs in another process now.", who.Name)
 	}
 	return t.o.Admit(who, c.Certificate)
 }

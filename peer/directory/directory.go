@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -38,7 +39,7 @@ type Links interface {
 
 var _ Links = (*link.Links)(nil)
 
-// Options configure a Directory. All but FollowsCAs, Every and Logger are required.
+// Options configure a Directory. All but FollowsCAs, Duplicates, Every and Logger are required.
 type Options struct {
 	Store    storage.Store
 	Commands *registry.ReportCommands
@@ -59,6 +60,8 @@ type Options struct {
 	// was. Both are optional, and serve to explain a detachment.
 	Self       registry.Info
 	RestoredAt func() time.Time
+	// Duplicates receives the nodes of which a second process is seen.
+	Duplicates *instance.Duplicates
 	// Every is how often a listener that answers is polled; 0 means DefaultEvery.
 	Every time.Duration
 	// Resumed returns when this process went on after its last pause (package running).
@@ -97,6 +100,9 @@ func New(o Options) *Directory {
 	}
 	if o.Every == 0 {
 		o.Every = DefaultEvery
+	}
+	if o.Duplicates == nil {
+		o.Duplicates = instance.NewDuplicates(o.Logger)
 	}
 	if o.FollowsCAs == nil {
 		o.FollowsCAs = func() bool { return true }
@@ -166,7 +172,7 @@ func (d *Directory) update() {
 	for i := range all {
 		r := d.relations[all[i].ID]
 		if r == nil {
-			r = &relation{id: all[i].ID, pollers: make(map[string]*poller)}
+			r = &relation{id: all[i].ID, pollers: make(map[string]*poller), holders: instance.Arbiter{Hold: instance.ReportFor}}
 			d.relations[all[i].ID] = r
 		}
 		if r.peering != nil && r.peering.ClusterID != all[i].ClusterID {

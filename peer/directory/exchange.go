@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/carrier"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -47,6 +48,12 @@ func (p *poller) exchange(ctx context.Context) (*answer, error) {
 		a, err := p.identify(ctx)
 		if err == nil {
 			a, err = p.inquire(ctx)
+		}
+		if a != nil {
+			p.recordDuplicates(a.head)
+		}
+		if err == nil {
+			err = p.d.admit(ctx, p.r.id, p.stackID, instance.Process{ID: a.head.Get(instance.Header), Address: p.address})
 		}
 		switch {
 		case !errors.Is(err, link.ErrOtherNode):
@@ -194,6 +201,7 @@ func (a *answer) load(caps *registry.Capabilities) (ready bool, free int) {
 }
 
 // get makes one GET request, which may be conditional, and decodes the answer into v. r has a Header.
+// For an unexpected status, it returns both the answer and an error.
 func get(ctx context.Context, links Links, to link.Target, r link.Request, v any) (*answer, error) {
 	r.Method, r.MaxResponse = http.MethodGet, maxAnswer
 	r.Header.Set("Accept", "application/json")
@@ -216,7 +224,7 @@ func get(ctx context.Context, links Links, to link.Target, r link.Request, v any
 		return a, nil
 	case http.StatusOK:
 	default:
-		return nil, refusal(to.Address, r.Path, resp.StatusCode, body)
+		return a, refusal(to.Address, r.Path, resp.StatusCode, body)
 	}
 	if err := strictjson.Decode(body, v); err != nil {
 		return nil, fault.New(fault.Unavailable, "The answer at %s to GET %s can't be read: %s", carrier.Describe(to.Address), r.Path, fault.Of(err).Message).Because(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -25,6 +26,7 @@ type relation struct {
 	usedAt  time.Time          // when somebody last looked for a node to send a run to
 	routed  bool               // whether the peering was used when the routes changed last
 	reached map[string]string  // the addresses at which this node reaches its nodes, by stack id
+	holders instance.Arbiter   // by stack id; has its own lock
 	// activeAt is when this node last used the peering or saw it change, and wantedAt when a node of
 	// the peer last said that it isn't idle there.
 	activeAt, wantedAt time.Time

@@ -2,5 +2,5 @@
 // organisations, and the persistent connections to theirs. Both use TLS 1.3 with certificates on both sides, and each
 // certificate is verified only against the CA of its own peering.
 //
-// It imports peer/carrier, peer/listener, peer/registry, peer/trust, peer/tunnel, tenancy and internal/….
+// It imports peer/carrier, peer/instance, peer/listener, peer/registry, peer/trust, peer/tunnel, tenancy and internal/….
 package link

@@ -71,6 +71,8 @@ type Options struct {
 	Peerings    Peerings
 	// ClusterID is the id of this cluster.
 	ClusterID string
+	// InstanceID identifies this process; see package instance. Optional.
+	InstanceID string
 	// Carrier opens connections; nil dials directly.
 	Carrier *carrier.Dialer
 	// Tunnel opens a stream to a peer that only dials out; nil means that such peers are unreachable.

@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/carrier"
+	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -192,6 +193,7 @@ func (p *pool) request(ctx context.Context, r *Request) (*http.Request, error) {
 	maps.Copy(req.Header, r.Header)
 	req.Header.Set(registry.FromClusterHeader, p.o.ClusterID)
 	req.Header.Set(registry.ToClusterHeader, p.peering.ClusterID)
+	req.Header.Set(instance.Header, p.o.InstanceID)
 	req.Close = r.Close
 	req.Header.Del("Idempotency-Key")
 	req.Header.Del("X-Idempotency-Key")

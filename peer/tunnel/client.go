@@ -33,13 +33,15 @@ const (
 	drainTimeout = 30 * time.Second
 )
 
-// ClientOptions configure a Client. All but Logger are required.
+// ClientOptions configure a Client. All but InstanceID and Logger are required.
 type ClientOptions struct {
 	Peerings    Peerings
 	Credentials *trust.Credentials
 	// ClusterID is the id of this cluster.
 	ClusterID string
-	Carrier   *carrier.Dialer
+	// InstanceID identifies this process; see package instance.
+	InstanceID string
+	Carrier    *carrier.Dialer
 	// Admit hands a stream to this node's federation listener. It must not block.
 	Admit  func(net.Conn)
 	Logger *zap.Logger
@@ -290,7 +292,7 @@ func (c *Client) handshake(ctx context.Context, peering *registry.Peering, addre
 			refused = "its release has no tunnels, so it can't send runs to this cluster"
 			return nil
 		}
-		refused, err = ask(conn, hello{From: c.o.ClusterID, To: peering.ClusterID})
+		refused, err = ask(conn, hello{From: c.o.ClusterID, To: peering.ClusterID, InstanceID: c.o.InstanceID})
 		return err
 	})
 	if err == nil && refused != "" {

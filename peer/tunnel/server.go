@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/yamux"
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
@@ -35,7 +36,7 @@ type Peerings interface {
 
 var _ Peerings = (*registry.PeeringCache)(nil)
 
-// ServerOptions configure a Server. All but Logger are required.
+// ServerOptions configure a Server. All but AdmitInstance and Logger are required.
 type ServerOptions struct {
 	Peerings Peerings
 	// ClusterID is the id of this cluster.
@@ -48,7 +49,9 @@ type ServerOptions struct {
 	DialMember func(ctx context.Context, stackID string) (net.Conn, error)
 	// Opened is called when a peering has a new tunnel to this member or another. It must not block.
 	Opened func(peeringID string)
-	Logger *zap.Logger
+	// AdmitInstance returns an error if another process holds the identity of a peer's node.
+	AdmitInstance func(ctx context.Context, peeringID, stackID, instanceID string) error
+	Logger        *zap.Logger
 }
 
 // Server holds the tunnels that other organisations have opened to this node. It is safe for
@@ -67,6 +70,7 @@ type Server struct {
 // inbound is a tunnel at the reachable side.
 type inbound struct {
 	peeringID, trustDomain, clusterID string
+	stackID, instanceID               string
 	conn                              *tls.Conn
 	// session and control are nil until the tunnel is ready; they are guarded by Server.mu. Nothing is
 	// sent on control: closing it asks the other end to replace the tunnel.
@@ -169,15 +173,21 @@ func (s *Server) hold(conn *tls.Conn) {
 		return
 	}
 	log := s.o.Logger.With(zap.Stringer("peer", who), zap.Stringer("remote", conn.RemoteAddr()))
-	t := &inbound{trustDomain: who.TrustDomain, conn: conn}
-	if refused := s.add(t, h); refused != "" {
+	t := &inbound{trustDomain: who.TrustDomain, stackID: who.Name, instanceID: h.InstanceID, conn: conn}
+	defer s.remove(t)
+	refused := s.add(t, h)
+	if refused == "" && s.o.AdmitInstance != nil {
+		if err := s.o.AdmitInstance(s.ctx, t.peeringID, t.stackID, t.instanceID); err != nil {
+			refused = fault.Of(err).Message
+		}
+	}
+	if refused != "" {
 		if omitted, ok := s.refusals.Allow(who.TrustDomain); ok {
 			log.Warn("refused a tunnel", zap.String("reason", refused), zap.Int("left_out", omitted))
 		}
 		_ = writeMessage(conn, reply{Refused: refused})
 		return
 	}
-	defer s.remove(t)
 	if writeMessage(conn, reply{}) != nil || conn.SetDeadline(time.Time{}) != nil {
 		return
 	}
@@ -225,11 +235,17 @@ func (s *Server) add(t *inbound, h hello) (refused string) {
 	return ""
 }
 
-// ready makes a tunnel usable, and reports whether it is the only usable one of its peering.
+// ready makes a tunnel usable, and reports whether it is the only usable one of its peering. It
+// closes the tunnels of the node's other processes, so that all streams lead to the admitted one.
 func (s *Server) ready(t *inbound, session *muxSession, control *yamux.Stream) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first = !slices.ContainsFunc(s.tunnels[t.peeringID], func(other *inbound) bool { return other.session != nil })
+	for _, other := range s.tunnels[t.peeringID] {
+		if other.session != nil && other.stackID == t.stackID && other.instanceID != t.instanceID {
+			_ = other.conn.NetConn().Close()
+		}
+	}
 	t.session, t.control = session, control
 	return first
 }

@@ -19,6 +19,8 @@ const maxMessage = 1 << 10
 type hello struct {
 	From string `json:"from_cluster_id"`
 	To   string `json:"to_cluster_id"`
+	// InstanceID is that of the caller's process; earlier releases have none.
+	InstanceID string `json:"instance_id,omitempty"`
 }
 
 // memberRequest is what one member sends to another.

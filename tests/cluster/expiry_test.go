@@ -2,61 +2,21 @@ package cluster_test
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
 const day = 24 * time.Hour
 
-// datedCA is a CA whose key the test has, so that it can give a stopped node the certificate that
-// the node would have after a long time switched off, or after a start with a wrong clock.
-type datedCA struct {
-	*trust.Authority
-	flags []string
-}
-
-func newDatedCA(t *testing.T, created time.Time) datedCA {
+// datedCA returns a CA that is valid for ten years from now plus shift, and the flags that use it.
+func datedCA(t *testing.T, shift time.Duration) (*harness.Authority, []string) {
 	t.Helper()
-	ca, err := trust.NewAuthority("acme", "acme.agentos.internal", created)
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := ca.KeyPEM()
-	if err != nil {
-		t.Fatal(err)
-	}
-	certFile, keyFile := filepath.Join(t.TempDir(), "ca.crt"), filepath.Join(t.TempDir(), "ca.key")
-	mustWrite(t, certFile, ca.CertificatePEM())
-	mustWrite(t, keyFile, key)
-	return datedCA{ca, []string{"--ca-cert-file=" + certFile, "--ca-key-file=" + keyFile}}
-}
-
-func mustWrite(t *testing.T, name string, data []byte) {
-	t.Helper()
-	if err := os.WriteFile(name, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// redate replaces the certificate of a stopped node by one that was issued at now plus shift.
-func (ca datedCA) redate(t *testing.T, n *harness.Node, shift time.Duration) {
-	t.Helper()
-	cert, err := ca.Sign(trust.Request{
-		ID:     trust.ID{TrustDomain: ca.TrustDomain(), Role: trust.Node, Name: n.Name},
-		Public: n.Certificate(t).PrivateKey.(*ecdsa.PrivateKey).Public(),
-	}, time.Now().Add(shift))
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustWrite(t, filepath.Join(n.DataDir, "trust", "node.crt"), cert)
+	ca := harness.NewDatedAuthority(t, "acme.agentos.internal", time.Now().Add(shift), time.Now().Add(shift+3650*day))
+	return ca, []string{"--ca-cert-file=" + ca.CertFile, "--ca-key-file=" + ca.KeyFile}
 }
 
 // awaitRenewed waits until the nodes serve, and have saved a valid certificate.
@@ -64,7 +24,8 @@ func awaitRenewed(t *testing.T, tn *harness.Tenant, nodes ...*harness.Node) {
 	t.Helper()
 	for _, n := range nodes {
 		if !harness.Poll(bound, 50*time.Millisecond, func() bool {
-			return !n.Running() || trust.ValidAt(n.Certificate(t).Leaf, time.Now())
+			leaf := n.Certificate(t).Leaf
+			return !n.Running() || time.Now().After(leaf.NotBefore) && time.Now().Before(leaf.NotAfter)
 		}) || !n.Running() {
 			t.Fatalf("%s has no valid certificate:\n%s", n.Name, n.Output())
 		}
@@ -79,12 +40,12 @@ func awaitRenewed(t *testing.T, tn *harness.Tenant, nodes ...*harness.Node) {
 // Requirements: N4.
 func TestExpiry_SingleNode(t *testing.T) {
 	t.Parallel()
-	ca := newDatedCA(t, time.Now().Add(-1000*day))
-	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, ca.flags...)
+	ca, flags := datedCA(t, -1000*day)
+	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, flags...)
 	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[0]
 	for _, shift := range []time.Duration{-500 * day, 70 * day} {
 		n.Stop(t)
-		ca.redate(t, n, shift)
+		ca.Redate(t, n, shift)
 		n.Launch(t)
 		awaitRenewed(t, tn, n)
 	}
@@ -96,17 +57,17 @@ func TestExpiry_SingleNode(t *testing.T) {
 // Requirements: N3, N4.
 func TestExpiry_Members(t *testing.T) {
 	t.Parallel()
-	ca := newDatedCA(t, time.Now().Add(-1000*day))
-	c := harness.NewCluster(t, suite.Binary(t), &starter, 3, ca.flags...)
+	ca, flags := datedCA(t, -1000*day)
+	c := harness.NewCluster(t, suite.Binary(t), &starter, 3, flags...)
 	tn, last := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
 	last.Kill(t)
-	ca.redate(t, last, -100*day)
+	ca.Redate(t, last, -100*day)
 	last.Launch(t)
 	awaitRenewed(t, tn, last)
 
 	c.EachRunning(func(n *harness.Node) { n.Kill(t) })
 	for i, shift := range []time.Duration{-100 * day, -500 * day, 70 * day} {
-		ca.redate(t, c.Nodes[i], shift)
+		ca.Redate(t, c.Nodes[i], shift)
 		c.Nodes[i].Launch(t)
 	}
 	awaitRenewed(t, tn, c.Nodes...)
@@ -115,7 +76,7 @@ func TestExpiry_Members(t *testing.T) {
 	last.Kill(t)
 	c.AwaitVoters(t, 2)
 	agentos(t, append([]string{"cluster", "remove", last.Name, "--yes-really"}, adminFlags(t, c, 0)...)...)
-	ca.redate(t, last, -100*day)
+	ca.Redate(t, last, -100*day)
 	expired := last.Certificate(t).Leaf.Raw
 	last.Launch(t)
 	if code := last.Wait(t); code == 0 || !strings.Contains(last.Output(), "was removed") {
@@ -127,7 +88,7 @@ func TestExpiry_Members(t *testing.T) {
 
 	c.EachRunning(func(n *harness.Node) { n.Kill(t) })
 	survivor := c.Nodes[0]
-	ca.redate(t, survivor, -100*day)
+	ca.Redate(t, survivor, -100*day)
 	agentos(t, "cluster", "recover", "--data-dir", survivor.DataDir, "--yes-really")
 	survivor.Launch(t)
 	awaitRenewed(t, tn, survivor)
@@ -139,12 +100,12 @@ func TestExpiry_Members(t *testing.T) {
 // Requirements: N4, N5.
 func TestExpiry_AmongEarlierRelease(t *testing.T) {
 	t.Parallel()
-	ca := newDatedCA(t, time.Now().Add(-1000*day))
-	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3, ca.flags...)
+	ca, flags := datedCA(t, -1000*day)
+	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3, flags...)
 	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
 	c.Equal(t)
 	n.Stop(t)
-	ca.redate(t, n, -100*day)
+	ca.Redate(t, n, -100*day)
 	n.Binary = suite.Binary(t)
 	n.Launch(t)
 	n.AwaitReady(t)
@@ -160,7 +121,8 @@ func TestExpiry_AmongEarlierRelease(t *testing.T) {
 func TestExpiry_CA(t *testing.T) {
 	t.Parallel()
 	for _, shift := range []time.Duration{70 * day, -5000 * day} {
-		c := harness.NewCluster(t, suite.Binary(t), &starter, 1, newDatedCA(t, time.Now().Add(shift)).flags...)
+		_, flags := datedCA(t, shift)
+		c := harness.NewCluster(t, suite.Binary(t), &starter, 1, flags...)
 		tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 		tn.Journal(t, tn.Create(t, "/say served", nil))
 		warns := func() bool { return strings.Contains(string(c.Describe(t, 0).Body), "the CA is not valid now") }
@@ -186,7 +148,7 @@ func TestExpiry_Suspended(t *testing.T) {
 	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
 	agentos(t, append([]string{"cluster", "transfer", c.Nodes[0].Name}, adminFlags(t, c, 0)...)...)
 	n.Signal(t, syscall.SIGSTOP)
-	for range trust.MaxEndorsements + 1 {
+	for range 5 { // a certificate comes with four endorsements
 		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:rotate-ca", nil)
 		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:retire-ca", nil)
 	}

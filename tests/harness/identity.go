@@ -28,9 +28,15 @@ type Authority struct {
 // NewAuthority creates a CA for a trust domain.
 func NewAuthority(tb testing.TB, domain string) *Authority {
 	tb.Helper()
+	return NewDatedAuthority(tb, domain, time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
+}
+
+// NewDatedAuthority is like NewAuthority, with the CA's validity period.
+func NewDatedAuthority(tb testing.TB, domain string, from, until time.Time) *Authority {
+	tb.Helper()
 	key := must(tb)(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	tmpl := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "a test's CA"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "a test's CA"}, NotBefore: from, NotAfter: until,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		URIs: []*url.URL{{Scheme: "spiffe", Host: domain}},
 	}
@@ -112,6 +118,22 @@ func (a *Authority) Issue(tb testing.TB, id Identity) *tls.Certificate {
 		tb.Fatal(err)
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+}
+
+// Redate shifts the validity period of a stopped node's certificate, which a has signed. The node then
+// has the certificate that a long time switched off, or a start with a wrong clock, would leave.
+func (a *Authority) Redate(tb testing.TB, n *Node, shift time.Duration) {
+	tb.Helper()
+	leaf := n.Certificate(tb).Leaf
+	leaf.NotBefore, leaf.NotAfter = leaf.NotBefore.Add(shift), leaf.NotAfter.Add(shift)
+	der, err := x509.CreateCertificate(rand.Reader, leaf, a.cert, leaf.PublicKey, a.key)
+	if err == nil {
+		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+		err = os.WriteFile(filepath.Join(n.DataDir, "trust", "node.crt"), text, 0o600)
+	}
+	if err != nil {
+		tb.Fatal(err)
+	}
 }
 
 // Certificate returns the certificate that the node presents to its peers, with its private key.

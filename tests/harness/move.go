@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // Readdress gives the node another address and other arguments for its next start. The node must not be running.
@@ -41,4 +42,34 @@ func (h *Hosts) Save(tb testing.TB) {
 	if err := os.WriteFile(h.path, []byte(text.String()), 0o644); err != nil {
 		tb.Fatal(err)
 	}
+}
+
+// CloneOn copies the node's data directory, as a snapshot of its disk would, and returns a node on the
+// copy for machine h. The clone isn't started, and isn't among the cluster's Nodes.
+func (n *Node) CloneOn(tb testing.TB, h *Host) *Node {
+	tb.Helper()
+	clone := *n
+	clone.process, clone.DataDir = nil, filepath.Join(tb.TempDir(), n.Name)
+	clone.MoveTo(h)
+	if n.Running() {
+		n.Signal(tb, syscall.SIGSTOP)
+		defer n.Signal(tb, syscall.SIGCONT)
+	}
+	if out := Command(tb, time.Minute, "", nil, "cp", "-a", n.DataDir, clone.DataDir); out.Code != 0 {
+		tb.Fatalf("copy %s: %s", n.DataDir, out.Stderr)
+	}
+	return &clone
+}
+
+// Shows reports whether the node's cluster status contains text, and its metrics contain the line metric.
+func (n *Node) Shows(tb testing.TB, text, metric string) bool {
+	tb.Helper()
+	api, admin := n.Client(n.c.AdminKey(tb)), NewClient(n.AdminURL(), "")
+	if n.Machine != nil {
+		admin = n.Machine.Client(n.AdminURL(), "")
+	}
+	defer api.Close()
+	defer admin.Close()
+	return strings.Contains(string(api.Want(tb, 200, "GET", "/v1/admin/cluster", nil).Body), text) &&
+		strings.Contains(string(admin.Want(tb, 200, "GET", "/metrics", nil).Body), "\n"+metric+"\n")
 }

@@ -55,6 +55,7 @@ paths:
         - {$ref: "#/components/parameters/Idle"}
         - {$ref: "#/components/parameters/FromCluster"}
         - {$ref: "#/components/parameters/ToCluster"}
+        - {$ref: "#/components/parameters/Instance"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
@@ -69,6 +70,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerInfoAnswer"}
@@ -85,6 +88,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -123,6 +128,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerInfoAnswer"}
@@ -139,6 +146,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -177,6 +186,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerCapabilitiesAnswer"}
@@ -193,6 +204,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -232,6 +245,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerCapabilitiesAnswer"}
@@ -248,6 +263,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -2427,6 +2444,7 @@ paths:
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Health"}
@@ -2628,6 +2646,13 @@ components:
       name: X-AgentOS-To-Cluster
       in: header
       description: The id of the cluster that the caller is paired with. Another one than the node's is refused in the same way.
+      schema: {type: string}
+    Instance:
+      name: X-AgentOS-Instance
+      in: header
+      description: >-
+        In any call at the federation listener: the id of the caller's process. While another process answers for the same node, the call
+        is refused with 503 and `details.reason: duplicate_identity`.
       schema: {type: string}
     FederationAddresses:
       name: X-AgentOS-Federation-Addresses

@@ -1,0 +1,111 @@
+package directory
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/instance"
+	"github.com/nexixai/agentos/peer/link"
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+// identifyTries limits the connections that are opened to meet one node behind a load balancer.
+const identifyTries = 8
+
+// AdmitInstance returns an error if another process than the one with this instance id holds the
+// identity of a peer's node. The caller must have authenticated the node. Earlier releases have no
+// instance id, and are admitted.
+func (d *Directory) AdmitInstance(ctx context.Context, peeringID, stackID, instanceID string) error {
+	return d.admit(ctx, peeringID, stackID, instance.Process{ID: instanceID})
+}
+
+// admit is AdmitInstance for a process that may have answered at an address.
+func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claimant instance.Process) error {
+	d.mu.Lock()
+	r := d.relations[peeringID]
+	d.mu.Unlock()
+	if r == nil || !id.Valid(claimant.ID) {
+		return nil
+	}
+	var node registry.Peer
+	holder, err := r.holders.Claim(ctx, stackID, claimant, func(ctx context.Context, _ instance.Process) instance.Process {
+		switch node = d.node(peeringID, stackID); node.Address {
+		case "": // the node is new
+			return instance.Process{}
+		case claimant.Address:
+			return claimant
+		}
+		answering := d.identify(ctx, link.Target{PeeringID: peeringID, Address: node.Address, StackID: stackID})
+		if !instance.SameDirectory(answering, claimant) {
+			return instance.Process{}
+		}
+		return answering
+	})
+	if err != nil || holder.ID == claimant.ID {
+		return err
+	}
+	d.o.Duplicates.Record(instance.Duplicate{Organization: node.Organization, ClusterID: node.ClusterID, StackID: stackID}, claimant.Address)
+	return fault.New(fault.Unavailable, "Another process has the identity of %s. If the node has moved, stop that one, and then restart this one.",
+		stackID).With("service", "federation").With("reason", "duplicate_identity")
+}
+
+// node returns a known node of a peering, or the zero Peer.
+func (d *Directory) node(peeringID, stackID string) registry.Peer {
+	nodes := d.Nodes(peeringID)
+	if i := slices.IndexFunc(nodes, func(p registry.Peer) bool { return p.StackID == stackID }); i >= 0 {
+		return nodes[i]
+	}
+	return registry.Peer{}
+}
+
+// identify returns the process that answers for a node, or the zero Process. It asks for the health,
+// which admits every process: otherwise two sides that have both restarted would wait for each other.
+func (d *Directory) identify(ctx context.Context, to link.Target) instance.Process {
+	ctx, cancel := context.WithTimeout(ctx, instance.ProbeTimeout)
+	defer cancel()
+	for range identifyTries {
+		a, err := get(ctx, d.o.Links, to, link.Request{Path: "/v1/federation/health", Header: http.Header{}}, &struct{}{})
+		if a != nil && id.Valid(a.head.Get(instance.Header)) {
+			return instance.Process{ID: a.head.Get(instance.Header), Address: to.Address}
+		}
+		if !errors.Is(err, link.ErrOtherNode) {
+			break
+		}
+	}
+	return instance.Process{}
+}
+
+// SeenDuplicates returns the entries of instance.DuplicatesHeader for a peer. They are only what this
+// node has seen itself, or the two sides would keep each other's warnings alive.
+func (d *Directory) SeenDuplicates(peering *registry.Peering) (entries []string) {
+	for _, one := range d.o.Duplicates.Recent() {
+		ours := one.Organization == d.o.Self.Organization && one.ClusterID == d.o.Self.ClusterID
+		theirs := one.Organization == peering.Organization && one.ClusterID == peering.ClusterID
+		if one.ReportedBy == "" && (ours || theirs) {
+			entries = append(entries, one.ClusterID+"/"+one.StackID)
+		}
+	}
+	return entries
+}
+
+// recordDuplicates records the duplicates that a peer's response lists, if they are known nodes of
+// either side.
+func (p *poller) recordDuplicates(head http.Header) {
+	listed := strings.Split(strings.ReplaceAll(head.Get(instance.DuplicatesHeader), " ", ""), ",")
+	if listed[0] == "" {
+		return
+	}
+	peering := p.peering.Load()
+	for _, node := range slices.Concat(p.d.o.Members(), p.d.Nodes(peering.ID)) {
+		if slices.Contains(listed, node.ClusterID+"/"+node.StackID) {
+			p.d.o.Duplicates.Record(instance.Duplicate{
+				Organization: node.Organization, ClusterID: node.ClusterID, StackID: node.StackID, ReportedBy: peering.Organization,
+			}, "")
+		}
+	}
+}
