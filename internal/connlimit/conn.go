@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"net"
+	"net/http"
 	"time"
 )
 
@@ -14,12 +15,12 @@ type Conn struct {
 	listener *listener
 
 	// Guarded by Inbound.mu.
-	entry      *list.Element // in listener.evictable; nil while it is pinned
-	since      time.Time     // when it became evictable
-	pins       int
-	owner      string
-	everPinned bool
-	released   bool
+	entry         *list.Element // in listener.evictable; nil while it is pinned
+	since         time.Time     // when it became evictable
+	pins          int
+	owner         string
+	authenticated bool // Pin has been called
+	released      bool
 }
 
 // Unlimited is the owner whose pins are never refused: members of the cluster, and operators.
@@ -35,13 +36,16 @@ func (c *Conn) Pin(owner string) bool {
 	in := c.listener.in
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	if !c.authenticated {
+		c.authenticated, c.listener.progress = true, time.Now()
+	}
 	if c.released || c.pins == 0 && owner != Unlimited && !in.pins.allows(owner) {
 		return false
 	}
 	if c.pins++; c.pins == 1 {
 		in.pins.add(owner, 1)
 		c.listener.evictable.Remove(c.entry)
-		c.entry, c.owner, c.everPinned = nil, owner, true
+		c.entry, c.owner = nil, owner
 	}
 	return true
 }
@@ -119,4 +123,21 @@ func ConnContext(ctx context.Context, conn net.Conn) context.Context {
 func FromContext(ctx context.Context) *Conn {
 	c, _ := ctx.Value(connKey{}).(*Conn)
 	return c
+}
+
+// Handler returns h, but ends keep-alive with the response while new connections wait for a slot.
+// Connections that are never idle for long would otherwise keep all slots. The server needs ConnContext.
+func Handler(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if c := FromContext(r.Context()); c != nil && c.crowded() {
+			w.Header().Set("Connection", "close")
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+func (c *Conn) crowded() bool {
+	c.listener.in.mu.Lock()
+	defer c.listener.in.mu.Unlock()
+	return time.Since(c.listener.crowded) < floodGrace
 }

@@ -14,6 +14,9 @@ const (
 	// are being evicted, floodGrace applies, so that real clients behind them don't wait long.
 	grace      = time.Second
 	floodGrace = 100 * time.Millisecond
+	// busyFactor lengthens both while new connections of the listener do authenticate: then its
+	// clients are real, and the machine is slow.
+	busyFactor = 10
 	// spare is the number of slots that the listener with the most evictable connections can't use.
 	spare = 16
 	// pollInterval is how often a listener that waits for a slot checks again.
@@ -34,7 +37,7 @@ type Inbound struct {
 	open      int
 	pins      shares
 	listeners []*listener
-	flooded   time.Time // when a connection that had never been pinned was last evicted
+	flooded   time.Time // when a connection that had never authenticated was last evicted
 }
 
 // NewInbound returns an Inbound for limit connections. Each listener may hold one more while it waits
@@ -63,9 +66,13 @@ func (in *Inbound) Listener(ln net.Listener) net.Listener {
 
 type listener struct {
 	net.Listener
-	in        *Inbound
-	closed    atomic.Bool
-	evictable list.List // of *Conn, the oldest in front; guarded by Inbound.mu
+	in     *Inbound
+	closed atomic.Bool
+
+	// Guarded by Inbound.mu.
+	evictable list.List // of *Conn, the oldest in front
+	progress  time.Time // when a connection last authenticated for the first time
+	crowded   time.Time // when a new connection last waited for one of this listener's slots
 }
 
 // Accept implements net.Listener. It blocks until there is a slot for the connection.
@@ -115,15 +122,23 @@ func (in *Inbound) admit(c *Conn) (admitted bool, victim *Conn) {
 		c.markEvictable()
 		return true, nil
 	}
+	fullest.crowded = time.Now()
 	oldest := fullest.evictable.Front()
 	if oldest == nil {
 		return false, nil
 	}
 	victim = oldest.Value.(*Conn)
-	if age := time.Since(victim.since); age < floodGrace || age < grace && time.Since(in.flooded) > grace {
+	patience := grace
+	if time.Since(in.flooded) < 2*grace {
+		patience = floodGrace
+	}
+	if !victim.authenticated && time.Since(fullest.progress) < patience {
+		patience *= busyFactor
+	}
+	if time.Since(victim.since) < patience {
 		return false, nil
 	}
-	if !victim.everPinned {
+	if !victim.authenticated {
 		in.flooded = time.Now()
 	}
 	victim.release()

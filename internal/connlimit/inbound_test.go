@@ -72,14 +72,15 @@ func TestInbound_Flood(t *testing.T) {
 	})
 }
 
-// In a burst, clients that are about to be answered must not displace each other.
+// In a burst, clients that are about to be answered must not displace each other, even if a slow
+// machine makes some of them wait for seconds.
 func TestInbound_Burst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := connlimit.NewInbound(50)
 		ln := in.Listener(endless{})
-		for range 500 {
+		for i := range 500 {
 			c := accept(t, ln)
-			time.AfterFunc(500*time.Millisecond, func() { c.Close() })
+			time.AfterFunc(time.Duration(1+i%10)*500*time.Millisecond, func() { c.Pin("tenant"); c.Close() })
 		}
 		if in.Evicted() != 0 {
 			t.Errorf("%d were evicted", in.Evicted())

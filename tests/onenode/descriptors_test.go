@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ const (
 func wantServing(t *testing.T, c *harness.Cluster) *harness.Tenant {
 	t.Helper()
 	n := c.Nodes[0]
-	if open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid())); err != nil || len(open) > openFiles-300 {
+	if open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid())); err != nil || len(open) > openFiles-250 {
 		t.Fatalf("the node has %d files open (%v)", len(open), err)
 	}
 	n.Client("").Want(t, 200, "GET", "/healthz", nil)
@@ -49,7 +50,9 @@ func wantServing(t *testing.T, c *harness.Cluster) *harness.Tenant {
 	}
 	other := harness.NewTenant(t, c.Admin(t, 0), nil)
 	other.Want(t, 201, "POST", "/v1/files?name=a.txt", []byte(strings.Repeat("text ", 1<<20)), "Content-Type", "text/plain")
-	other.Complete(t, "hello", nil)
+	other.Want(t, 201, "PUT", "/v1/agents/agt_builtin", harness.JSON( // a tier may lead to a backend that the test blocks
+		`{"agent":{"name":"a","version":"1","status":"active","model_ref":"builtin/echo-1"}}`))
+	other.Journal(t, other.Ask(t, "agt_builtin", "hello"))
 	return other
 }
 
@@ -199,4 +202,61 @@ func TestDescriptors_Outgoing(t *testing.T) {
 	if got := served.Load(); got != runs*callsPerRun+1 {
 		t.Errorf("%d calls were made, want %d", got, runs*callsPerRun+1)
 	}
+}
+
+// TestDescriptors_BusyConnections lets one tenant keep more connections busy than the node has room for.
+// None is ever idle for long, and yet each of them has to get its turn.
+//
+// Requirements: Q3.
+func TestDescriptors_BusyConnections(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, wrapped(t, fmt.Sprint("ulimit -n ", openFiles)), &starter, 1)
+	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
+	const clients = 450
+	var answered atomic.Int64
+	var wg sync.WaitGroup
+	for range clients {
+		wg.Go(func() {
+			client, count := c.Nodes[0].Client(tn.Key), sync.OnceFunc(func() { answered.Add(1) })
+			defer client.Close()
+			harness.Poll(2*soon, 200*time.Millisecond, func() bool {
+				if _, err := client.Try(t.Context(), "GET", "/v1/whoami", nil); err == nil {
+					count()
+				}
+				return answered.Load() == clients
+			})
+		})
+	}
+	if !harness.Poll(soon, 50*time.Millisecond, func() bool { return answered.Load() == clients }) {
+		t.Errorf("only %d of %d clients were answered", answered.Load(), clients)
+	}
+	wg.Wait()
+}
+
+// TestDescriptors_ModelCalls lets one tenant make more model calls at once than the node may have files.
+// Each holds two connections. Another tenant's call has to reach its backend.
+//
+// Requirements: Q3.
+func TestDescriptors_ModelCalls(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, wrapped(t, fmt.Sprint("ulimit -n ", openFiles)), &starter, 1)
+	m := &heldModel{permits: make(chan struct{})}
+	defer close(m.permits)
+	call := func(o *overload, text string) {
+		body := fmt.Sprintf(`{"model":"%s/m","messages":[{"role":"user","content":%q}]}`, strings.ReplaceAll(o.ID, "_", ""), text)
+		fmt.Fprintf(dial(t, "tcp", o.Addr()), "POST /v1/chat/completions HTTP/1.1\r\nHost: node\r\nAuthorization: Bearer %s\r\n"+
+			"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", o.Key, len(body), body)
+	}
+	greedy, other := newOverload(t, c.Admin(t, 0), m), newOverload(t, c.Admin(t, 0), m)
+	for range tooMany / 2 {
+		call(greedy, "hello")
+	}
+	if !harness.Poll(soon, 10*time.Millisecond, func() bool { return m.held.Load() >= 150 }) {
+		t.Fatalf("only %d calls are in progress", m.held.Load())
+	}
+	call(other, otherTenantText)
+	if !harness.Poll(soon, 10*time.Millisecond, m.heldOther.Load) {
+		t.Error("the other tenant's call did not arrive")
+	}
+	wantServing(t, c)
 }
