@@ -131,7 +131,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store lifecycle operations linearizable kills upgrades cluster onenode federation suites race race-packages macos
+PARTS = alone packages store lifecycle operations joins linearizable kills upgrades cluster onenode federation suites kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -146,13 +146,15 @@ part.packages     = $(filter-out ./storage/replica,$(LONG))
 part.store        = ./storage/replica
 part.lifecycle    = -run TestSeededBugs_Lifecycle ./tests/cluster
 part.operations   = -run TestOperations ./tests/cluster
+part.joins        = -parallel 1 -run TestJoin_ ./tests/cluster
 part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
 part.kills        = -run '$(KILLS)' ./tests/cluster
 part.upgrades     = -run '$(UPGRADES)' ./tests/cluster
-part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
+part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
 part.onenode      = ./tests/faults
 part.federation   = ./tests/federation
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk monitoring models browser bench)
+part.kubernetes   = -run TestKubernetes_ ./tests/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
 
 comma  := ,

@@ -62,7 +62,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Observe:        w.metrics.request,
 		Dependencies:   n.dependencies,
 		Behind:         n.behind,
-		Diverged:       w.replica.Diverged,
+		Diverged:       w.store.Diverged,
 		Executor:       forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: w.commands.forward, Runs: w.runs, ClusterID: n.dir.id.ClusterID}),
 		About:          n.about(),
 		Peers:          n.federation.peers,
@@ -128,7 +128,7 @@ func (n *Node) dependencies(context.Context) map[string]error {
 	if !n.cluster.caughtUp.Load() {
 		deps["store"] = fault.New(fault.Unavailable, "This node has not caught up with its cluster yet.").With("service", "quorum")
 	}
-	if err := n.w.replica.Diverged(); err != nil {
+	if err := n.w.store.Diverged(); err != nil {
 		deps["store"] = err
 	}
 	if n.drained.Load() {

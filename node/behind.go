@@ -22,7 +22,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 			n.federation.ledAt.Store(time.Now().UnixNano())
 		}
 		if st.Leader != "" && st.Applied >= awaited {
-			awaited = n.w.replica.Acknowledged()
+			awaited = n.w.store.Acknowledged()
 			n.cluster.missedChecks.Store(0)
 		} else {
 			n.cluster.missedChecks.Add(1)
@@ -38,7 +38,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 // behind returns an error while this node doesn't learn what happens in its cluster: it is cut off, the
 // cluster has no quorum, or the node can't store entries as fast as they come.
 func (n *Node) behind() error {
-	if err := n.w.replica.Diverged(); err != nil {
+	if err := n.w.store.Diverged(); err != nil {
 		return err
 	}
 	if n.cluster.missedChecks.Load() < behindAfter {

@@ -217,7 +217,7 @@ func (n *Node) status() cluster.Status {
 		Applied: st.Applied, Hash: st.Hash, Ready: n.cluster.caughtUp.Load() && !n.draining.Load(), GossipKeys: cluster.NameKeys(n.cluster.gossip.Keys()),
 		DiskFreeBytes: n.w.replica.DiskFree(), CertificateExpiresAt: n.cluster.credentials.tls.Leaf().NotAfter,
 		CAFingerprint: n.cluster.credentials.tls.Authority(),
-		DiskFull:      n.w.replica.CheckDisk() != nil, Diverged: n.w.replica.Diverged() != nil,
+		DiskFull:      n.w.replica.CheckDisk() != nil, Diverged: n.w.store.Diverged() != nil,
 		DiskFloorBytes: n.w.replica.DiskFloor(), Copies: cluster.Copies(n.w.replica.Followers()),
 		Clock:    time.Now().UTC(),
 		Warnings: slices.Concat(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings(), n.caWarnings(), n.duplicateWarnings()),

@@ -197,7 +197,7 @@ func (n *Node) serveFederation(ctx context.Context, h http.Handler) error {
 
 // connected returns an error if the node has known no leader for too long: peerings may have been revoked in the meantime.
 func (n *Node) connected() error {
-	if err := n.w.replica.Diverged(); err != nil {
+	if err := n.w.store.Diverged(); err != nil {
 		return err
 	}
 	if away := time.Since(time.Unix(0, n.federation.ledAt.Load())); away > maxLeaderless {

@@ -148,6 +148,10 @@ func (m *storeMember) Status() storage.Status {
 // CheckDisk reports that there is room.
 func (*storeMember) CheckDisk() error { return nil }
 
+func (*storeMember) Diverged() error { return nil }
+
+func (*storeMember) Acknowledged() uint64 { return 0 }
+
 // runDuties runs the leader tasks during each term of m, until the process is killed.
 func (m *storeMember) runDuties() {
 	for m.alive.Err() == nil {

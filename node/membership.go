@@ -136,7 +136,7 @@ func (n *Node) maintainMembership(ctx context.Context) {
 	for next := time.Duration(0); retry.Wait(ctx, n.cluster.changed, next); {
 		next = seldom
 		if err := n.syncMembership(ctx); err != nil {
-			if ctx.Err() != nil || n.w.replica.Diverged() != nil {
+			if ctx.Err() != nil || n.w.store.Diverged() != nil {
 				return
 			}
 			if expelled(err) {

@@ -16,6 +16,8 @@ import (
 type serviceStore interface {
 	storage.Store
 	CheckDisk() error
+	Diverged() error
+	Acknowledged() uint64
 }
 
 // openStore opens the store, or creates it in a directory that doesn't have one yet.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -173,9 +174,16 @@ func (g *guarded) failed(call string, err error) {
 	}
 }
 
-// Write implements vfs.File.
+// Write implements vfs.File. If another program has just taken the last byte, the rest is written into
+// the reserve. Unlike a failed sync, a short write has lost nothing.
 func (g *guarded) Write(p []byte) (int, error) {
 	n, err := g.File.Write(p)
+	if errors.Is(err, syscall.ENOSPC) && g.disk.reserve.bytes > 0 {
+		g.disk.reserve.release(false) // another writer may have done so already
+		var rest int
+		rest, err = g.File.Write(p[n:])
+		n += rest
+	}
 	g.disk.wrote(n)
 	g.failed("write", err)
 	return n, err

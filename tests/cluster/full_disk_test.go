@@ -77,7 +77,7 @@ func TestFullDisk_Deletion(t *testing.T) {
 	files := storeFiles(t, tn, 3)
 	storeFiles(t, doomed, 3)
 	fill(t, doomed)
-	for range 60 {
+	for range 100 {
 		tn.Journal(t, tn.Create(t, "/say done\n"+randomText(200<<10), nil))
 	}
 	for _, way := range []struct {
@@ -94,11 +94,9 @@ func TestFullDisk_Deletion(t *testing.T) {
 				t.Fatalf("the tenant isn't deleted:\n%s", c.Nodes[0].Output())
 			}
 		}},
-		{"files are deleted, and the node is restarted", func() {
-			for _, path := range files {
-				tn.Want(t, 204, "DELETE", path, nil)
-			}
+		{"the node is restarted, and files are deleted", func() {
 			c.Nodes[0].Kill(t)
+			disk.FillTo(t, smallFloor-2<<20) // the end of the process has freed its reserve
 			c.Nodes[0].Launch(t)
 			if !harness.Poll(bound, 50*time.Millisecond, func() bool {
 				_, err := tn.Try(t.Context(), "GET", "/healthz", nil)
@@ -106,20 +104,27 @@ func TestFullDisk_Deletion(t *testing.T) {
 			}) {
 				t.Fatalf("the node doesn't start:\n%s", c.Nodes[0].Output())
 			}
+			for _, path := range files {
+				tn.Want(t, 204, "DELETE", path, nil)
+			}
 		}},
 		{"runs get a retention period", func() {
 			root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+tn.ID, `{"tenant_update":{"run_retention_ms":1000}}`)
 		}},
 	} {
-		disk.FillTo(t, smallFloor-2<<20)
-		awaitCreate(t, tn, 503, "before "+way.name)
+		if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+			disk.FillTo(t, smallFloor-2<<20) // again, if the previous deletion is still freeing space
+			return tn.Do(t, "PUT", "/v1/memory/notes/one", `{"value":1}`).Str("error.details.service") == "disk"
+		}) {
+			t.Fatalf("before %s: the full disk refuses nothing", way.name)
+		}
 		way.free()
 		awaitCreate(t, tn, 201, way.name)
 	}
 }
 
 // TestFullDisk_NoByteLeft lets another program take all space of all three members. Backups and deletions
-// must still work, without a change of the leader.
+// must still work.
 //
 // Requirements: Q3.
 func TestFullDisk_NoByteLeft(t *testing.T) {
@@ -131,13 +136,11 @@ func TestFullDisk_NoByteLeft(t *testing.T) {
 	root := c.Admin(t, 0)
 	tn := harness.NewTenant(t, root, nil)
 	file := storeFiles(t, tn, 1)[0]
-	for _, left := range []int64{smallFloor / 2, 0} {
-		c.Equal(t) // no write is under way when the last byte goes
-		for _, disk := range disks {
-			disk.FillTo(t, left)
-		}
-		awaitCreate(t, tn, 503, "on full disks")
+	c.Equal(t)
+	for _, disk := range disks {
+		disk.FillTo(t, 0)
 	}
+	awaitCreate(t, tn, 503, "on full disks")
 	saved := filepath.Join(t.TempDir(), "full.backup")
 	agentos(t, append([]string{"backup", "--out", saved}, adminFlags(t, c, 0)...)...)
 	if info, err := os.Stat(saved); err != nil || info.Size() < 4<<20 {

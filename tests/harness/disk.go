@@ -30,7 +30,8 @@ func (d Disk) Free(tb testing.TB) int64 {
 	return int64(fs.Bavail) * int64(fs.Bsize)
 }
 
-// FillTo adds to a file of another program until at most free bytes are left.
+// FillTo adds to a file of another program what is now free beyond free bytes. It doesn't take what
+// the node gives up meanwhile.
 func (d Disk) FillTo(tb testing.TB, free int64) {
 	tb.Helper()
 	f, err := os.OpenFile(filepath.Join(d.dir, "ballast"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -39,7 +40,7 @@ func (d Disk) FillTo(tb testing.TB, free int64) {
 	}
 	defer f.Close()
 	block := make([]byte, 1<<20)
-	for left := d.Free(tb) - free; left > 0; left = d.Free(tb) - free {
+	for left := d.Free(tb) - free; left > 0; left -= int64(len(block)) {
 		if _, err := f.Write(block[:min(left, int64(len(block)))]); errors.Is(err, syscall.ENOSPC) {
 			return
 		} else if err != nil {
