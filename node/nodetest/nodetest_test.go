@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,6 +21,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/form"
@@ -32,16 +35,21 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// mustCreate creates a run at n.
+// mustCreate creates a run at n. It outlasts the elections that a busy machine causes.
 func mustCreate(t *testing.T, n *nodetest.Node, text string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	r, err := n.Client().CreateRun(ctx, node.SampleAgentID, client.RunCreate{Input: client.Text{Text: text}})
-	if err != nil {
-		t.Fatalf("create at %s: %v", n.Name, err)
+	api := n.Client().With(client.Call{IdempotencyKey: rand.Text()})
+	for {
+		r, err := api.CreateRun(ctx, node.SampleAgentID, client.RunCreate{Input: client.Text{Text: text}})
+		if err == nil {
+			return r.ID
+		}
+		if !fault.Is(err, fault.Unavailable) || !retry.Wait(ctx, nil, 50*time.Millisecond) {
+			t.Fatalf("create at %s: %v", n.Name, err)
+		}
 	}
-	return r.ID
 }
 
 // mustEnd follows a run at n until it ends, and fails the test unless it completed.
@@ -121,7 +129,8 @@ func TestCluster_Gossip(t *testing.T) {
 // TestCluster_Delay: a write needs to wait for the faster of two followers only; if both are slow, it takes longer.
 func TestCluster_Delay(t *testing.T) {
 	t.Parallel()
-	const slow = 60 * time.Millisecond // too short to cause an election
+	// A round trip has to stay within the leader's lease of 150 ms, also on a busy machine.
+	slow := form.Pick(20*time.Millisecond, 60*time.Millisecond)
 	c := nodetest.New(t, 3)
 	leader, others := split(c)
 	write := func() time.Duration {
