@@ -82,7 +82,8 @@ func (b *tab) used() used {
 //
 // Requirements: O7.
 func TestConsole_Memory(t *testing.T) {
-	const few, many = 2_000, 20_000
+	const few = 2_000
+	many := form.Pick(6_000, 20_000)
 	c := openConsole(t)
 	run := c.Create(t, `/call tool.echo {"a":1}`, map[string]any{
 		"tooling": map[string]any{"require_approval": []string{"tool.echo"}}, "run_options": map[string]any{"max_wait_ms": 600_000},
@@ -119,10 +120,15 @@ func TestConsole_Memory(t *testing.T) {
 	t.Cleanup(proxy.Close)
 	t.Cleanup(c.cancel) // closes the stream, for which the proxy waits
 	c.goTo(proxy.URL + "/console/runs/" + run)
-	c.await(fmt.Sprintf(`document.getElementById("event-%d") !== null`, 99+few))
+	reach := func(from, to int) { // in steps, so that only a page that stands still misses a deadline
+		for n := from + 500; n <= to; n += 500 {
+			c.await(fmt.Sprintf(`[...document.querySelectorAll("li[data-first]")].some(e => e.dataset.first >= %d)`, 99+n))
+		}
+	}
+	reach(0, few)
 	before := c.used()
 	close(more)
-	c.await(fmt.Sprintf(`document.getElementById("event-%d") !== null`, 99+many))
+	reach(few, many)
 	after := c.used()
 	t.Logf("after %d events %+v, after %d %+v", few, before, many, after)
 	if after.Heap > 1.25*before.Heap || after.Nodes > before.Nodes*5/4 {
