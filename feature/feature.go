@@ -84,6 +84,9 @@ const (
 	Reattachment   Feature = 9 // of a peering to a restored cluster
 	Receipts       Feature = 9
 	RunReplacement Feature = 9 // a new run at the next target when a peer is lost
+
+	Settlement    Feature = 10 // the seller's line is a run's only amount; adjustments and closing statements
+	TargetConsent Feature = 10 // redaction, price dates and repeatable for each target of a route
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

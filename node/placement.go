@@ -20,6 +20,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"output_schema":  feature.RemoteSchemas,
 		"receipts":       feature.Receipts,
 		"run_limits":     feature.RunLimits,
+		"settlement":     feature.Settlement,
 		"subcontracting": feature.Subcontracting,
 
 		"edited_approvals": feature.EditedApprovals,

@@ -10,7 +10,7 @@ import (
 // commands that it evaluates. A change that adds one that earlier code can't read must increment it, and must not use the new
 // layout or command until the cluster's version has reached the new value (see package feature): until then, a
 // member of an earlier release may have to read it.
-const StoreVersion = 9
+const StoreVersion = 10
 
 // firstVersion is the version of the layouts from before versions existed, and therefore the version of a member or a store that
 // doesn't name one.
