@@ -44,6 +44,15 @@ func (t Terms) valid() bool {
 	return min(t.Fee, t.Input, t.Output, t.Cap) >= 0 && max(t.Fee, t.Input, t.Output, t.Cap) <= MaxAmount
 }
 
+// Fee says whether the amount of a line includes the fee of its terms.
+type Fee string
+
+// The values of Line.Fee. It is empty for a free run, and for one without the feature settlement.
+const (
+	FeeDue    Fee = "due"
+	FeeNotDue Fee = "not_due"
+)
+
 // Line is the record of one run that ended at the executor. It names no principal and holds no text.
 type Line struct {
 	RunID        string `json:"run_id"`
@@ -59,6 +68,9 @@ type Line struct {
 	OutputTokens   int64     `json:"output_tokens"`
 	Terms          Terms     `json:"terms,omitzero"`
 	Amount         Nanos     `json:"amount"`
+	Fee            Fee       `json:"fee,omitempty"`
+	// Capped says that the cap or the run's limit has cut the amount. It is set only with Fee.
+	Capped bool `json:"capped,omitempty"`
 	// Input, Output and Events are hashed with the run's salt; see Content.
 	Input  Hash `json:"input_sha256"`
 	Output Hash `json:"output_sha256"`
@@ -88,6 +100,8 @@ func DecodeLine(text string) (Line, error) {
 		return Line{}, errors.New("the line's tokens are out of range")
 	case !l.Terms.valid() || l.Amount > MaxAmount:
 		return Line{}, errors.New("the line's terms or amount are out of range")
+	case l.Fee != FeeDue && l.Fee != FeeNotDue && (l.Fee != "" || l.Capped):
+		return Line{}, errors.New("the line's fee is not due or not_due")
 	}
 	return l, nil
 }
@@ -111,6 +125,8 @@ func (l Line) Diff(theirs Line) string {
 		{"input_tokens", l.InputTokens == theirs.InputTokens},
 		{"output_tokens", l.OutputTokens == theirs.OutputTokens},
 		{"amount", l.Amount == theirs.Amount},
+		{"fee", l.Fee == theirs.Fee},
+		{"capped", l.Capped == theirs.Capped},
 		{"started_at", l.StartedAt.Equal(theirs.StartedAt)},
 		{"completed_at", l.CompletedAt.Equal(theirs.CompletedAt)},
 		{"input_sha256", l.Input == theirs.Input},

@@ -119,6 +119,7 @@ const (
 	ReasonRepeated   = "repeated"   // the run already has a line
 	ReasonSuperseded = "superseded" // the origin had given the run up
 	ReasonRestored   = "restored"   // a restore has lost the origin's record; the line is Unsettled
+	ReasonVoid       = "void"       // the origin had lost the run; the line is Void
 	ReasonStatement  = "statement"  // the statement's sums are not the origin's
 )
 
@@ -180,8 +181,11 @@ func (c *Countersignature) State(position int) (state State, reason string) {
 
 // StateOf returns the state of a line that the origin doesn't accept for a reason.
 func StateOf(reason string) State {
-	if reason == ReasonRestored {
+	switch reason {
+	case ReasonRestored:
 		return Unsettled
+	case ReasonVoid:
+		return Void
 	}
 	return Disputed
 }

@@ -16,10 +16,11 @@ const (
 	Disputed  State = "disputed"  // the origin has signed that it doesn't accept it
 	Missing   State = "missing"   // the origin has a line, and the executor has sent none
 	Unsettled State = "unsettled" // only one side has it or has signed it
+	Void      State = "void"      // the origin has signed that it had lost the run; this is no dispute
 )
 
 // States returns all states, in the order of a statement's rows.
-func States() []State { return []State{Agreed, Disputed, Missing, Unsettled} }
+func States() []State { return []State{Agreed, Disputed, Missing, Unsettled, Void} }
 
 // Total is the sum of some lines.
 type Total struct {

@@ -2746,7 +2746,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals`, `chat_input` and `input_messages` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals`, `chat_input`, `input_messages` and `settlement` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
@@ -3043,6 +3043,7 @@ components:
         correlation_id: {type: string}
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
         receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none."}
+        settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array
@@ -4123,7 +4124,7 @@ components:
             started_at: {$ref: "../common.yaml#/components/schemas/Time"}
             completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
             status: {type: string, enum: [completed, failed, canceled]}
-            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
+            state: {type: string, enum: [agreed, disputed, unsettled, void], description: It is unsettled until the origin has countersigned.}
             dispute: {type: string, description: Why the origin disputes the line.}
             prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
@@ -4176,7 +4177,7 @@ components:
       description: A row of an earlier month than the statement's is a correction.
       required: [state, month, origin_tenant, executor_tenant, agent_id, runs, input_tokens, output_tokens, amount]
       properties:
-        state: {type: string, enum: [agreed, disputed, missing, unsettled]}
+        state: {type: string, enum: [agreed, disputed, missing, unsettled, void]}
         month: {$ref: "#/components/schemas/StatementMonth"}
         origin_tenant: {type: string}
         executor_tenant: {type: string}
@@ -4231,6 +4232,7 @@ components:
                   disputed: {$ref: "#/components/schemas/StatementTotal"}
                   missing: {$ref: "#/components/schemas/StatementTotal"}
                   unsettled: {$ref: "#/components/schemas/StatementTotal"}
+                  void: {$ref: "#/components/schemas/StatementTotal"}
               problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
               statement: {$ref: "#/components/schemas/Statement"}
         manifest:

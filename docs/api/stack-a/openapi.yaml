@@ -5822,7 +5822,7 @@ components:
             started_at: {$ref: "../common.yaml#/components/schemas/Time"}
             completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
             status: {type: string, enum: [completed, failed, canceled]}
-            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
+            state: {type: string, enum: [agreed, disputed, unsettled, void], description: It is unsettled until the origin has countersigned.}
             dispute: {type: string, description: Why the origin disputes the line.}
             prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
