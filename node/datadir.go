@@ -37,6 +37,9 @@ type identity struct {
 	TrustDomain  string `json:"trust_domain,omitempty"`
 	// ClusterAddr is the advertised cluster address of the last start; see checkLastAddress.
 	ClusterAddr string `json:"cluster_addr,omitempty"`
+	// FormerAddr is the address before that, and MovedAt the time of the change; see watchFormerAddress.
+	FormerAddr string    `json:"former_addr,omitempty"`
+	MovedAt    time.Time `json:"moved_at,omitzero"`
 	// Production is set once the node has run in prod, or was restored from a backup of one that had.
 	Production bool `json:"production,omitempty"`
 	// Joined is set for a node that joined a cluster instead of creating one; its ClusterID is empty until it is admitted.

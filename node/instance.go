@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -13,9 +14,19 @@ import (
 	"github.com/nexixai/agentos/peer/instance"
 )
 
+const (
+	// A single node that has moved asks its former address every formerInterval, until formerPeriod has passed.
+	formerInterval = 2 * time.Second
+	formerPeriod   = 7 * 24 * time.Hour
+	// yieldWithin is how long after its start a process gives way to a copy that was there first. Later it
+	// may hold work that the copy lacks, so the operator decides.
+	yieldWithin = time.Minute
+)
+
 // instanceParts tell this process from others with the same identity.
 type instanceParts struct {
 	id         string
+	started    time.Time
 	duplicates *instance.Duplicates
 	// refused is set once this process knows that it is the second one.
 	refused atomic.Pointer[fault.Error]
@@ -25,13 +36,16 @@ type instanceParts struct {
 func (n *Node) claims() *cluster.Claims {
 	return &cluster.Claims{
 		InstanceID: n.instance.id,
+		Started:    n.instance.started,
 		Address: func(stackID string) string {
 			m, _ := n.listed(stackID)
 			return m.ClusterAddr
 		},
 		Duplicated: func(other instance.Process) {
-			own := instance.Duplicate{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID}
-			n.instance.duplicates.Record(own, other.Address)
+			n.recordCopy(other)
+			if time.Since(n.instance.started) < min(other.Uptime, yieldWithin) {
+				n.yieldTo(other)
+			}
 		},
 		Refused: func(by string, holder instance.Process) {
 			// Another member than the leader may have an old member list, and must not end a node that works.
@@ -40,6 +54,12 @@ func (n *Node) claims() *cluster.Claims {
 			}
 		},
 	}
+}
+
+// recordCopy reports a second process with this node's identity to the operator.
+func (n *Node) recordCopy(other instance.Process) {
+	own := instance.Duplicate{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID}
+	n.instance.duplicates.Record(own, other.Address)
 }
 
 // yieldTo ends this node, because another process holds its identity.
@@ -65,7 +85,7 @@ func (n *Node) checkLastAddress(ctx context.Context) error {
 		}
 	}
 	if who.ClusterAddr != own.Address && ctx.Err() == nil {
-		who.ClusterAddr = own.Address
+		who.FormerAddr, who.ClusterAddr, who.MovedAt = who.ClusterAddr, own.Address, time.Now().UTC()
 		if err := n.dir.save(); err != nil { // a full disk must not prevent the start
 			n.log.Warn("the node's address could not be saved", zap.Error(err))
 		}
@@ -73,10 +93,37 @@ func (n *Node) checkLastAddress(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// watchFormerAddress looks for the original of a single node that seems to have moved. The original may
+// only have been stopped or out of reach, and no member exists that could refuse one of the two.
+func (n *Node) watchFormerAddress(ctx context.Context, who identity) {
+	tick := time.NewTicker(formerInterval)
+	defer tick.Stop()
+	for who.FormerAddr != "" && time.Since(who.MovedAt) < formerPeriod {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if len(n.w.replica.Configuration()) > 1 {
+			continue
+		}
+		own := instance.Process{ID: n.instance.id, Address: who.ClusterAddr, Uptime: time.Since(n.instance.started)}
+		other := n.cluster.transport.Identify(ctx, who.FormerAddr, who.StackID, own)
+		if other.ID == own.ID || !instance.SameDirectory(own, other) {
+			continue
+		}
+		n.recordCopy(other)
+		// Only the younger process ever gives way, so never both.
+		if other.Uptime > max(time.Since(who.MovedAt), time.Since(n.instance.started)) {
+			n.yieldTo(other)
+		}
+	}
+}
+
 // duplicateWarnings returns a warning for each node of which a second process has been seen lately.
 func (n *Node) duplicateWarnings() (warnings []string) {
 	for _, d := range n.instance.duplicates.Recent() {
-		warnings = append(warnings, fmt.Sprintf("A second process with the identity of %s of %s was refused. It probably runs on "+
+		warnings = append(warnings, fmt.Sprintf("A second process with the identity of %s of %s was seen. It probably runs on "+
 			"a copy of the data directory, and has to be stopped; see the runbook AgentOSDuplicateIdentity.", d.StackID, d.Organization))
 	}
 	slices.Sort(warnings)

@@ -102,7 +102,7 @@ func (n *Node) clusterMetrics() {
 		m.labeled("gossip_members", "Nodes by what gossip thinks of them; this one is alive.", prometheus.Labels{"state": string(state)}, count)
 		m.gauge("gossip_members_"+string(state), deprecated, count)
 	}
-	m.gauge("duplicate_identities", "Nodes, own or of partners, of which a second process was refused in the last ten minutes.",
+	m.gauge("duplicate_identities", "Nodes, own or of partners, of which a second process was seen in the last ten minutes.",
 		func() float64 { return float64(len(n.duplicateWarnings())) })
 	m.total("gossip_dropped_total", "Packets, streams and claims that gossip dropped: another label or key, malformed, too many.", n.cluster.gossip.Dropped, "gossip_dropped")
 	m.registry.MustRegister(metric.Read(func(set metric.Set) {

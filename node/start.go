@@ -181,7 +181,8 @@ func (n *Node) prepare(context.Context) error {
 	n.planDescriptors()
 	w.metrics.total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.", w.descriptors.inbound.Evicted)
 	w.metrics.total("log_dropped_lines_total", "Log lines that were dropped because standard error did not accept them.", n.droppedLogLines)
-	n.instance.id, n.instance.duplicates = instance.NewID(n.dir.id.ServerID), instance.NewDuplicates(n.log)
+	n.instance.id, n.instance.started = instance.NewID(n.dir.id.ServerID), time.Now()
+	n.instance.duplicates = instance.NewDuplicates(n.log)
 	if n.o.OwnsProcess {
 		if err := metric.NewSink(w.metrics.registry, 0); err != nil { // before raft is created, which looks up its sink only once
 			return fmt.Errorf("figures of libraries: %w", err)
@@ -364,6 +365,8 @@ func (n *Node) serve(ctx context.Context) error {
 		return err
 	}
 	n.down.background("leadership", n.watchLeader)
+	who := n.dir.id
+	n.down.background("former address", func(ctx context.Context) { n.watchFormerAddress(ctx, who) })
 	n.down.background("capabilities", n.exchangeCapabilities)
 	n.down.background("audit of secrets", n.auditSecrets)
 	if err := n.serveFederation(ctx, s.FederationHandler()); err != nil {

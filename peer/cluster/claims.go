@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -14,9 +15,11 @@ import (
 type Claims struct {
 	// InstanceID identifies this process.
 	InstanceID string
+	// Started is when this process began.
+	Started time.Time
 	// Address returns a member's address in the member list, or "" if it isn't listed.
 	Address func(stackID string) string
-	// Duplicated is called when a second process with this node's identity has been refused.
+	// Duplicated is called when a second process with this node's identity has been noticed.
 	Duplicated func(other instance.Process)
 	// Refused is called when the member by refuses this process in favour of holder.
 	Refused func(by string, holder instance.Process)
@@ -63,7 +66,7 @@ func (t *Transport) Identify(ctx context.Context, addr, stackID string, claimant
 	case r.Instance == nil: // so it isn't the claimant, whose release knows the request
 		return instance.Process{ID: "earlier-release", Address: addr}
 	}
-	return instance.Process{ID: r.Instance.ID, Address: addr}
+	return instance.Process{ID: r.Instance.ID, Address: addr, Uptime: r.Instance.Uptime}
 }
 
 // arbitrate answers Identify and Claim, and refuses any request of a process that doesn't hold the
@@ -80,7 +83,9 @@ func (t *Transport) arbitrate(ctx context.Context, caller string, q *Request) (*
 		if q.Identify.ID != claims.InstanceID {
 			claims.Duplicated(*q.Identify)
 		}
-		return &Response{Instance: t.process()}, nil
+		own := t.process()
+		own.Uptime = time.Since(claims.Started)
+		return &Response{Instance: own}, nil
 	case q.From == nil: // an earlier release
 		return nil, nil
 	}

@@ -34,6 +34,9 @@ type Process struct {
 	ID string `json:"id"`
 	// Address is where the process can be reached, or "" if that is unknown.
 	Address string `json:"address,omitempty"`
+	// Uptime tells a process and its copy which came first, whatever their clocks say. It is zero in
+	// other requests.
+	Uptime time.Duration `json:"uptime,omitempty"`
 }
 
 // Probe returns the process that answers for an identity now, or the zero Process. last is the process

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -25,7 +26,7 @@ func (s *Store) purgeLoop() {
 		if !s.disk.low.Load() || s.disk.free.Load() < s.disk.lower {
 			continue // below the log's floor, nothing has been deleted yet: that would have freed the reserve
 		}
-		if err := s.purge(); err != nil {
+		if err := errors.Join(s.purge(s.logDB), s.purgeState()); err != nil {
 			s.log.Warn("compacting deleted data failed", zap.Error(err))
 		}
 	}
@@ -34,9 +35,7 @@ func (s *Store) purgeLoop() {
 // maxPurges limits the compactions of one pass, so that newer deletions get their turn.
 const maxPurges = 64
 
-// purge flushes the state, and compacts tables with deletions one at a time, so that each step needs
-// little room.
-func (s *Store) purge() error {
+func (s *Store) purgeState() error {
 	st := s.acquire()
 	if st == nil {
 		return nil
@@ -45,8 +44,14 @@ func (s *Store) purge() error {
 	if err := st.db.Flush(); err != nil {
 		return err
 	}
+	return s.purge(st.db)
+}
+
+// purge compacts the tables of the log or the state that have deletions, one at a time, so that each step
+// needs little room.
+func (s *Store) purge(db *pebble.DB) error {
 	for i := 0; i < maxPurges && !s.stopped(); i++ {
-		levels, err := st.db.SSTables()
+		levels, err := db.SSTables()
 		if err != nil {
 			return err
 		}
@@ -55,7 +60,7 @@ func (s *Store) purge() error {
 			return nil
 		}
 		// See reclaim for why it is never canceled.
-		if err := st.db.Compact(context.Background(), key, slices.Concat(key, []byte{0}), false); err != nil {
+		if err := db.Compact(context.Background(), key, slices.Concat(key, []byte{0}), false); err != nil {
 			return err
 		}
 	}

@@ -108,3 +108,34 @@ func TestClone_OriginalReturns(t *testing.T) {
 	tn.Journal(t, tn.Create(t, "/say done", nil))
 	c.Equal(t)
 }
+
+// TestClone_SingleNode starts a copy of a single node while the original can't answer. When the two can
+// reach each other, the one that came later exits, so that schedules and runs don't execute twice.
+//
+// Requirements: N3.
+func TestClone_SingleNode(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 5*time.Minute) {
+		return
+	}
+	network := harness.NewNetwork(t, 1)
+	c := harness.NewClusterOn(t, suite.Binary(t), &starter, network)
+	original, spare := c.Nodes[0], network.AddHost(t)
+
+	unreachable := original.CloneOn(t, spare)
+	spare.Block(original.Machine)
+	unreachable.Launch(t)
+	unreachable.AwaitReady(t)
+	spare.Unblock(original.Machine)
+	awaitRefusal(t, unreachable, original)
+
+	original.Stop(t)
+	moved := original.CloneOn(t, spare)
+	for range 2 { // the former address outlasts a restart
+		moved.Launch(t)
+		moved.AwaitReady(t)
+		original.Launch(t)
+		awaitRefusal(t, original, moved)
+		moved.Stop(t)
+	}
+}
