@@ -244,9 +244,8 @@ func (c *call) hold(n int64) error {
 	return nil
 }
 
-// release returns the bytes that hold reserved, and unpins the connection.
+// release returns the bytes that hold reserved. It may be called several times.
 func (c *call) release() {
-	c.conn.Unpin()
 	c.releaseMedium()
 	if c.held > 0 {
 		c.s.bodies.Add(-c.held)

@@ -20,7 +20,7 @@ import (
 func (s *Server) handler(rt *router) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := &call{s: s, w: w, r: r, start: time.Now(), requestID: id.New(id.Request)}
-		defer c.release()
+		defer func() { c.release(); c.conn.Unpin() }()
 		defer func() {
 			p := recover()
 			switch {

@@ -199,7 +199,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxStreams()),
+		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxFetches()),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 	}
 	var err error

@@ -20,6 +20,15 @@ const maxStreams = 16_384
 
 func (a *About) maxStreams() int { return min(cmp.Or(a.MaxEventStreams, maxStreams), maxStreams) }
 
+// maxFetches limits the waiting fetches of tool workers. Together with the streams, they leave a tenant
+// connections for other requests.
+func (a *About) maxFetches() int {
+	if a.MaxEventStreams == 0 {
+		return maxStreams
+	}
+	return min(max(a.MaxEventStreams/4, 1), maxStreams)
+}
+
 // streams tracks all open event streams, because the HTTP server's own shutdown doesn't know hijacked connections.
 type streams struct {
 	limit  int
@@ -44,10 +53,13 @@ func (s *streams) begin(tenantID string) (*slot, error) {
 		return nil, fault.New(fault.Unavailable, "This node is stopping; try another node.").With("service", "node").After(time.Second)
 	}
 	if s.n >= s.limit {
-		return nil, fault.New(fault.RateLimited, "This node follows %d streams, the most that it can; close some or use another node.", s.limit).After(time.Second)
+		return nil, fault.New(fault.RateLimited,
+			"This node follows %d streams, the most that it can; close some or use another node.", s.limit).After(time.Second)
 	}
 	if held := s.of[tenantID]; held >= 3*(s.limit-s.n) { // three quarters of what the other tenants leave
-		return nil, fault.New(fault.RateLimited, "This node follows %d streams of this tenant, the most that it may have now; close some or use another node.", held).After(time.Second)
+		return nil, fault.New(fault.RateLimited,
+			"This node follows %d streams of this tenant, the most that it may have now; close some or use another node.",
+			held).After(time.Second)
 	}
 	s.n++
 	s.of[tenantID]++
