@@ -25,6 +25,8 @@ var (
 		// Ending runs, which keep their files and their tenant from being deleted.
 		"run.cancel", "run.overrun", "run.hand_back", "run.take_back", "run.let_go", "run.give_up", "run.told",
 		"run.origin_told", "session.end", "forward.cancel",
+		// The results of calls that were in progress, which would otherwise be overcharged, repeated or lost.
+		"model.settle", "model.block", "run.settle", "webhook.record", "tool.tokens.swap",
 		// The operator's access.
 		"tenancy.admin.recover", "console.session.create", "console.session.swap", "peering.state",
 	}

@@ -34,9 +34,10 @@ func (n *Node) openStore(ctx context.Context) error {
 		Dir: n.dir.store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
 		Bootstrap: !there && !who.Joined, Stream: n.cluster.transport.Stream(), Forward: &n.cluster, Fast: n.o.Timing == "fast", DiskFloorBytes: int64(n.o.DiskFloor), Logger: n.log,
 		ReserveBytes: int64(n.o.DiskFloor / 2), Essential: essential,
-		HasRoom: func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
-		Fatal:   n.exitOnStoreFailure, OpenFiles: n.w.descriptors.perEngine,
-		Room:    func(serverID string) (int64, bool) { return n.cluster.membership.Room(serverID) },
+		HasRoom:    func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
+		Room:       func(serverID string) (int64, bool) { return n.cluster.membership.Room(serverID) },
+		OthersFull: func() bool { return n.cluster.membership.OthersFull() },
+		Fatal:      n.exitOnStoreFailure, OpenFiles: n.w.descriptors.perEngine,
 		MayLead: func(r storage.Reader) error { return readable(r, who.StackID, n.o.StoreVersion) },
 	})
 	if err != nil {

@@ -44,8 +44,13 @@ func (m *Membership) Room(serverID string) (bytes int64, known bool) {
 	if !ok {
 		return 0, false
 	}
-	st, err := m.Probe(context.Background(), member) // limited by requestTimeout
-	if err != nil {
+	st, _ := m.Probe(context.Background(), member) // limited by requestTimeout
+	return st.room()
+}
+
+// room returns the member's disk space above its floor. st may be nil.
+func (st *Status) room() (bytes int64, known bool) {
+	if st == nil {
 		return 0, false
 	}
 	return int64(st.DiskFreeBytes) - st.DiskFloorBytes, st.DiskFreeBytes > 0 // earlier releases report no floor

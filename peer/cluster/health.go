@@ -37,9 +37,18 @@ func (m *Membership) recordHealth(stackID string, st *Status, began time.Time) {
 	if !st.Clock.IsZero() {
 		h.ClockOffset = st.Clock.Sub(began.Add(now.Sub(began) / 2).Round(0))
 	}
+	if st.DiskFull {
+		m.sawFullDisk.Store(&now)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.probed[stackID] = h
+}
+
+// OthersFull reports whether any other member has lately said that its disk is below the floor.
+func (m *Membership) OthersFull() bool {
+	at := m.sawFullDisk.Load()
+	return at != nil && time.Since(*at) < heardFor
 }
 
 // HasRoom reports whether a server has lately told the leader that its disk is above the floor.
@@ -48,6 +57,13 @@ func (m *Membership) HasRoom(serverID string) bool {
 	defer m.mu.Unlock()
 	h := m.probed[StackOf(serverID)]
 	return time.Since(h.at) < heardFor && !h.diskFull
+}
+
+// diskFull reports whether a server's last answer said that its disk is below the floor.
+func (m *Membership) diskFull(serverID string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.probed[StackOf(serverID)].diskFull
 }
 
 // Health returns how this node sees the members, itself included, by what the leader has asked them lately. It sends nothing. On another

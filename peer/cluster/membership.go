@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -77,6 +78,8 @@ type Membership struct {
 	mu       sync.Mutex
 	lastSeen map[string]time.Time // stack id → time of the last answer
 	probed   map[string]Health    // stack id → what its last answer said
+
+	sawFullDisk atomic.Pointer[time.Time] // when an answer last reported a full disk
 }
 
 // NewMembership returns a Membership.

@@ -38,6 +38,8 @@ type view struct {
 	members []registry.Member
 	servers []replica.Server
 	health  map[string]health
+	// lowOnRoom says that the disk of a member is near its floor, which the leader has to learn in time.
+	lowOnRoom bool
 }
 
 // WantedVoters returns how many of n members should vote: both of two, otherwise the largest odd number up to MaxVoters.

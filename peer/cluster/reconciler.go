@@ -72,6 +72,8 @@ func (r *Reconciler) Wake() { r.task.Wake() }
 const (
 	checkInterval = 250 * time.Millisecond
 	idleInterval  = 5 * time.Second
+	// lowRoom is the disk space above its floor that a member could use up within idleInterval.
+	lowRoom = 1 << 30
 )
 
 func (r *Reconciler) pass(ctx context.Context) (time.Duration, error) {
@@ -98,7 +100,7 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	v := r.view(ctx)
 	c := v.plan()
 	if c.kind == changeNone {
-		return v.waiting(), nil
+		return v.waiting() || v.lowOnRoom, nil
 	}
 	defer r.quorum.Wake()
 	return true, r.apply(ctx, c)
@@ -114,7 +116,9 @@ func (r *Reconciler) keepQuorum(ctx context.Context) (time.Duration, error) {
 	if len(votersOf(servers))%2 == 1 {
 		return leader.Idle, nil
 	}
-	if id := blockingVoter(servers, func(id string) bool { return followers[id].Lag < blockedAfter }); id != "" {
+	hasRoom := !r.m.o.Status().DiskFull // otherwise a demotion would let no more commands through
+	keepsUp := func(id string) bool { return followers[id].Lag < blockedAfter && !(hasRoom && r.m.diskFull(id)) }
+	if id := blockingVoter(servers, keepsUp); id != "" {
 		r.log.Warn("a voter doesn't keep up and blocks all writes; it loses its vote until it does", zap.String("server_id", id))
 		return checkInterval, r.apply(ctx, change{kind: changeDemote, server: id})
 	}
@@ -170,6 +174,9 @@ func (r *Reconciler) view(ctx context.Context) *view {
 		}
 		st, keptUp := responses.of(s.ID), followers[s.ID].KeptUp
 		healthy := st != nil && keptUp > 0
+		if room, known := st.room(); known && room < lowRoom {
+			v.lowOnRoom = true
+		}
 		v.health[s.ID] = health{
 			healthy: healthy,
 			stable:  healthy && keptUp >= r.o.Stable && !st.DiskFull,

@@ -86,14 +86,18 @@ func (d *disk) wrote(n int) {
 }
 
 // errDisk rejects new commands below the floor.
-func errDisk() error {
-	return fault.New(fault.Unavailable, "The node's disk is nearly full; nothing new is taken until there is space again. Deleting data and backups still work.").
+func errDisk() error { return errFull("The node's disk is") }
+
+func errFull(subject string) error {
+	return fault.New(fault.Unavailable,
+		"%s nearly full; nothing new is taken until there is space again. Deleting data and backups still work.", subject).
 		With("service", "disk").After(5 * time.Second)
 }
 
 // errNoRoom rejects even essential commands and backups, below the lower floor and without a reserve.
 func errNoRoom() error {
-	return fault.New(fault.Unavailable, "The node's disk is too full even to delete data or write a backup; remove other files from it, or enlarge it.").
+	return fault.New(fault.Unavailable,
+		"The node's disk is too full even to delete data or write a backup; remove other files from it, or enlarge it.").
 		With("service", "disk").After(5 * time.Second)
 }
 

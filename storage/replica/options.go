@@ -81,6 +81,9 @@ type Options struct {
 	// HasRoom reports whether the disk of another server is above its floor, so that it can take over from a leader whose disk
 	// is not; nil means that all are.
 	HasRoom func(serverID string) bool
+	// OthersFull reports whether the disk of any other server is below its floor. It is called for every
+	// command, and needs HasRoom. Optional.
+	OthersFull func() bool
 
 	// SnapshotInterval and SnapshotBytes set how often the state is flushed and the log truncated, whichever limit is reached
 	// first; default 30 s and 3 MiB of log. That is before the state's write buffer fills up by itself, and often enough that

@@ -96,17 +96,33 @@ func (s *Store) submit(p *proposal) (submitted bool, err error) {
 	return s.queue.submit(p), nil
 }
 
-// checkRoom rejects a command while free disk space is below the floor, unless it is essential.
+// checkRoom rejects a command that isn't essential while this disk is below its floor, or those that a
+// quorum needs. Otherwise the followers would use up the space that deletions need in order to commit.
 func (s *Store) checkRoom(p *proposal) error {
+	low := s.disk.low.Load()
 	switch {
-	case p.readBarrier || !s.disk.low.Load():
+	case p.readBarrier || !low && s.quorumHasRoom():
 		return nil
 	case s.o.Essential == nil || !s.o.Essential(p.cmd.Kind):
-		return errDisk()
-	case s.queue.isOpen() && !s.disk.hasRoom(s.disk.lower):
+		return pick(low, errDisk(), errFull("The disks of other members are"))
+	case low && s.queue.isOpen() && !s.disk.hasRoom(s.disk.lower):
 		return errNoRoom()
 	}
 	return nil
+}
+
+// quorumHasRoom reports whether this server and the voters with room are a majority.
+func (s *Store) quorumHasRoom() bool {
+	if s.o.OthersFull == nil || !s.o.OthersFull() {
+		return true
+	}
+	balance := 0
+	for _, server := range s.Configuration() {
+		if server.Voter {
+			balance += pick(server.ID == s.o.ServerID || s.o.HasRoom(server.ID), 1, -1)
+		}
+	}
+	return balance > 0
 }
 
 func backoff(try int) time.Duration {

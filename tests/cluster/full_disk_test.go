@@ -173,3 +173,33 @@ func TestFullDisk_NoByteLeft(t *testing.T) {
 	c.AwaitVoters(t, 3)
 	c.Equal(t)
 }
+
+// TestFullDisk_Followers fills the disks of both followers. If the leader went on taking uploads, they
+// would be left without the space to acknowledge a deletion.
+//
+// Requirements: Q3.
+func TestFullDisk_Followers(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
+		return
+	}
+	c, disks := clusterOnDisks(t, 3)
+	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
+	files := storeFiles(t, tn, 1)
+	c.Equal(t)
+	leader := c.Leader(t)
+	for i, disk := range disks {
+		if c.Nodes[i] != leader {
+			disk.FillTo(t, smallFloor-32<<20)
+		}
+	}
+	awaitCreate(t, tn, 503, "with two full followers")
+	tn.Want(t, 204, "DELETE", files[0], nil)
+	for i, disk := range disks {
+		if c.Nodes[i] != leader {
+			disk.Clear(t)
+			break
+		}
+	}
+	awaitCreate(t, tn, 201, "with one full follower")
+}
