@@ -254,3 +254,68 @@ func TestTargets_Tried(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+// TestTargets_WrongClock writes a backup under a clock that is 70 days ahead. That must neither delete all
+// earlier backups, nor postpone the next one once the clock is right.
+//
+// Requirements: N7.
+func TestTargets_WrongClock(t *testing.T) {
+	dir, stream := t.TempDir(), copied(t)
+	const ahead = 70 * 24 * time.Hour
+	saved := map[string][]byte{}
+	// Each bubble begins at the same time, so a second one is a clock that was set back.
+	live := func(do func(t *testing.T, start func() *backup.Targets)) {
+		synctest.Test(t, func(t *testing.T) {
+			reg := storage.NewRegistry()
+			commands := backup.Define(reg)
+			load := storage.Define(reg, "test.load", func(tx storage.Tx, _ bool) (bool, error) {
+				for key, value := range saved {
+					tx.Set(key, value)
+				}
+				return true, nil
+			})
+			store := mem.New(mem.Options{Registry: reg})
+			defer store.Close()
+			var targets *backup.Targets
+			do(t, func() *backup.Targets {
+				targets = backup.New(backup.Options{
+					Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a",
+					Backup: func(context.Context) (*replica.Backup, error) {
+						return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(stream)), Size: int64(len(stream))}, nil
+					},
+				})
+				store.Start()
+				if _, _, err := load.Do(t.Context(), store, "", true); err != nil {
+					t.Fatal(err)
+				}
+				return targets
+			})
+			defer targets.Close()
+			time.Sleep(time.Minute)
+			err := store.View(t.Context(), storage.Read{}, func(r storage.Snapshot) error {
+				return r.Scan(storage.Prefix("backup"), func(key string, value []byte) bool {
+					saved[strings.Clone(key)] = bytes.Clone(value)
+					return true
+				})
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	live(func(t *testing.T, start func() *backup.Targets) {
+		v := backup.Target{Name: "nightly", Directory: dir, KeepDays: 7, KeepLast: new(2)}
+		if _, _, _, err := start().Put(t.Context(), operator, v); err != nil {
+			t.Fatal(err)
+		}
+	})
+	first := written(t, dir, nil)[0]
+	live(func(_ *testing.T, start func() *backup.Targets) { time.Sleep(ahead); start() })
+	if got := written(t, dir, nil); len(got) != 2 || got[0] != first {
+		t.Errorf("under the wrong clock: %q, want %s and a new one", got, first)
+	}
+	live(func(_ *testing.T, start func() *backup.Targets) { time.Sleep(time.Hour); start() })
+	if got := written(t, dir, nil); len(got) != 2 || got[0] != first || !strings.Contains(got[1], "20000101T01") {
+		t.Errorf("under the right clock: %q, want %s and one of today", got, first)
+	}
+}

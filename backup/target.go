@@ -220,13 +220,16 @@ func purpose(name string) string { return "the secret key of the backup target "
 // due returns when the next backup has to begin. A target without a backup is due at once, and a failed attempt is repeated after a pause
 // that doubles from a minute to an hour.
 func (t *Target) due() time.Time {
+	// The times of an attempt that was made under a clock that ran ahead say nothing.
+	soon := time.Now().Add(time.Hour)
+	if t.LastFailure != nil && t.LastFailure.Time.After(soon) ||
+		t.LastFailure == nil && (t.LastBackup == nil || t.LastBackup.Time.After(soon)) {
+		return time.Time{}
+	}
 	if f := t.LastFailure; f != nil {
 		return f.Time.Add(min(time.Minute<<min(f.Attempts-1, 6), time.Hour, t.every()))
 	}
-	if t.LastBackup == nil {
-		return t.CreatedAt
-	}
-	if r := t.RequestedAt; r != nil && r.After(t.LastBackup.Time) {
+	if r := t.RequestedAt; r != nil && r.After(t.LastBackup.Time) && r.Before(soon) {
 		return *r
 	}
 	at, _ := time.Parse("15:04", t.At) // validated

@@ -178,8 +178,10 @@ func (t *Targets) expire(ctx context.Context, v *Target, at place, now time.Time
 		_, ours := writtenAt(t.o.ClusterID, v.Name, name)
 		return !ours || name == fileName(t.o.ClusterID, v.Name, now)
 	})
+	// The newest first, but those that a wrong clock has dated in the future last.
 	slices.Sort(names)
-	slices.Reverse(names) // the newest first
+	past, _ := slices.BinarySearch(names, fileName(t.o.ClusterID, v.Name, now))
+	slices.Reverse(names[:past])
 	var faults error
 	last := 0
 	if v.KeepLast != nil {
@@ -187,7 +189,12 @@ func (t *Targets) expire(ctx context.Context, v *Target, at place, now time.Time
 	}
 	for i, name := range names {
 		written, _ := writtenAt(t.o.ClusterID, v.Name, name)
-		if last > 0 && i+2 > last || v.KeepDays > 0 && now.Sub(written) > time.Duration(v.KeepDays)*24*time.Hour {
+		age := now.Sub(written)
+		expired := v.KeepDays > 0 && age > time.Duration(v.KeepDays)*24*time.Hour
+		if i == 0 && age > 2*v.every() { // after such a gap, it may be the clock that is wrong
+			expired = false
+		}
+		if last > 0 && i+2 > last || expired {
 			faults = cmp.Or(faults, at.delete(ctx, name))
 		}
 	}

@@ -35,6 +35,7 @@ type runs struct {
 	options  []run.RunOptions // of each create
 	// setVersion sets the store's version.
 	setVersion func(version string)
+	service    *schedule.Service
 }
 
 func (r *runs) Create(_ context.Context, _ tenancy.Actor, _ string, req run.Request, _ run.Meta) (*run.Run, bool, uint64, error) {
@@ -107,6 +108,7 @@ func begin(t *testing.T, r *runs, v schedule.Schedule) (get func() *schedule.Sch
 	}
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
 	s := schedule.New(schedule.Options{Store: store, Commands: commands, Runs: r, Principals: r})
+	r.service = s
 	store.Start()
 	t.Cleanup(func() {
 		s.Close()
@@ -204,6 +206,22 @@ func TestSchedule_Refused(t *testing.T) {
 		synctest.Wait()
 		if v := get(); len(r.at) != 1 || v.Status != schedule.Paused || !strings.Contains(v.PausedBecause, "usr_a") || len(v.NextAt) != 0 {
 			t.Errorf("runs at %v: %+v", r.at, v)
+		}
+	})
+}
+
+// A next time that was computed under a wrong clock must not silence the schedule until then.
+func TestSchedule_ClockWasAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := new(runs)
+		begin(t, r, schedule.Schedule{})
+		if err := r.service.Postpone(t.Context(), "tnt_a", "sch_a", 70*24*time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3*time.Hour + 30*time.Minute)
+		synctest.Wait()
+		if len(r.at) != 3 {
+			t.Errorf("runs at %v, want one at each of the three hours after the correction", r.at)
 		}
 	})
 }

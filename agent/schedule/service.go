@@ -41,9 +41,10 @@ type Options struct {
 // Service manages the schedules of all tenants, and creates their runs while this node leads. It is safe for concurrent use, and checks no
 // scopes but those that runs need.
 type Service struct {
-	o       Options
-	records tenancy.Records[stored]
-	task    *leader.Task
+	o        Options
+	records  tenancy.Records[stored]
+	task     *leader.Task
+	rewinder *leader.Task
 }
 
 // New returns a Service, which must be closed. It must be called before the store starts.
@@ -53,11 +54,15 @@ func New(o Options) *Service {
 	}
 	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	s.task = leader.Start(leader.Options{Store: o.Store, Name: "schedules", Queue: dueIndex(), Pass: s.pass, Logger: o.Logger})
+	s.rewinder = leader.Start(leader.Options{Store: o.Store, Name: "schedule_rewind", Pass: s.rewind, Logger: o.Logger})
 	return s
 }
 
 // Close stops watching the store.
-func (s *Service) Close() { s.task.Close() }
+func (s *Service) Close() {
+	s.task.Close()
+	s.rewinder.Close()
+}
 
 // Get returns one schedule, or fault.NotFound.
 func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, scheduleID string) (*Schedule, uint64, error) {

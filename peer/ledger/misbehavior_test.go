@@ -279,3 +279,23 @@ func FuzzWire(f *testing.F) {
 		}
 	})
 }
+
+// A page that a wrong clock has dated far ahead would hold up all later ones for weeks.
+func TestPageFarAhead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.use(onPages(func(a *ledger.SyncResponse, h receipt.Head) {
+			h.Time = h.Time.Add(70 * day)
+			a.Pages[0] = p.forge(a, h, a.Pages[0].Lines...)
+		}))
+		p.end(p.facts(1))
+		p.wantProblems(p.buyer, "stopped")
+		p.use(network{})
+		p.reattach(p.seller, "clu_acme")
+		p.reattach(p.buyer, "clu_globex")
+		if r := p.record(p.seller, p.end(p.facts(1))[0]); r.State != receipt.Agreed {
+			t.Errorf("the next line is %s in %+v", r.State, r.Ledger)
+		}
+	})
+}

@@ -177,6 +177,9 @@ func (s *Service) takeResponse(ctx context.Context, l *Ledger, a *SyncResponse) 
 	certs := &receipt.Certificates{Signers: a.Signers}
 	var err error
 	for i := 0; i < len(a.Pages) && err == nil && l.State != Stopped; i++ {
+		if l.State == Open && l.Rejected != "" && datedAfter(a.Pages[i], s.now().Add(countersignWait)) {
+			return s.stop(ctx, l, stopArgs{Reason: stopGap}) // the operators can then begin a new ledger
+		}
 		err = s.acceptPage(ctx, l, a.Pages[i], certs, acknowledged)
 	}
 	if fault.Is(err, fault.PayloadTooLarge) {
@@ -191,6 +194,16 @@ func (s *Service) takeResponse(ctx context.Context, l *Ledger, a *SyncResponse) 
 		err = errors.Join(err, s.note(ctx, l, n))
 	}
 	return err
+}
+
+// datedAfter reports whether a page's head has a later time than t, as it has if the executor's clock ran
+// ahead. The executor can't date a page again, and later pages wait behind it. p may be nil.
+func datedAfter(p *receipt.Page, t time.Time) bool {
+	if p == nil {
+		return false
+	}
+	head, err := receipt.DecodeHead(p.Head)
+	return err == nil && head.Time.After(t)
 }
 
 // noteArgs record the outcome of a sync.
