@@ -99,7 +99,7 @@ func (n *Node) openPeers(context.Context) error {
 		Store: n.w.store, Commands: n.w.commands.reports, Peerings: n.cluster.peerings, Links: f.links, Offer: n.offer, Members: n.ownNodes,
 		Addresses: n.federationAddresses, Routed: w.routes.HasTarget, Resumed: w.running.Resumed, FollowsCAs: n.followsCAs, Logger: n.log.Named("peers"),
 		Self:       registry.Info{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID},
-		Duplicates: n.instance.duplicates,
+		Duplicates: n.instance.duplicates, Refused: n.refusedByPartner(n.dir.id),
 		RestoredAt: func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
 	})
 	n.down.close("peers", f.peers.Close)

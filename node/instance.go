@@ -120,6 +120,18 @@ func (n *Node) watchFormerAddress(ctx context.Context, who identity) {
 	}
 }
 
+// refusedByPartner returns what to do when a partner says that another process holds the identity. A
+// single node then exits, but only during its first start at a new address: a partner must not be able to
+// keep a node from running.
+func (n *Node) refusedByPartner(who identity) func() {
+	justMoved := who.FormerAddr != "" && !who.MovedAt.Before(n.instance.started)
+	return func() {
+		if justMoved && len(n.w.replica.Configuration()) == 1 && time.Since(n.instance.started) < yieldWithin {
+			n.yieldTo(instance.Process{Address: who.FormerAddr})
+		}
+	}
+}
+
 // duplicateWarnings returns a warning for each node of which a second process has been seen lately.
 func (n *Node) duplicateWarnings() (warnings []string) {
 	for _, d := range n.instance.duplicates.Recent() {

@@ -116,8 +116,10 @@ func (r *Reconciler) keepQuorum(ctx context.Context) (time.Duration, error) {
 	if len(votersOf(servers))%2 == 1 {
 		return leader.Idle, nil
 	}
-	hasRoom := !r.m.o.Status().DiskFull // otherwise a demotion would let no more commands through
-	keepsUp := func(id string) bool { return followers[id].Lag < blockedAfter && !(hasRoom && r.m.diskFull(id)) }
+	keepsUp := func(id string) bool {
+		// If this disk is full too, a demotion would let no more commands through.
+		return followers[id].Lag < blockedAfter && (!r.m.diskFull(id) || r.m.o.Status().DiskFull)
+	}
 	if id := blockingVoter(servers, keepsUp); id != "" {
 		r.log.Warn("a voter doesn't keep up and blocks all writes; it loses its vote until it does", zap.String("server_id", id))
 		return checkInterval, r.apply(ctx, change{kind: changeDemote, server: id})

@@ -39,7 +39,7 @@ type Links interface {
 
 var _ Links = (*link.Links)(nil)
 
-// Options configure a Directory. All but FollowsCAs, Duplicates, Every and Logger are required.
+// Options configure a Directory. All but FollowsCAs, Duplicates, Refused, Every and Logger are required.
 type Options struct {
 	Store    storage.Store
 	Commands *registry.ReportCommands
@@ -62,6 +62,8 @@ type Options struct {
 	RestoredAt func() time.Time
 	// Duplicates receives the nodes of which a second process is seen.
 	Duplicates *instance.Duplicates
+	// Refused is called when a peer says that another process holds this node's identity.
+	Refused func()
 	// Every is how often a listener that answers is polled; 0 means DefaultEvery.
 	Every time.Duration
 	// Resumed returns when this process went on after its last pause (package running).

@@ -52,6 +52,9 @@ func (p *poller) exchange(ctx context.Context) (*answer, error) {
 		if a != nil {
 			p.recordDuplicates(a.head)
 		}
+		if errors.Is(err, errDuplicate) && p.d.o.Refused != nil {
+			p.d.o.Refused()
+		}
 		if err == nil {
 			err = p.d.admit(ctx, p.r.id, p.stackID, instance.Process{ID: a.head.Get(instance.Header), Address: p.address})
 		}
@@ -247,8 +250,11 @@ func refusal(address, path string, status int, body []byte) error {
 	_ = strictjson.Decode(body, &said)
 	err := fault.New(fault.Unavailable, "The listener at %s answers %d to GET %s: %.64s %.200s",
 		carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
-	if details := &said.Error.Details; details.Reason == registry.OtherCluster {
+	switch details := &said.Error.Details; details.Reason {
+	case registry.OtherCluster:
 		return err.Because(otherCluster{details.PeerView})
+	case duplicateIdentity:
+		return err.Because(errDuplicate)
 	}
 	return err
 }

@@ -17,6 +17,12 @@ import (
 // identifyTries limits the connections that are opened to meet one node behind a load balancer.
 const identifyTries = 8
 
+// duplicateIdentity is the reason with which a second process is refused.
+const duplicateIdentity = "duplicate_identity"
+
+// errDuplicate is the cause of a poll's error if the peer refuses this process for that reason.
+var errDuplicate = errors.New("directory: another process has this node's identity")
+
 // AdmitInstance returns an error if another process than the one with this instance id holds the
 // identity of a peer's node. The caller must have authenticated the node. Earlier releases have no
 // instance id, and are admitted.
@@ -49,9 +55,11 @@ func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claima
 	if err != nil || holder.ID == claimant.ID {
 		return err
 	}
-	d.o.Duplicates.Record(instance.Duplicate{Organization: node.Organization, ClusterID: node.ClusterID, StackID: stackID}, claimant.Address)
-	return fault.New(fault.Unavailable, "Another process has the identity of %s. If the node has moved, stop that one, and then restart this one.",
-		stackID).With("service", "federation").With("reason", "duplicate_identity")
+	duplicate := instance.Duplicate{Organization: node.Organization, ClusterID: node.ClusterID, StackID: stackID}
+	d.o.Duplicates.Record(duplicate, claimant.Address)
+	return fault.New(fault.Unavailable,
+		"Another process has the identity of %s. If the node has moved, stop that one, and then restart this one.",
+		stackID).With("service", "federation").With("reason", duplicateIdentity)
 }
 
 // node returns a known node of a peering, or the zero Peer.

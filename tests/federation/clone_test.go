@@ -9,8 +9,8 @@ import (
 )
 
 // TestClone_SeenByPartner starts copies of an organisation's only node. One that reaches its original
-// exits. One that reaches only the partner is refused there: runs stay with the original, and all three
-// operators are told. When the original has stopped and the copy is restarted, that is a move, and the
+// exits. So does one that reaches only the partner. Started again, it is refused there: runs stay with the
+// original, and all three operators are told. When the original has stopped and the copy is restarted, that is a move, and the
 // returning original is refused in turn.
 //
 // Requirements: P1, P5.
@@ -69,6 +69,10 @@ func cloneSeenByPartner(t *testing.T, args ...string) {
 	clone := original.CloneOn(t, n.Hosts[2])
 	n.Hosts[2].Block(n.Hosts[1])
 	clone.Launch(t)
+	if code := clone.Wait(t); code != 5 {
+		t.Fatalf("a copy that the partner refuses exits with %d:\n%s", code, clone.Output())
+	}
+	clone.Launch(t) // a partner can't keep a node from running
 	clone.AwaitReady(t)
 	told(partner, original, clone)
 	runsAt(original)
