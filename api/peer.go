@@ -32,7 +32,10 @@ func APIVersions() []string { return []string{"v1"} }
 
 // Limits returns the limits that this node announces to others.
 func (a *About) Limits() map[string]int64 {
-	return map[string]int64{"max_concurrent_runs": int64(a.MaxConcurrentRuns), "max_event_streams": int64(a.maxStreams()), "max_request_bytes": modelBody}
+	return map[string]int64{
+		"max_concurrent_runs": int64(a.MaxConcurrentRuns), "max_event_streams": int64(a.maxStreams()),
+		"max_request_bytes": modelBody,
+	}
 }
 
 // Info returns this node's description of itself.

@@ -262,7 +262,8 @@ func HTTP(h http.Handler, log *zap.Logger) *http.Server {
 	}
 	std, _ := zap.NewStdLogAt(log, zap.DebugLevel)
 	return &http.Server{
-		Handler: connlimit.Handler(h), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeader, ErrorLog: std,
+		Handler: connlimit.Handler(h), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		MaxHeaderBytes: maxHeader, ErrorLog: std,
 		ConnContext: connlimit.ConnContext,
 	}
 }

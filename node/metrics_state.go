@@ -23,7 +23,8 @@ func (n *Node) gauges() {
 	m.gauge("active_relays", "Runs of other organisations' agents that this node follows.", func() float64 { return float64(w.forwarder.Active()) })
 	m.gauge("queue_depth", "Admitted runs of the cluster that wait for a worker.", n.queued)
 	m.gauge("event_streams", "Event streams that are open at this node.", func() float64 { return float64(w.hub.Followers()) })
-	m.gauge("ready", "1 while this node accepts requests.", func() float64 { return oneIf(!n.draining.Load() && w.store.Diverged() == nil) })
+	m.gauge("ready", "1 while this node accepts requests.",
+		func() float64 { return oneIf(!n.draining.Load() && w.store.Diverged() == nil) })
 	m.constant("api_info", "1, with the address at which others reach the API of this node.", 1, prometheus.Labels{"url": n.self().APIURL})
 	m.gauge("disk_free_bytes", "Free space of the disk with the store.", func() float64 { return float64(w.replica.DiskFree()) })
 	m.gauge("disk_floor_bytes", "Free space below which this node accepts nothing new.", func() float64 { return float64(w.replica.DiskFloor()) })

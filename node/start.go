@@ -179,7 +179,8 @@ func (n *Node) prepare(context.Context) error {
 	w.metrics, w.commands, w.running = newMetrics(n.o.Build), define(), running.NewClock()
 	n.down.close("clock", w.running.Close)
 	n.planDescriptors()
-	w.metrics.total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.", w.descriptors.inbound.Evicted)
+	w.metrics.total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.",
+		w.descriptors.inbound.Evicted)
 	w.metrics.total("log_dropped_lines_total", "Log lines that were dropped because standard error did not accept them.", n.droppedLogLines)
 	n.instance.id, n.instance.started = instance.NewID(n.dir.id.ServerID), time.Now()
 	n.instance.duplicates = instance.NewDuplicates(n.log)

@@ -35,7 +35,8 @@ func (m *MemberDescription) transferWarnings() []string {
 	if m.Status != "alive" || m.Transfer == nil || m.Transfer.Problem == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("The copy of the store for %s doesn't proceed: %s.", m.StackID, strings.TrimSuffix(m.Transfer.Problem, "."))}
+	return []string{fmt.Sprintf("The copy of the store for %s doesn't proceed: %s.",
+		m.StackID, strings.TrimSuffix(m.Transfer.Problem, "."))}
 }
 
 // Room asks a member how many bytes it can store; see replica.Options.Room.

@@ -87,7 +87,8 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 		return fault.New(fault.Conflict, "The voters that answer are not more than half, so nobody can be removed: bring the others back. If they are lost for good, one that is left can go on: agentos cluster recover.")
 	}
 	if !HasQuorumWithout(servers, member.ServerID, healthy) {
-		return fault.New(fault.Conflict, "Without %s the voters that answer are not more than half of those left: bring the others back, let them catch up, or remove the dead ones first.", member.StackID)
+		return fault.New(fault.Conflict, "Without %s the voters that answer are not more than half of those left: "+
+			"bring the others back, let them catch up, or remove the dead ones first.", member.StackID)
 	}
 	if !HasQuorumWithout(servers, "", func(id string) bool { return id != member.ServerID && healthy(id) }) {
 		return m.demote(ctx, by, member)
@@ -105,14 +106,17 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 		return now != "" && now != member.ServerID
 	})
 	if err != nil {
-		return fault.New(fault.Unavailable, "Node %s leads, and no other node has taken the leadership yet; ask again.", member.StackID).With("service", "cluster").After(time.Second)
+		return fault.New(fault.Unavailable, "Node %s leads, and no other node has taken the leadership yet; ask again.", member.StackID).
+			With("service", "cluster").After(time.Second)
 	}
 	return nil
 }
 
 // awaitHealthy returns the servers, and which of them respond and apply a new entry. It waits for that
 // until the others are a quorum without leaving, at most for requestTimeout.
-func (m *Membership) awaitHealthy(ctx context.Context, leaving string) (servers []replica.Server, healthy func(serverID string) bool, err error) {
+func (m *Membership) awaitHealthy(
+	ctx context.Context, leaving string,
+) (servers []replica.Server, healthy func(serverID string) bool, err error) {
 	var index uint64
 	enough := func() bool {
 		states, applied := m.probeAll(ctx, describeTimeout), index
@@ -148,7 +152,8 @@ func (m *Membership) demote(ctx context.Context, by tenancy.Actor, member regist
 		return !slices.ContainsFunc(m.o.Log.Configuration(), func(s replica.Server) bool { return s.Voter && s.ID == member.ServerID })
 	})
 	if err != nil {
-		return fault.New(fault.Unavailable, "Node %s is drained, but still has its vote; ask again.", member.StackID).With("service", "cluster").After(time.Second)
+		return fault.New(fault.Unavailable, "Node %s is drained, but still has its vote; ask again.", member.StackID).
+			With("service", "cluster").After(time.Second)
 	}
 	return nil
 }

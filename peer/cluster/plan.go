@@ -196,16 +196,10 @@ func blockingVoter(servers []replica.Server, keepsUp func(serverID string) bool)
 
 // waiting reports whether a change may become due without a new event, because a server is being observed.
 func (v *view) waiting() bool {
-	voters := 0
-	for _, s := range v.servers {
-		if s.Voter {
-			voters++
-		}
-		if !v.health[s.ID].healthy {
-			return true
-		}
+	if slices.ContainsFunc(v.servers, func(s replica.Server) bool { return !v.health[s.ID].healthy }) {
+		return true
 	}
-	return voters != v.wantedVoters() || slices.ContainsFunc(v.members, func(m registry.Member) bool {
+	return len(votersOf(v.servers)) != v.wantedVoters() || slices.ContainsFunc(v.members, func(m registry.Member) bool {
 		return m.State == registry.Active && !slices.ContainsFunc(v.servers, func(s replica.Server) bool { return s.ID == m.ServerID })
 	})
 }

@@ -136,7 +136,9 @@ func (t trackedTransport) update(id raft.ServerID, term uint64, change func(f *f
 }
 
 // AppendEntries implements raft.Transport.
-func (t trackedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t trackedTransport) AppendEntries(
+	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	index := req.PrevLogEntry + uint64(len(req.Entries)) // 0 in heartbeats
 	var copying bool
 	t.update(id, req.Term, func(f *follower, _ uint64) { copying = f.copy.active() })

@@ -85,7 +85,10 @@ func (c *stateCopy) progress() *CopyProgress {
 }
 
 // InstallSnapshot implements raft.Transport. From now on, the log after the copied state is retained.
-func (t trackedTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t trackedTransport) InstallSnapshot(
+	id raft.ServerID, target raft.ServerAddress,
+	req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	c := &stateCopy{archive: data, index: req.LastLogIndex, total: req.Size, moved: time.Now()}
 	t.update(id, req.Term, func(f *follower, _ uint64) {
 		c.previous = f.copy.failure()

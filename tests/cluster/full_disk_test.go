@@ -1,11 +1,15 @@
 package cluster_test
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,14 +23,14 @@ const (
 )
 
 // clusterOnDisks starts a cluster whose nodes each have a small disk.
-func clusterOnDisks(t *testing.T, count int) (*harness.Cluster, []harness.Disk) {
+func clusterOnDisks(t *testing.T, count int, args ...string) (*harness.Cluster, []harness.Disk) {
 	t.Helper()
 	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
 	var disks []harness.Disk
 	for i := range count {
 		name := fmt.Sprintf("stk_n%d", i+1)
 		disks = append(disks, c.MountDisk(t, name, "400m"))
-		c.AddNode(t, name, smallFloorFlag)
+		c.AddNode(t, name, append(args, smallFloorFlag)...)
 	}
 	c.AwaitVoters(t, count)
 	return c, disks
@@ -202,4 +206,45 @@ func TestFullDisk_Followers(t *testing.T) {
 		}
 	}
 	awaitCreate(t, tn, 201, "with one full follower")
+}
+
+// TestFullDisk_Webhook fills the disk during a delivery. If its success weren't recorded, it would be sent
+// again for as long as the disk is full.
+//
+// Requirements: Q3.
+func TestFullDisk_Webhook(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
+		return
+	}
+	var received atomic.Int64
+	holding, release := context.WithCancel(t.Context())
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		received.Add(1)
+		<-holding.Done()
+	}))
+	defer receiver.Close()
+	defer release()
+	c, disks := clusterOnDisks(t, 1, "--tool-networks=127.0.0.1")
+	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
+	tn.Want(t, 201, "PUT", "/v1/webhooks/whk_ends",
+		harness.JSON(`{"webhook":{"url":%q,"events":["agentos.run.completed"]}}`, receiver.URL))
+	tn.Create(t, "/say done", nil)
+	if !harness.Poll(bound, 10*time.Millisecond, func() bool { return received.Load() > 0 }) {
+		t.Fatal("no delivery")
+	}
+	disks[0].FillTo(t, smallFloor/2)
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+		return tn.Do(t, "PUT", "/v1/memory/notes/one", `{"value":1}`).Str("error.details.service") == "disk"
+	}) {
+		t.Fatal("the full disk refuses nothing")
+	}
+	release()
+	var last harness.Answer
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
+		last = tn.Do(t, "GET", "/v1/webhooks/whk_ends/deliveries", nil)
+		return strings.Contains(string(last.Body), `"delivered"`)
+	}) {
+		t.Errorf("after %d requests the delivery isn't recorded: %s", received.Load(), last.Body)
+	}
 }

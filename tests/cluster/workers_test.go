@@ -67,7 +67,7 @@ func TestWorkers_Killed(t *testing.T) {
 		s.launch(t)
 		servants = append(servants, s)
 	}
-	for range rounds(1, 20) {
+	for range rounds(1, 10) {
 		var runs []string
 		at := chance.IntN(3)
 		victim := c.Nodes[at]

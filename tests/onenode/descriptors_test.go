@@ -83,7 +83,25 @@ func TestDescriptors_Streams(t *testing.T) {
 		t.Errorf("only %d streams were accepted", accepted)
 	}
 	wantServing(t, c)
-	tn.Want(t, 200, "GET", "/v1/runs/"+run, nil) // its streams leave the tenant room for requests
+
+	// Its streams and the long polls of its workers together leave the tenant room for requests.
+	for i := range 100 {
+		body := fmt.Sprintf(`{"fetch":{"worker_id":"wrk_%d","queue":"idle","wait_ms":30000}}`, i)
+		conn := dial(t, "tcp", tn.Addr())
+		fmt.Fprintf(conn, "POST /v1/tools:fetch HTTP/1.1\r\nHost: node\r\nAuthorization: Bearer %s\r\n"+
+			"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", tn.Key, len(body), body)
+	}
+	if !harness.Poll(soon, 10*time.Millisecond, func() bool {
+		a := tn.Do(t, "POST", "/v1/tools:fetch", `{"fetch":{"worker_id":"wrk_last","queue":"idle"}}`)
+		return a.Status == 429 && strings.Contains(a.Str("error.message"), "of this tenant")
+	}) {
+		t.Error("the tenant's fetches have no limit below that of its connections")
+	}
+	if !harness.Poll(soon, 10*time.Millisecond, func() bool {
+		return tn.Do(t, "GET", "/v1/runs/"+run, nil).Status == 200
+	}) {
+		t.Error("the tenant has no connection left for a request")
+	}
 
 	// A request whose body never arrives holds its connection like a long poll.
 	for range tooMany {
