@@ -199,7 +199,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxStreams()),
+		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxFetches()),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 	}
 	var err error
@@ -262,7 +262,8 @@ func HTTP(h http.Handler, log *zap.Logger) *http.Server {
 	}
 	std, _ := zap.NewStdLogAt(log, zap.DebugLevel)
 	return &http.Server{
-		Handler: connlimit.Handler(h), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeader, ErrorLog: std,
+		Handler: connlimit.Handler(h), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		MaxHeaderBytes: maxHeader, ErrorLog: std,
 		ConnContext: connlimit.ConnContext,
 	}
 }
