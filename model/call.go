@@ -43,7 +43,9 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 			break
 		}
 		if t.abandoned > 0 || brokeOff(err) {
-			c.charge(result, m.Info, Usage{InputTokens: m.inputTokens(c.g.o.Meter), OutputTokens: m.unseen(t.abandoned), Estimated: true})
+			guess := Usage{InputTokens: m.inputTokens(c.g.o.Meter), OutputTokens: m.unseen(t.abandoned), Estimated: true}
+			c.charge(result, m.Info, guess)
+			result.Guessed = result.Guessed.plus(guess)
 		}
 		result.Route.Attempts = append(result.Route.Attempts, Attempt{Backend: m.Backend, Model: m.Model, Code: string(fault.CodeOf(err))})
 		refused := fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.UnsupportedCapability)

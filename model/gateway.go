@@ -51,9 +51,11 @@ func (c Caller) policyID() string {
 
 // ChatResult is an answer that has passed all stages of the gateway.
 type ChatResult struct {
-	Message       Message
-	FinishReason  string
-	Usage         Usage
+	Message      Message
+	FinishReason string
+	Usage        Usage
+	// Guessed is the part of Usage's tokens that was assumed for calls of which no answer arrived.
+	Guessed       Usage
 	LatencyMS     int64
 	PolicyOutcome PolicyOutcome
 	Route         RouteTaken

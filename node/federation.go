@@ -220,7 +220,10 @@ func (n *Node) pairing() *pairing.Service {
 		Store: n.w.store, Commands: n.w.commands.peerings, Cluster: func() registry.Cluster { return n.cluster.members.Load().Cluster() },
 		Addresses: n.federationAddresses, Denials: n.w.denials, Carrier: n.federation.carrier, Logger: n.log.Named("pairing"),
 		Detachment: n.federation.peers.Detachment, SeenClusters: n.federation.peers.SeenClusters,
-		BeforeRevoke: n.w.ledger.LastSync,
+		BeforeRevoke: func(ctx context.Context, peeringID string) {
+			n.w.runs.EndWaiting(ctx, peeringID)
+			n.w.ledger.LastSync(ctx, peeringID)
+		},
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // The second organisation offers its agent to the first at a price, and the first changes the price
-// that it accepts. No run is taken unless its price was accepted, whatever becomes of the grant.
+// that it accepts. A third one's agent is sold on both hops. No run is taken unless its price was accepted, whatever becomes of the grant.
 var _ = register(feature{
 	name: "offers",
 	setup: func(d *draw) step {
@@ -23,7 +23,7 @@ var _ = register(feature{
 			return newStep(func(*world) {}, "there is no offer to accept")
 		}
 		fee := oneOf(d, 0, offeredFee/2, offeredFee, offeredFee, 2*offeredFee)
-		return newStep(func(w *world) { w.acceptFee(fee) }, "%s accepts %v", orgNames[0], fee)
+		return newStep(func(w *world) { w.acceptTerms(w.orgs[0], w.orgs[1], fee) }, "%s accepts %v", orgNames[0], fee)
 	}}},
 	onStored: recordAcceptedFee,
 	onEvent:  checkAcceptedFee,
@@ -64,30 +64,38 @@ func checkAcceptedFee(w *world, r *modelRun, e *journalEvent) {
 // the buyer's limit, which a price replaces.
 func sells(d *draw) bool { return d.has("forwarding") && !d.has("spending") }
 
+func offeredTerms(fee float64) *client.Terms {
+	return &client.Terms{PerRunUSD: fee, PerMillionOutputUSD: 1, CapUSD: 10 * fee, Subcontracts: true, Repeatable: true}
+}
+
 func addOffer(w *world) {
-	_, err := w.orgs[1].admin.PutAgent(w.ctx(), agentOf(1), client.Agent{}) // it is defined after all features' setup
-	w.must(err)
-	_, err = w.orgs[1].operator.AddOffer(w.ctx(), client.NewOffer{
-		TenantID: busyTenantID, AgentID: agentOf(1), Organization: orgNames[0], Journal: "full", KeepGrant: true, ShareMemory: true,
-		Terms: &client.Terms{PerRunUSD: offeredFee, Subcontracts: true},
-	})
-	w.must(err)
-	granted := stateOf[grants](w)[1]
-	w.grant(1, granted[len(granted)-1].value) // without the scopes that the offer has added
-	w.acceptFee(offeredFee)
+	for _, seller := range w.orgs[1:] {
+		buyer := w.orgs[seller.index-1]
+		for _, host := range w.orgs[seller.index:] {
+			_, err := seller.admin.PutAgent(w.ctx(), agentOf(host.index), client.Agent{}) // it is defined after all features' setup
+			w.must(err)
+			_, err = seller.operator.AddOffer(w.ctx(), client.NewOffer{
+				TenantID: busyTenantID, AgentID: agentOf(host.index), Organization: buyer.name,
+				Journal: "full", KeepGrant: true, ShareMemory: true, Terms: offeredTerms(offeredFee),
+			})
+			w.must(err)
+			w.acceptTerms(buyer, host, offeredFee)
+		}
+		granted := stateOf[grants](w)[seller.index]
+		w.grant(seller.index, granted[len(granted)-1].value) // without the scopes that the offer has added
+	}
 	stateOf[sales](w).offered = true
 }
 
-func (w *world) acceptFee(fee float64) {
-	buyer := w.orgs[0].admin
-	route, err := buyer.GetRoute(w.ctx(), "rte_"+orgNames[1])
+func (w *world) acceptTerms(buyer, host *org, fee float64) {
+	route, err := buyer.admin.GetRoute(w.ctx(), "rte_"+host.name)
 	if !w.accepted(err) {
 		return
 	}
 	if route.Targets[0].Terms = nil; fee > 0 {
-		route.Targets[0].Terms = &client.Terms{PerRunUSD: fee, CapUSD: fee, Subcontracts: true}
+		route.Targets[0].Terms = offeredTerms(fee)
 	}
-	_, err = buyer.PutRoute(w.ctx(), route.ID, *route)
+	_, err = buyer.admin.PutRoute(w.ctx(), route.ID, *route)
 	w.accepted(err)
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // Every run that crosses a link gets one line at each side, whatever else happens to it. The two are
-// equal unless the origin has ended the run by itself, and only then is the executor's disputed.
+// equal unless the origin has ended the run by itself. Honest peers never dispute one.
 var _ = register(feature{name: "receipts", always: true, onStored: recordCrossing, windDown: awaitLines, atRest: checkLines})
 
 // crossings has the runs that were accepted from a peer, and the last event of every run.
@@ -88,19 +88,20 @@ func checkLines(w *world) {
 		if !ok || !found {
 			return
 		}
-		checkContent(here, &ours, origin.TenantID)
 		checkContent(there, &theirs, w.byID[there].tenantID)
 		w.tally["lines: "+string(ours.State)]++
 		superseded := s.lastEvent[here] != s.lastEvent[there]
-		if ours.State == receipt.Disputed && (!superseded || ours.Reason != receipt.ReasonSuperseded) {
-			w.violate("honest peers dispute only superseded results", "%v is disputed for %s", w.byID[here], ours.Reason)
+		if !superseded { // or else the line has the executor's output
+			checkContent(here, &ours, origin.TenantID)
 		}
-		if ours.State == receipt.Agreed && superseded {
-			w.violate("no superseded result is agreed", "%v: %+v", w.byID[here], ours.Line)
+		if ours.State == receipt.Disputed {
+			w.violate("honest peers never dispute", "%v is disputed for %s", w.byID[here], ours.Reason)
+		}
+		if ours.State == receipt.Void && (!superseded || w.byID[here].final == event.RunCompleted) {
+			w.violate("only a lost run is void", "%v: %+v", w.byID[here], ours.Line)
 		}
 		// Until the page comes, which it never does after a revocation, each side has its own line.
-		feeInDoubt := ours.Line.Status == string(run.Canceled) && ours.Line.Amount-theirs.Line.Amount == theirs.Line.Terms.Fee
-		if diff := ours.Line.Diff(theirs.Line); diff != "" && !superseded && (diff != "amount" || !feeInDoubt) {
+		if diff := ours.Line.Diff(theirs.Line); diff != "" && !superseded {
 			w.violate("both sides compute the same line", "%v differs in %s:\n%+v\n%+v", w.byID[here], diff, ours.Line, theirs.Line)
 		}
 	}

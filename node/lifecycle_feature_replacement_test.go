@@ -33,30 +33,17 @@ func routeWithFailover(d *draw) step {
 	if !d.has("forwarding") {
 		return newStep(func(*world) {}, "there is no peer to lose")
 	}
-	priced := d.has("offers") && sells(d)
 	return newStep(func(w *world) {
 		for _, origin := range w.orgs[:len(w.orgs)-1] {
 			for _, host := range w.orgs[origin.index+1:] {
 				route, err := origin.admin.GetRoute(w.ctx(), "rte_"+host.name) // with its terms and its redaction
 				w.must(err)
-				if terms := route.Targets[0].Terms; terms != nil {
-					terms.Repeatable = true
-				}
 				route.ID, route.Match.Labels = "rte_failover_"+host.name, failoverLabels
 				route.Targets = append(route.Targets, client.RouteTarget{Local: true, Weight: new(0)})
 				route.LostAfterMS, route.OnLost = 2000, "replace"
 				_, err = origin.admin.PutRoute(w.ctx(), route.ID, *route)
 				w.must(err)
 			}
-		}
-		if priced {
-			_, err := w.orgs[1].operator.AddOffer(w.ctx(), client.NewOffer{
-				TenantID: busyTenantID, AgentID: agentOf(1), Organization: orgNames[0],
-				Terms: &client.Terms{PerRunUSD: offeredFee, Subcontracts: true, Repeatable: true},
-			})
-			w.must(err)
-			granted := stateOf[grants](w)[1]
-			w.grant(1, granted[len(granted)-1].value) // without the scopes that the offer has added
 		}
 	}, "runs with %v are replaced", failoverLabels)
 }

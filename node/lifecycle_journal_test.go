@@ -85,7 +85,10 @@ type journalEvent struct {
 		Status     string          `json:"status"`
 		Output     json.RawMessage `json:"output"`
 		Calls      []openCall      `json:"calls"`
-		Error      struct{ Code, Message string }
+		Usage      struct {
+			OutputTokens int64 `json:"output_tokens"`
+		}
+		Error struct{ Code, Message string }
 	} `json:"payload"`
 }
 

@@ -57,7 +57,7 @@ func (w *worker) plan() (*Plan, error) {
 		MaxSteps:  work.Request.Options.MaxSteps,
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
-		CanPark: work.CanPark, NoQuestions: work.NoQuestions, Withheld: work.Withheld,
+		CanPark: work.CanPark, NoQuestions: work.NoQuestions, Withheld: work.Withheld, ForPartner: work.Origin != "",
 		Limited:   work.Limited || work.Priced,
 		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval},
 	}

@@ -53,6 +53,8 @@ type Plan struct {
 	OnlyCall *payload.ToolCall
 	// Withheld says that the run works for a partner who may not learn who the suppliers are.
 	Withheld bool
+	// ForPartner says that the run came from another organisation, or is below one that did.
+	ForPartner bool
 	// Terms are those of the offer under which a partner's run was accepted, or nil.
 	Terms *negotiation.Terms
 	// Files are the images and files that Input comes with.

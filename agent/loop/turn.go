@@ -94,7 +94,7 @@ func (s *State) modelRefused(in Outcome, ref string) {
 func (s *State) modelReturned(in Outcome) {
 	body := &payload.ModelCompleted{ModelRef: s.openModelCall.ModelRef, Operation: chat, Status: StatusOK, LatencyMS: in.Took.Milliseconds()}
 	if r := in.Result; r != nil {
-		body.Usage, body.PolicyOutcome, body.Route = payload.UsageOf(r.Usage), policyOutcome(&r.PolicyOutcome), route(r.Route)
+		body.Usage, body.PolicyOutcome, body.Route = s.journaled(r.Usage, r.Guessed), policyOutcome(&r.PolicyOutcome), route(r.Route)
 		if r.LatencyMS > 0 {
 			body.LatencyMS = r.LatencyMS
 		}
@@ -110,7 +110,7 @@ func (s *State) modelReturned(in Outcome) {
 	}
 	s.reservation = quota.Reservation{}
 	if in.Err == nil {
-		in.Err = cmp.Or(emptyAnswer(in.Result), s.refusedAnswer(in.Result))
+		in.Err = cmp.Or(emptyAnswer(in.Result), s.refusedAnswer(in.Result), filteredAnswer(in.Result))
 	}
 	completed := s.entry(in.Now, event.ModelCompleted, body)
 	if in.Err == nil {
@@ -134,12 +134,31 @@ func (s *State) modelReturned(in Outcome) {
 	}
 }
 
+// journaled returns a call's usage for the journal. A partner pays for the tokens there, so its runs
+// leave out the guessed ones. They still count in limits and budgets, through the settlement.
+func (s *State) journaled(u, guessed model.Usage) payload.Usage {
+	if s.plan.ForPartner {
+		u.InputTokens, u.OutputTokens = u.InputTokens-guessed.InputTokens, u.OutputTokens-guessed.OutputTokens
+		u.TotalTokens -= guessed.InputTokens + guessed.OutputTokens
+	}
+	return payload.UsageOf(u)
+}
+
+// filteredAnswer returns the error for an answer that the vendor's filter has cut short, or nil.
+func filteredAnswer(r *model.ChatResult) error {
+	if r.FinishReason != "content_filter" {
+		return nil
+	}
+	return fault.Invalid("input", "The content filter of the model's vendor withheld the answer, or its end.").
+		With("reason", "content_filter")
+}
+
 // emptyAnswer returns the error for an answer that ended before it had begun, or nil.
 func emptyAnswer(r *model.ChatResult) error {
 	switch {
 	case r.Message.Content != "" || len(r.Message.ToolCalls) > 0:
 	case r.FinishReason == "content_filter":
-		return fault.Invalid("input", "The content filter of the model's vendor withheld the answer.")
+		return filteredAnswer(r)
 	case r.FinishReason == "length":
 		return fault.Invalid("input", "The model reached its output limit before it had written an answer; ask for less at once, or have longer answers allowed.")
 	}
@@ -213,7 +232,8 @@ func (s *State) patient(now time.Time) bool {
 func (s *State) lostAnswer() *payload.ModelCompleted {
 	body := &payload.ModelCompleted{ModelRef: s.openModelCall.ModelRef, Operation: chat, Status: StatusError, Error: lostWorker(), Lost: true}
 	if r := s.reservation; r.ID != "" {
-		body.Usage = payload.UsageOf(model.Usage{OutputTokens: r.Tokens, TotalTokens: r.Tokens, CostNUSD: r.CostNUSD, Estimated: true})
+		guess := model.Usage{OutputTokens: r.Tokens, TotalTokens: r.Tokens, CostNUSD: r.CostNUSD, Estimated: true}
+		body.Usage = s.journaled(guess, guess)
 		s.settle = append(s.settle, quota.Settlement{ReservationID: r.ID, Lost: true})
 	}
 	s.reservation = quota.Reservation{}

@@ -49,6 +49,7 @@ func TestState_Step_endsOfAnswers(t *testing.T) {
 		says   string
 	}{
 		"withheld":     {turn{finish: "content_filter"}, event.RunFailed, "content filter"},
+		"filtered":     {turn{finish: "content_filter", text: "once upon"}, event.RunFailed, `"reason":"content_filter"`},
 		"all thoughts": {turn{finish: "length"}, event.RunFailed, "output limit"},
 		"cut":          {turn{finish: "length", text: "once upon"}, event.RunCompleted, `"truncated":true`},
 		"whole":        {turn{finish: "stop", text: "the end"}, event.RunCompleted, `"text":"the end"`},

@@ -74,6 +74,7 @@ func (s spent) usage() Usage {
 // spendAbove adds what st has spent since before to the sums of the runs above it.
 func (st *state) spendAbove(tx storage.Tx, before spent) error {
 	more := st.total().minus(before)
+	more.CostNUSD = st.total().CostNUSD - before.CostNUSD // the charge of a priced run may fall
 	if more == (spent{}) {
 		return nil
 	}

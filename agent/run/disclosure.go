@@ -109,7 +109,7 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 		if err != nil {
 			return nil, err
 		}
-		return withTerms(frames, view.inbound.Terms)
+		return view.withTerms(ctx, frames)
 	}
 }
 

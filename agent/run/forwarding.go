@@ -67,6 +67,9 @@ type Forwarding struct {
 	// had by then.
 	Lost bool        `json:"lost,omitempty"`
 	Late *LateResult `json:"late_result,omitempty"`
+	// Ending is set if the run was ended here. LineMS is when its line came, if that was before its end.
+	Ending Ending `json:"ending,omitempty"`
+	LineMS int64  `json:"line_ms,omitempty"`
 	// Salt and ClusterID, which is this cluster's, are set if any target has receipts. Sent is set while
 	// the run is with such a target.
 	Salt      []byte `json:"salt,omitempty"`

@@ -100,7 +100,7 @@ func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
 			return err
 		}
 	}
-	if err := st.followSlice(tx, event.Type(v.Type), v.Payload); err != nil {
+	if err := st.followSlice(tx, f, event.Type(v.Type), v.Payload); err != nil {
 		return err
 	}
 	if err := f.noteObstacle(tx, st.keys, event.Type(v.Type), v.Payload); err != nil {

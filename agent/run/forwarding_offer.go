@@ -280,6 +280,7 @@ func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
 		}
 		f.Attempt++
 		f.Lost = a.Failure == nil
+		f.giveUp(st, a.Failure)
 		if err := f.save(tx, st.keys); err != nil {
 			return err
 		}

@@ -53,6 +53,9 @@ func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) er
 	if st.CancelMS != 0 {
 		late = min(late, st.CancelMS+toldWithin.Milliseconds())
 	}
+	if f.LineMS != 0 { // see ExpectEnd
+		late = min(late, max(f.LineMS, a.ListeningMS)+a.GraceMS)
+	}
 	if f.Phase != Held && tx.Now().UnixMilli() < late {
 		if st.phase() == awaitingCalls {
 			late = min(late, st.nextLook(tx))
@@ -65,6 +68,7 @@ func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) er
 	}
 	f.Attempt++
 	f.Lost = f.Phase != Held
+	f.giveUp(st, nil)
 	if err := f.save(tx, st.keys); err != nil {
 		return err
 	}
@@ -80,10 +84,19 @@ func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) er
 	return st.endFailed(tx, eventID, f.errNotTaken(st))
 }
 
-// ended keeps a relay if the peer has to be told how the run ended. If that depends on the run's own origin, it is told after the
-// origin's report (Conclude), unless the run ends while it waits: the peer would go on waiting.
+// ended keeps a relay if the peer has to be told how the run ended. A silent origin must not keep two
+// others from their receipt, so only a peer without the feature settlement is told after the report of the
+// run's own origin, or when the wait for that ends (tellExecutor). Even that one is told at once if the run
+// ends while it waits: the peer would go on waiting.
 func (peer) ended(tx storage.Tx, st *state) error {
-	tells := st.Remote.owes() && (!st.Remote.awaits() || st.phase() == awaitingCalls)
+	tells := st.Remote.owes()
+	if tells && st.Remote.awaits() && st.phase() != awaitingCalls {
+		f, err := readForwarding(tx, st.keys)
+		if err != nil {
+			return err
+		}
+		tells = f.Target().Settlement
+	}
 	switch {
 	case tells && st.Session == "":
 		return st.leaseRelay(tx, "", "")
@@ -173,6 +186,9 @@ func leaseWaitingRelays(tx storage.Tx, limit int) (n int, err error) {
 type ackArgs struct {
 	Lease
 	Late *LateResult `json:"late_result"`
+	// NoLine says that the peer will send no line for the run, and NeverArrived that it never had it.
+	NoLine       bool `json:"no_line,omitempty"`
+	NeverArrived bool `json:"never_arrived,omitempty"`
 }
 
 // evalAck ends the relay of a run whose peer has been told how the run ended, and records the result that the peer had reached in the
@@ -188,6 +204,11 @@ func evalAck(tx storage.Tx, a ackArgs) (none struct{}, err error) {
 	if f.Lost && a.Late != nil {
 		f.Late = a.Late
 		if err := f.save(tx, st.keys); err != nil {
+			return none, err
+		}
+	}
+	if a.NoLine {
+		if err := st.expectNoLine(tx, f, !a.NeverArrived); err != nil {
 			return none, err
 		}
 	}

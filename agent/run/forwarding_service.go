@@ -178,3 +178,10 @@ func (s *Service) RecordAck(ctx context.Context, l Lease, late *LateResult) erro
 	_, _, err := s.commands.ack.Do(ctx, s.store, "", ackArgs{Lease: l, Late: late})
 	return err
 }
+
+// RecordNoLine is RecordAck for an executor that will send no line for the run: it can no longer be
+// reached, or has said that the run never arrived.
+func (s *Service) RecordNoLine(ctx context.Context, l Lease, neverArrived bool) error {
+	_, _, err := s.commands.ack.Do(ctx, s.store, "", ackArgs{Lease: l, NoLine: true, NeverArrived: neverArrived})
+	return err
+}

@@ -254,7 +254,7 @@ type letGoArgs struct {
 // if the executor has told of events that the journal here doesn't have yet.
 func evalLetGo(tx storage.Tx, a letGoArgs) (gone bool, err error) {
 	err = updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
-		if st.phase() != awaitingCalls || st.Sequence != a.After || f.Announced > a.After || st.CancelMS != 0 {
+		if st.phase() != awaitingCalls || st.Sequence != a.After || f.Announced > a.After || st.CancelMS != 0 || f.LineMS != 0 {
 			return nil
 		}
 		if unsent, err := st.unsentOutcomes(tx); err != nil {

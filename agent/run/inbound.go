@@ -59,6 +59,8 @@ type Inbound struct {
 	MayApprove bool `json:"may_approve,omitempty"`
 	// Receipt is set if the origin gets a receipt.
 	Receipt *received `json:"receipt,omitempty"`
+	// Settlement says that the origin bills the run under that feature.
+	Settlement bool `json:"settlement,omitempty"`
 	// Hops is how many more organisations the run may cross.
 	Hops   int        `json:"hops,omitempty"`
 	Create createArgs `json:"create"`

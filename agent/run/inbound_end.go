@@ -24,7 +24,31 @@ func (st *state) unreported(tx storage.Tx, a *overrunArgs) error {
 		return err
 	}
 	in.Superseded = true
-	return in.save(tx, st.keys)
+	if err := in.save(tx, st.keys); err != nil {
+		return err
+	}
+	return st.tellExecutor(tx, false)
+}
+
+// tellExecutor leases a relay for a run that has ended, if the organisation to which it was passed on
+// has yet to be told how. again says that it has to hear of another end, whatever it was told before.
+func (st *state) tellExecutor(tx storage.Tx, again bool) error {
+	if !st.Status.Final() || !st.Remote.out() {
+		return nil
+	}
+	if again {
+		f, err := readForwarding(tx, st.keys)
+		if err != nil || f.Phase == Held || !f.Target().FinalAck {
+			return err
+		}
+		if st.Remote |= owing; st.Session != "" {
+			return st.renewRelay(tx)
+		}
+	}
+	if !st.Remote.owes() || st.Session != "" {
+		return nil
+	}
+	return st.leaseRelay(tx, "", "")
 }
 
 // reported ends the wait for the origin's report, whether or not the run has ended here.
@@ -113,14 +137,12 @@ func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 			return done, err
 		}
 	}
+	if err := st.tellExecutor(tx, in.Final == nil && done.Superseded); err != nil {
+		return done, err
+	}
 	if in.Superseded != done.Superseded || in.Final == nil {
 		in.Superseded, in.Final = done.Superseded, &final{a.Sequence, a.FinalID}
 		if err := in.save(tx, at); err != nil {
-			return done, err
-		}
-	}
-	if st.Status.Final() && st.Remote.owes() && st.Session == "" { // our own executor can be told now
-		if err := st.leaseRelay(tx, "", ""); err != nil {
 			return done, err
 		}
 	}

@@ -2,9 +2,9 @@ package run
 
 import (
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/model"
@@ -21,6 +21,11 @@ type sale struct {
 	Source    source            `json:"source,omitempty"`
 	// Buyer is the peer's trust domain.
 	Buyer string `json:"buyer"`
+	// Causes says which of the run's limits are the buyer's.
+	Causes bill.Buyer `json:"causes,omitzero"`
+	// Settlement says that the run is billed under that feature. FeeDue is then set when it ends.
+	Settlement bool `json:"settlement,omitempty"`
+	FeeDue     bool `json:"fee_due,omitempty"`
 }
 
 // counter returns the sale's limit as a counter, for a run with this charge so far.
@@ -97,8 +102,12 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *RunOptions) 
 	}
 	ad.counter.lower(host, byHost)
 	limit := ad.counter.Limit
+	var err error
 	if ad.Sale != nil {
-		limit[cost] = ad.Sale.LimitNUSD
+		limit[cost], ad.Sale.Settlement = ad.Sale.LimitNUSD, in.Settlement
+		if ad.Sale.Causes, err = c.buyersLimits(tx, in, options, ad); err != nil {
+			return nil, err
+		}
 	}
 	if limit == noLimit() {
 		return nil, nil
@@ -108,7 +117,6 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *RunOptions) 
 		return ad, nil
 	}
 	ad.Grant = &grantHold{PeeringID: in.Origin.PeeringID, TenantID: in.Origin.TenantID, CostNUSD: limit[cost]}
-	var err error
 	if ad.spend, err = quota.ReadGrantSpend(tx, in.Create.TenantID, ad.Grant.PeeringID, ad.Grant.TenantID, tx.Now()); err != nil {
 		return nil, err
 	}
@@ -165,7 +173,7 @@ func (st *state) settleGrant(tx storage.Tx, a *account, own *counter) error {
 	var charge int64
 	var err error
 	if a.Sale != nil {
-		charge, err = st.bookSale(tx, a.Sale)
+		charge, err = st.bookSale(tx, a)
 	}
 	switch {
 	case err != nil || a.Grant == nil:
@@ -177,31 +185,6 @@ func (st *state) settleGrant(tx storage.Tx, a *account, own *counter) error {
 		charge = a.Grant.CostNUSD
 	}
 	return a.Grant.settle(tx, st.tenantID, a.Grant.CostNUSD, charge)
-}
-
-// saleCharge returns the charge of a priced run that has ended.
-func (st *state) saleCharge(r storage.Reader, s *sale) (int64, error) {
-	last, err := st.lastEvent(r)
-	if err != nil {
-		return 0, err
-	}
-	fee := st.feeDue(event.Type(last.Type), last.Payload, strings.HasSuffix(st.CancelBy, "@"+s.Buyer))
-	return min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.LimitNUSD), nil
-}
-
-// bookSale adds the charge of a priced run that has ended to the tenant's sales, and returns it.
-func (st *state) bookSale(tx storage.Tx, s *sale) (int64, error) {
-	charge, err := st.saleCharge(tx, s)
-	if err != nil {
-		return 0, err
-	}
-	in, err := readInbound(tx, st.keys)
-	if err != nil || charge == 0 {
-		return charge, err
-	}
-	return charge, quota.BookSale(tx, st.tenantID, timeOf(st.CreatedMS), quota.Sale{
-		Organization: in.Organization, PartnerTenantID: in.TenantID, AgentID: st.AgentID, Runs: 1, ChargedNUSD: charge,
-	})
 }
 
 // unsettledUsage is the member of a final event that says how much more than its usage a peer's run

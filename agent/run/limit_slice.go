@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -22,6 +23,8 @@ type slice struct {
 	Reservation *quota.Reservation `json:"reservation,omitempty"`
 	// Started is set once the executor has had its one chance to name lower terms.
 	Started bool `json:"started,omitempty"`
+	// Charge is that of the run's final event, if it has a price and its executor has the feature settlement.
+	Charge *bill.Charge `json:"charge,omitempty"`
 	// Unsettled is what the executor's final event counts against the slice beyond its usage.
 	Unsettled amount `json:"unsettled,omitzero"`
 }
@@ -100,7 +103,7 @@ func (st *state) reservePrice(tx storage.Tx, s *slice, organization, offerID str
 	}
 	s.Reservation = &quota.Reservation{
 		ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[cost], Expires: timeOf(st.hardDeadline()).Add(reservationGrace),
-		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: "peer/" + organization,
+		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: quota.PeerModels + organization,
 	}
 	return quota.Reserve(tx, tenant, *s.Reservation)
 }
@@ -139,7 +142,7 @@ func (st *state) releaseSlice(tx storage.Tx) error {
 }
 
 // followSlice updates the run's charge for an event of its executor, which has just been applied.
-func (st *state) followSlice(tx storage.Tx, t event.Type, body []byte) error {
+func (st *state) followSlice(tx storage.Tx, f *Forwarding, t event.Type, body []byte) error {
 	if !st.HasAccount || t != event.RunStarted && t != event.ModelCompleted && !t.Final() {
 		return nil
 	}
@@ -159,8 +162,10 @@ func (st *state) followSlice(tx storage.Tx, t event.Type, body []byte) error {
 		s.Unsettled = unsettled.amount()
 	}
 	if s.Terms != nil {
-		fee := st.feeDue(t, body, st.CancelBy != "")
-		st.ChargeNUSD = min(int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, fee)), s.Limit[cost])
+		charge := s.price().Charge(st.InputTokens, st.OutputTokens, st.buyerOwesFee(f, t, body))
+		if st.ChargeNUSD = int64(charge.Amount); f.Target().Settlement {
+			s.Charge = &charge
+		}
 	} else if st.total().CostNUSD > s.Limit[cost] {
 		st.Charged, st.ChargeNUSD = true, s.Limit[cost]
 	}
@@ -170,8 +175,8 @@ func (st *state) followSlice(tx storage.Tx, t event.Type, body []byte) error {
 	return st.saveAccount(tx, a)
 }
 
-// feeDue reports whether the buyer owes the fee of a run whose latest event this is: it has
-// completed, or the buyer's cancel or limit has stopped it after its start.
+// feeDue is the rule for the fee between organisations without the feature settlement: the run, whose
+// latest event this is, has completed, or the buyer's cancel or a limit has stopped it after its start.
 func (st *state) feeDue(t event.Type, body []byte, canceledByBuyer bool) bool {
 	switch t {
 	case event.RunCompleted:
@@ -215,14 +220,17 @@ func (st *state) abandonSlice(tx storage.Tx) error {
 	if err != nil {
 		return err
 	}
-	if f.Lost && a.Slice.Terms != nil {
-		before := st.total()
-		st.ChargeNUSD = min(a.Slice.Limit[cost], int64(a.Slice.Terms.Cap))
-		if err := st.spendAbove(tx, before); err != nil {
-			return err
-		}
+	switch {
+	case a.Slice.Terms == nil:
+	case f.Target().Settlement:
+		err = st.deferPurchase(tx, a, f.Ending)
+	case f.Lost:
+		err = st.setCharge(tx, min(a.Slice.Limit[cost], int64(a.Slice.Terms.Cap)))
 	}
-	return st.settleSlice(tx, a, f.Lost)
+	if err != nil {
+		return err
+	}
+	return st.settleSlice(tx, a, f.Lost || a.Bought != nil && a.Bought.Open != nil)
 }
 
 // settleSlice replaces the slice, if the run has one, by what the executor has reported, which counts
@@ -239,18 +247,9 @@ func (st *state) settleSlice(tx storage.Tx, a *account, lost bool) error {
 		}
 		used[u] = min(used[u]+s.Unsettled[u], s.Limit[u])
 	}
-	if r := s.Reservation; r != nil {
+	if s.Reservation != nil {
 		used[cost] = st.ChargeNUSD
-		input := min(max(st.InputTokens, 0), s.Limit[tokens])
-		usage := &quota.Usage{
-			PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.runID, Model: r.Model, Operation: quota.BoughtRun, Requests: 1,
-			InputTokens: input, OutputTokens: min(max(st.OutputTokens, 0), s.Limit[tokens]-input),
-			CostNUSD: st.ChargeNUSD, Estimated: lost,
-		}
-		if err := st.recordPurchase(tx, a, usage); err != nil {
-			return err
-		}
-		if err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID, Usage: usage}); err != nil {
+		if err := st.bookPurchase(tx, a, lost); err != nil {
 			return err
 		}
 	}

@@ -73,6 +73,8 @@ type Target struct {
 	FinalAck bool `json:"final_ack,omitempty"`
 	// Receipts says that the peer issues a receipt for the run.
 	Receipts bool `json:"receipts,omitempty"`
+	// Settlement says that the peer has that feature, and Receipts.
+	Settlement bool `json:"settlement,omitempty"`
 	// Waiting says that the run may wait for calls there.
 	Waiting bool `json:"run_waiting,omitempty"`
 	// Files says that the peer takes files.

@@ -1,7 +1,7 @@
 package run
 
 import (
-	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
@@ -30,11 +30,13 @@ type Facts struct {
 	OutputTokens int64 `json:"output_tokens"`
 	TotalTokens  int64 `json:"total_tokens"`
 	// Terms are nil for a free run, and for one that never started: run.started names them.
-	Terms        *negotiation.Terms `json:"terms,omitempty"`
-	Amount       negotiation.Amount `json:"amount"`
-	InputSHA256  string             `json:"input_sha256"`
-	OutputSHA256 string             `json:"output_sha256"`
-	EventsSHA256 string             `json:"events_sha256"`
+	Terms  *negotiation.Terms `json:"terms,omitempty"`
+	Amount negotiation.Amount `json:"amount"`
+	// Charge has the parts of Amount, if both sides compute it under the feature settlement.
+	Charge       *bill.Charge `json:"charge,omitempty"`
+	InputSHA256  string       `json:"input_sha256"`
+	OutputSHA256 string       `json:"output_sha256"`
+	EventsSHA256 string       `json:"events_sha256"`
 
 	// Repeated says that the executor's line was taken before the run was concluded. These facts only
 	// report the conclusion, and must not become a second line.
@@ -47,6 +49,10 @@ type Facts struct {
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Estimate is set at the origin if only the executor knows the exact amount.
 	Estimate *Estimate `json:"estimate,omitempty"`
+	// Ending says what is owed for a run that is Superseded at its origin. Purchase is set if it has a
+	// price, and only the executor's line can tell the amount.
+	Ending   Ending    `json:"ending,omitempty"`
+	Purchase *Purchase `json:"purchase,omitempty"`
 	// Damaged says that the run can't be read. Only Marker is set then.
 	Damaged bool `json:"damaged,omitempty"`
 }
@@ -146,7 +152,7 @@ func (f *Facts) read(r storage.Reader) error {
 		err = f.readExecutor(r, st, a.Sale)
 	}
 	if !f.Terms.Priced() || st.StartedMS == 0 {
-		f.Terms = nil
+		f.Terms, f.Charge = nil, nil
 	}
 	return err
 }
@@ -162,9 +168,10 @@ func (f *Facts) readOrigin(r storage.Reader, st *state, b *purchase) error {
 	}
 	f.setCrossing(fwd.crossing(st.runID))
 	f.OriginTenantID, f.ExecutorTenantID, f.Attempt = st.tenantID, fwd.Target().TenantID, fwd.Sent.Attempt
-	f.Lost, f.Unconfirmed = fwd.Lost, fwd.Phase != Accepted
+	f.Lost, f.Unconfirmed, f.Ending = fwd.Lost, fwd.Phase != Accepted, fwd.Ending
 	if b != nil {
 		f.Terms, f.Amount, f.Estimate = &b.Terms, negotiation.Amount(st.ChargeNUSD), b.Estimate
+		f.Charge, f.Purchase = b.Charge, b.Open
 	}
 	if digest := fwd.Sent.Input; digest != nil {
 		f.InputSHA256 = digest.SHA256
@@ -190,7 +197,9 @@ func (f *Facts) readExecutor(r storage.Reader, st *state, s *sale) error {
 		if err != nil {
 			return err
 		}
-		f.Amount = negotiation.Amount(charge)
+		if f.Amount = charge.Amount; s.Settlement {
+			f.Charge = &charge
+		}
 	}
 	f.EventsSHA256, f.OutputSHA256, err = st.hashJournal(r, in.Receipt.Salt)
 	return err
@@ -200,37 +209,18 @@ func (f *Facts) readExecutor(r storage.Reader, st *state, s *sale) error {
 type purchase struct {
 	Terms    negotiation.Terms `json:"terms"`
 	Estimate *Estimate         `json:"estimate,omitempty"`
+	// Charge and Open are Facts.Charge and Facts.Purchase.
+	Charge *bill.Charge `json:"charge,omitempty"`
+	Open   *Purchase    `json:"open,omitempty"`
 }
 
-// Estimate is a charge that the executor's line may lower. A lost run was charged its whole slice.
-// A run that both sides canceled at once was charged the fee, which is due only if the buyer was first.
+// Estimate is a charge that the line of an executor without the feature settlement may lower. A lost
+// run was charged its whole slice. A run that both sides canceled at once was charged the fee, which is
+// due only if the buyer was first.
 type Estimate struct {
 	Charge quota.Charge `json:"charge"`
 	// WithoutFee is set for a canceled run.
 	WithoutFee *negotiation.Amount `json:"without_fee,omitempty"`
-}
-
-// recordPurchase notes the terms of a slice in a, before its reservation is settled with u.
-func (st *state) recordPurchase(r storage.Reader, a *account, u *quota.Usage) error {
-	if st.Remote&receiptOut == 0 {
-		return nil
-	}
-	s := a.Slice
-	a.Bought = &purchase{Terms: *s.Terms}
-	feeInDoubt := st.Status == Canceled && st.feeDue(event.RunCanceled, nil, st.CancelBy != "")
-	if !u.Estimated && !feeInDoubt {
-		return nil
-	}
-	charge, err := quota.ChargeFor(r, st.tenantID, s.Reservation.ID, u)
-	if err != nil || charge == nil {
-		return err
-	}
-	a.Bought.Estimate = &Estimate{Charge: *charge}
-	if feeInDoubt {
-		tokens := s.Terms.Charge(st.InputTokens, st.OutputTokens, false)
-		a.Bought.Estimate.WithoutFee = new(min(tokens, negotiation.Amount(s.Limit[cost])))
-	}
-	return nil
 }
 
 // Covers reports whether an honest executor may have this amount instead of the origin's. e may be nil.

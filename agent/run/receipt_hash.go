@@ -119,7 +119,11 @@ func (s *Service) prepareReceipt(ctx context.Context, a *Arrival) error {
 	case len(a.Salt) != saltBytes:
 		return fault.Invalid("forward.origin.receipt_salt", "The salt of a receipt has %d bytes.", saltBytes)
 	}
-	if err := feature.Receipts.Check(ctx, s.store, storage.Read{}); err != nil {
+	needed := feature.Receipts
+	if a.Settlement {
+		needed = feature.Settlement
+	}
+	if err := needed.Check(ctx, s.store, storage.Read{}); err != nil {
 		return err
 	}
 	digest, err := digestInput(a.Salt, &a.Request.Input, a.Described)

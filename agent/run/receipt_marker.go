@@ -29,7 +29,8 @@ type Marker struct {
 	TenantID string `json:"tenant_id"` // the local one
 	RunID    string `json:"run_id"`
 	Side     Side   `json:"side"`
-	// Concluded says, at the executor, that the origin has reported how the run ended there.
+	// Concluded says, at the executor, that the origin has reported how the run ended there. At the
+	// origin it says that the executor has answered that the run never arrived.
 	Concluded bool `json:"concluded,omitempty"`
 }
 
@@ -219,6 +220,10 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 		f, err := readForwarding(r, st.keys)
 		if err != nil {
 			return err
+		}
+		if !crossed && f.Ending == NeverArrived {
+			return fault.New(fault.NotFound, "The run has no receipt, because it never reached %s.", f.Target().Organization).
+				With("reason", "not_forwarded")
 		}
 		crossed = crossed || f.Phase != Held
 	}

@@ -45,6 +45,23 @@ func (s *Service) reviewAll(ctx context.Context) (time.Duration, error) {
 	return wait, err
 }
 
+// EndWaiting fails the waiting runs that came by a peering which is about to be revoked, while their
+// origin can still learn of that. Those that it misses are ended by the review.
+func (s *Service) EndWaiting(ctx context.Context, peeringID string) {
+	runs, _ := s.toReview(ctx)
+	for _, k := range runs {
+		var from Origin
+		_ = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+			from, _, err = OriginOf(r, k.tenantID, k.runID)
+			return err
+		})
+		if from.PeeringID == peeringID {
+			args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event), Revoked: true}
+			_, _, _ = s.commands.review.Do(ctx, s.store, "", args)
+		}
+	}
+}
+
 // toReview returns the unfinished runs that cross organisations, or have no entry in the deadline
 // index: release 7bed3b09 removed that of a run with a timer for the year 1970.
 func (s *Service) toReview(ctx context.Context) (runs []keys, err error) {

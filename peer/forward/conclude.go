@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,6 +39,9 @@ func (r *relay) conclude() error {
 		}
 		if peer, ok := r.f.node(target, tries); ok {
 			there, err := report(r.ctx, &peer, it)
+			if err == nil && there.Superseded && there.Status == nil {
+				return r.unbilled(true)
+			}
 			if err == nil {
 				return r.acknowledged(late(it, there))
 			}
@@ -52,7 +56,7 @@ func (r *relay) conclude() error {
 			return err
 		}
 	}
-	return r.acknowledged(nil)
+	return r.unbilled(false)
 }
 
 // deaf reports whether a peer that has refused to hear how the run ended will never hear it: it doesn't know this run, or perhaps not even this call.
@@ -67,7 +71,7 @@ func (r *relay) deaf(no *refusal) bool {
 	return false
 }
 
-// acknowledged records that the peer knows how the run ended, or never will.
+// acknowledged records that the peer knows how the run ended.
 func (r *relay) acknowledged(late *run.LateResult) error {
 	if late != nil {
 		r.log().Info("a peer reported the result of a run that had been given up here", zap.String("organization", r.it.Target().Organization), zap.String("status", string(late.Status)))
@@ -76,6 +80,11 @@ func (r *relay) acknowledged(late *run.LateResult) error {
 		return err
 	}
 	return errDone
+}
+
+// unbilled records that no line is to be expected: the peer never had the run, or can't be told of its end.
+func (r *relay) unbilled(neverArrived bool) error {
+	return cmp.Or(r.store(func() error { return r.f.o.Runs.RecordNoLine(r.ctx, r.lease, neverArrived) }), errDone)
 }
 
 // late returns the final result of a peer that had been given up as lost, or nil if it has none.

@@ -25,6 +25,7 @@ type Runs interface {
 	GiveUp(ctx context.Context, l run.Lease, attempt uint64, failure *fault.Error) error
 	RecordWait(ctx context.Context, w run.Wait) error
 	RecordAck(ctx context.Context, l run.Lease, late *run.LateResult) error
+	RecordNoLine(ctx context.Context, l run.Lease, neverArrived bool) error
 	LetGo(ctx context.Context, l run.Lease, after uint64) (gone bool, err error)
 	Deadline(ctx context.Context, l run.Lease) (time.Time, error)
 	ReopenCall(ctx context.Context, l run.Lease, callID string, why *run.CallError) error

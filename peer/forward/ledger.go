@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
@@ -12,6 +13,7 @@ import (
 const (
 	LedgerStopped    = "ledger_stopped"
 	NotCountersigned = "not_countersigned"
+	ReceiptRequired  = "receipt_required"
 )
 
 // LedgerCheck returns the reason to refuse the priced runs of a peering, or "". It runs in the writer.
@@ -21,13 +23,17 @@ type LedgerCheck func(r storage.Reader, peeringID string, now time.Time) (reason
 // store starts.
 func (c *Commands) CheckLedgerWith(check LedgerCheck) { c.ledger = check }
 
-// checkLedger refuses a priced run while its buyer doesn't confirm receipts. That applies whether or
-// not the run asks for one. An error of the store is fault.Internal.
+// checkLedger refuses a priced run that asks for no receipt, or whose buyer doesn't confirm them.
+// An error of the store is fault.Internal.
 func (c *Commands) checkLedger(tx storage.Tx, in *run.Inbound) error {
 	if c.ledger == nil || !in.Terms.Priced() {
 		return nil
 	}
 	reason, err := c.ledger(tx, in.Origin.PeeringID, tx.Now())
+	if err == nil && reason == "" && in.Receipt == nil && feature.Receipts.Enabled(tx) {
+		return fault.New(fault.Conflict, "A priced run needs a receipt, and the forward has no origin.receipt_salt.").
+			With("reason", ReceiptRequired)
+	}
 	if err != nil || reason == "" {
 		return err
 	}

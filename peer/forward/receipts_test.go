@@ -113,6 +113,12 @@ const (
 func sellingPair(t *testing.T, a toGlobex) *pair {
 	t.Helper()
 	a.finalAck, a.receipts = true, true
+	return offeringPair(t, a)
+}
+
+// offeringPair is sellingPair with only the features that a names.
+func offeringPair(t *testing.T, a toGlobex) *pair {
+	t.Helper()
 	a.terms = &negotiation.Terms{Fee: 2 * offered.Fee, Output: 2 * offered.Output, Cap: 2 * offered.Cap}
 	p := newPair(t, a)
 	p.wire.filtered = true
@@ -372,6 +378,19 @@ func TestReceipts_TenantsTakeTurns(t *testing.T) {
 		}
 		if want := []string{"ba", "ca", "ca", "ca", "aa", "aa", "a", ""}; !slices.Equal(batches, want) {
 			t.Errorf("the batches are %q, want %q", batches, want)
+		}
+	})
+}
+
+// TestReceipts_Required checks that a buyer can't keep a priced run out of the statement by asking
+// for no receipt.
+func TestReceipts_Required(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := offeringPair(t, toGlobex{finalAck: true})
+		p.execute(t, (*worker).finish)
+		p.node(t, "stk_acme_1")
+		if got := p.ended(t, p.create(t, "").ID); got.Error == nil || got.Error.Details["reason"] != forward.ReceiptRequired {
+			t.Errorf("the run has ended with %+v", got.Error)
 		}
 	})
 }

@@ -159,6 +159,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
 			Files:           files,
 			ReceiptSalt:     salt,
+			Settlement:      it.Target().Settlement,
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  len(it.Request.Tooling.RequireApproval) > 0 && !it.Child && it.Origin == "",
 		},

@@ -53,6 +53,8 @@ type Sender struct {
 	FinalAck bool `json:"final_ack,omitempty"`
 	// ReceiptSalt asks for a receipt, and salts its hashes.
 	ReceiptSalt []byte `json:"receipt_salt,omitempty"`
+	// Settlement says that the run is billed under that feature.
+	Settlement bool `json:"settlement,omitempty"`
 	// RunWaiting says that the origin knows runs that wait for calls at their executor.
 	RunWaiting bool `json:"run_waiting,omitempty"`
 	// Terms are the terms that the origin has accepted for the agent's offer.

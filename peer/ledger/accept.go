@@ -1,12 +1,14 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
@@ -46,6 +48,8 @@ type comparison struct {
 	acceptArgs
 	disputes    []receipt.Dispute
 	corrections []correction
+	// open are the runs of the page that have not ended here.
+	open []runRef
 	// stop is the reason for which the page stops the ledger, and known says that it is stored already.
 	stop  string
 	known bool
@@ -65,7 +69,7 @@ func (s *Service) acceptPage(
 	c := comparison{acceptArgs: acceptArgs{target: s.target(l), Revision: l.Revision, Countersigned: acknowledged}}
 	err = s.view(ctx, func(r storage.Snapshot) error { return c.compare(r, s.o.Commands.runs, l, p, contents) })
 	if err != nil || c.known {
-		return err
+		return cmp.Or(s.expectEnds(ctx, l, c.open), err)
 	}
 	if c.stop != "" {
 		evidence := &Evidence{Head: p.Head, Signature: *p.Signature, Signer: signer}
@@ -153,8 +157,16 @@ func (c *comparison) compareStatement(r storage.Reader, l *Ledger, month receipt
 
 func (c *comparison) compareLines(r storage.Reader, runs Runs, l *Ledger, lines []*receipt.Line) error {
 	sums, seen := changes{}, make(map[runRef]bool, len(lines))
+	var early error
 	for i, line := range lines {
 		own, reason, err := findOwn(r, runs, l, line, seen)
+		if errors.Is(err, errEarly) {
+			ref, ended := l.ref(line), false
+			if ended, err = run.HasMarker(r, ref.TenantID, ref.RunID, Origin); !ended {
+				c.open = append(c.open, ref)
+			}
+			early = errEarly
+		}
 		if err != nil {
 			return err
 		}
@@ -174,7 +186,7 @@ func (c *comparison) compareLines(r storage.Reader, runs Runs, l *Ledger, lines 
 	if c.Sums = sums.list(); l.StrayLines+c.Strays > maxStrays {
 		c.stop = stopStrays
 	}
-	return nil
+	return early
 }
 
 // findOwn returns the origin's open line for the executor's, or else the reason to dispute that.
@@ -224,6 +236,21 @@ func (c *comparison) match(l *Ledger, own *entry, line *receipt.Line, position i
 		}
 	}
 	expected, amount := *own.Line, negotiation.Amount(line.Amount)
+	switch own.Ending {
+	case run.EndedVoid:
+		return receipt.ReasonVoid
+	case run.EndedByBuyer:
+		one := correction{runRef: ref}
+		if reason = own.continued(line).Diff(*line); reason == "" {
+			one.Owed = &run.Owed{
+				InputTokens: line.InputTokens, OutputTokens: line.OutputTokens, Amount: amount, CompletedAt: line.CompletedAt,
+			}
+		}
+		if own.Purchase != nil && !own.Corrected {
+			c.corrections = append(c.corrections, one)
+		}
+		return reason
+	}
 	if own.Estimate.Covers(amount) {
 		expected.Amount = line.Amount
 	}
@@ -231,7 +258,7 @@ func (c *comparison) match(l *Ledger, own *entry, line *receipt.Line, position i
 		reason = receipt.ReasonSuperseded
 	}
 	if own.Estimate != nil && !own.Corrected && (reason == "" || own.Superseded) {
-		c.corrections = append(c.corrections, correction{ref, amount})
+		c.corrections = append(c.corrections, correction{runRef: ref, Amount: amount})
 	}
 	return reason
 }
@@ -259,6 +286,8 @@ func evalAccept(tx storage.Tx, l *Ledger, a acceptArgs) error {
 type correction struct {
 	runRef
 	Amount negotiation.Amount `json:"amount"`
+	// Owed replaces Amount for a run that the buyer has ended. It is nil if the line is disputed.
+	Owed *run.Owed `json:"owed,omitempty"`
 }
 
 // correctArgs precede their page's command, which has no room for a thousand corrections.
@@ -276,9 +305,7 @@ func (c *Commands) evalCorrect(tx storage.Tx, l *Ledger, a correctArgs) error {
 		if e == nil || e.Line == nil || e.Corrected {
 			continue
 		}
-		// One tenant's damaged usage must not stop the ledger of all; its estimate then stands.
-		_ = storage.Attempt(tx, func() error { return c.runs.CorrectCharge(tx, e.Estimate, one.Amount) })
-		e.Corrected = true
+		c.correctUsage(tx, e, one)
 		if err := l.putEntry(tx, one.runRef, e); err != nil {
 			return err
 		}

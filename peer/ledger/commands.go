@@ -51,6 +51,7 @@ type Commands struct {
 	accept  storage.Call[acceptArgs, struct{}]
 	carry   storage.Call[carryArgs, struct{}]
 	correct storage.Call[correctArgs, struct{}]
+	expect  storage.Call[expectArgs, struct{}]
 	resign  storage.Call[resignArgs, struct{}]
 	note    storage.Call[noteArgs, struct{}]
 	stop    storage.Call[stopArgs, struct{}]
@@ -72,6 +73,7 @@ func Define(reg *storage.Registry, runs Runs) *Commands {
 	c.accept = define(reg, "ledger.accept", evalAccept)
 	c.carry = define(reg, "ledger.carry", evalCarry)
 	c.correct = define(reg, "ledger.correct", c.evalCorrect)
+	c.expect = storage.Define(reg, "ledger.expect", evalExpect)
 	c.resign = define(reg, "ledger.resign", evalResign)
 	c.note = define(reg, "ledger.note", evalNote)
 	c.stop = define(reg, "ledger.stop", evalStop)

@@ -21,7 +21,10 @@ type entry struct {
 	OpenMS int64 `json:"open_ms,omitempty"`
 	// MissingIn is the month of the statement that lists the line as missing.
 	MissingIn receipt.Month `json:"missing_in,omitempty"`
-	// These are the origin's run.Facts. Corrected says that the Estimate has been corrected.
+	// These are the origin's run.Facts. Corrected says that the Estimate or the Purchase is settled.
+	Ending      run.Ending    `json:"ending,omitempty"`
+	Purchase    *run.Purchase `json:"purchase,omitempty"`
+	Unstarted   bool          `json:"unstarted,omitempty"`
 	Superseded  bool          `json:"superseded,omitempty"`
 	Unconfirmed bool          `json:"unconfirmed,omitempty"`
 	Estimate    *run.Estimate `json:"estimate,omitempty"`

@@ -111,6 +111,7 @@ func (b *batch) add(r storage.Reader, f *run.Facts, line *receipt.Line) error {
 	own := ownLine{Marker: &f.Marker, entry: entry{Line: line}}
 	if f.Side == Origin {
 		own.Superseded, own.Unconfirmed, own.Estimate = f.Superseded, f.Unconfirmed, f.Estimate
+		own.Ending, own.Purchase, own.Unstarted = f.Ending, f.Purchase, f.Ending != "" && f.StartedMS == 0
 	}
 	if f.Repeated {
 		own.Line = nil
@@ -147,6 +148,9 @@ func lineOf(f *run.Facts) (*receipt.Line, error) {
 		CompletedAt: time.UnixMilli(f.CompletedMS).UTC(),
 		InputTokens: f.InputTokens, OutputTokens: f.OutputTokens,
 		Terms: receipt.TermsOf(f.Terms), Amount: receipt.Nanos(f.Amount),
+	}
+	if f.Charge != nil {
+		setCharge(line, *f.Charge)
 	}
 	err := errors.Join(
 		line.Input.UnmarshalText([]byte(f.InputSHA256)),
@@ -192,6 +196,15 @@ func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 			return fmt.Errorf("clear the marker of %s: %w", own.Marker.RunID, err)
 		} else if !cleared || own.Line == nil {
 			continue
+		}
+		if own.Ending == run.NeverArrived {
+			if err := c.withdraw(tx, l, &own.entry, sums); err != nil {
+				return err
+			}
+			continue
+		}
+		if l.Role == Executor && !own.Marker.Concluded && own.Line.Fee != "" && l.revoked(tx) {
+			l.voidSales(tx, []voidSale{voidSaleOf(own.Line)}) // the origin can't learn how the run has ended
 		}
 		// Its page may have come back from the peer, or the origin has used the run's id again.
 		if l.State != Open {

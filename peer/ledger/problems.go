@@ -3,6 +3,7 @@ package ledger
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/peer/receipt"
@@ -68,6 +69,7 @@ type disputedLine struct {
 }
 
 func describeDisputes(c *receipt.Contents, disputes []receipt.Dispute) (some []disputedLine) {
+	disputes = slices.DeleteFunc(slices.Clone(disputes), func(d receipt.Dispute) bool { return d.Reason == receipt.ReasonVoid })
 	for _, d := range disputes[:min(len(disputes), maxAudited)] {
 		one := disputedLine{Position: d.Position, Reason: d.Reason}
 		if d.Position < len(c.Lines) && c.Lines[d.Position] != nil {

@@ -305,7 +305,7 @@ func (l *Ledger) afterRestore(reason string) string {
 // countDisputes returns how many of a page's disputes need an operator.
 func (l *Ledger) countDisputes(disputes []receipt.Dispute) (n int) {
 	for _, d := range disputes {
-		if d.Reason != receipt.ReasonRestored || !l.settles() {
+		if d.Reason != receipt.ReasonVoid && (d.Reason != receipt.ReasonRestored || !l.settles()) {
 			n++
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 )
@@ -102,8 +103,8 @@ func (l *Ledger) oldLines(r storage.Reader, before time.Time, limit int) (old []
 	return old, err
 }
 
-// listMissing stops waiting for lines. Each is still compared if it comes. A run that may never have
-// reached the executor is not listed.
+// listMissing stops waiting for lines. Each is still compared if it comes. A run that is void, or may
+// never have reached the executor, is not listed.
 func (l *Ledger) listMissing(tx storage.Tx, old []ownLine, now time.Time) error {
 	sums, missing := changes{}, []string{}
 	for _, own := range old {
@@ -111,7 +112,8 @@ func (l *Ledger) listMissing(tx storage.Tx, old []ownLine, now time.Time) error 
 		l.leaveOpen(tx, ref, own.OpenMS)
 		own.OpenMS = 0
 		sums.removeUnsettled(own.Line)
-		if !own.Unconfirmed {
+		_ = storage.Attempt(tx, func() error { return own.Purchase.Release(tx) }) // or else it expires
+		if !own.Unconfirmed && own.Ending != run.EndedVoid {
 			own.MissingIn = after(l.Asked, receipt.MonthOf(own.Line.CompletedAt))
 			sums.note(own.MissingIn, false, own.Line, receipt.Missing)
 			missing = append(missing, ref.RunID)

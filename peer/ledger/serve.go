@@ -138,6 +138,7 @@ type confirmArgs struct {
 	Signers  []receipt.Signer `json:"signers"`
 	Sums     []change         `json:"sums,omitempty"`
 	Disputed []disputedLine   `json:"disputed,omitempty"`
+	Void     []voidSale       `json:"void,omitempty"`
 	// Stated is the ledger's when Sums were computed.
 	Stated receipt.Month `json:"stated,omitempty"`
 }
@@ -183,6 +184,7 @@ func (s *Service) checkAnswer(
 	return &confirmArgs{
 		target: s.target(l), Countersigned: c, Signers: []receipt.Signer{ours, theirs}, Sums: sums.list(),
 		Disputed: describeDisputes(contents, c.Countersignature.Disputes), Stated: l.Stated,
+		Void: voidSalesOf(contents, c.Countersignature),
 	}, nil
 }
 
@@ -199,6 +201,7 @@ func evalConfirm(tx storage.Tx, l *Ledger, a confirmArgs) error {
 		return errStale()
 	}
 	l.Countersigned = a.Number
+	l.voidSales(tx, a.Void)
 	return errors.Join(
 		l.setSignatures(tx, a.Countersigned, a.Signers...),
 		l.apply(tx, a.Sums, a.Number),

@@ -75,6 +75,9 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if o, err = req.update(o, &p, tx.Now(), a.By); err != nil {
 		return done, err
 	}
+	if err := req.checkRoom(o, &g, offered); err != nil {
+		return done, err
+	}
 	if done.Warnings, err = c.extend(tx, &g, o, offered); err != nil {
 		return done, err
 	}

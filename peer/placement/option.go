@@ -78,6 +78,7 @@ func (d *decision) option(p *Peer) *option {
 	if p.Agreement != nil {
 		o.target.FinalAck, o.target.Waiting = slices.Contains(p.Agreement.Features, finalAck), slices.Contains(p.Agreement.Features, runWaiting)
 		o.target.Receipts = slices.Contains(p.Agreement.Features, "receipts")
+		o.target.Settlement = o.target.Receipts && slices.Contains(p.Agreement.Features, "settlement")
 		o.target.Files = slices.Contains(p.Agreement.Features, "input_files")
 		o.target.EditedApprovals = slices.Contains(p.Agreement.Features, "edited_approvals")
 		o.target.MultiHop = slices.Contains(p.Agreement.Features, subcontracting)

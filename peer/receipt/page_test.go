@@ -50,6 +50,8 @@ func TestDecodeLine_refuses(t *testing.T) {
 		{`"completed",`, `"running",`},
 		{`01.5Z`, `01.5+01:00`},
 		{`2025`, `0001`},
+		{`"input_sha256"`, `"fee":"maybe","input_sha256"`},
+		{`"input_sha256"`, `"capped":true,"input_sha256"`},
 	} {
 		if _, err := receipt.DecodeLine(strings.Replace(good, change[0], change[1], 1)); err == nil {
 			t.Errorf("accepted with %s in place of %s", change[1], change[0])
@@ -60,6 +62,7 @@ func TestDecodeLine_refuses(t *testing.T) {
 // A member that Diff forgets would be accepted with any value.
 func TestLine_Diff(t *testing.T) {
 	own := line(1, "2025-12")
+	own.Fee, own.Capped = receipt.FeeDue, true
 	for _, f := range reflect.VisibleFields(reflect.TypeOf(own)) {
 		theirs := own
 		reflect.ValueOf(&theirs).Elem().FieldByIndex(f.Index).SetZero()

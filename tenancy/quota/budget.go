@@ -91,6 +91,9 @@ type Usage struct {
 // in a budget: the seller reports its tokens, and nothing that the buyer has agreed to bounds them.
 const BoughtRun = "run"
 
+// PeerModels begins the model of a run that was bought from a peer. The organisation follows.
+const PeerModels = "peer/"
+
 // budgetTokens returns how many of u's tokens count in a budget.
 func (u *Usage) budgetTokens() int64 {
 	if u.Operation == BoughtRun {

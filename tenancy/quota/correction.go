@@ -1,6 +1,8 @@
 package quota
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -13,21 +15,38 @@ type Charge struct {
 	Usage    Usage     `json:"usage"`
 	Made     time.Time `json:"made"`
 	Window   string    `json:"window,omitempty"`
+	// Booked is the time of the usage record. It is zero if that is Made.
+	Booked time.Time `json:"booked,omitzero"`
 }
 
-// ChargeFor returns the charge that settling a reservation with u makes, or nil if it has ended.
-func ChargeFor(r storage.Reader, tenantID, reservationID string, u *Usage) (*Charge, error) {
-	h, ok, err := readHeld(r, tenantID, reservationID)
-	if err != nil || !ok {
+// maxSkew is how far the end of a bought run may lie outside of its reservation, by the seller's clock.
+const maxSkew = 24 * time.Hour
+
+// SettleRun ends the reservation of a bought run, if that still exists, and records u on the day on
+// which the run ended, as the statement does. The budget counts it in the window that has reserved it.
+func SettleRun(tx storage.Tx, tenantID, reservationID string, u *Usage, ended time.Time) (*Charge, error) {
+	h, reserved, err := readHeld(tx, tenantID, reservationID)
+	if err != nil {
 		return nil, err
 	}
-	return &Charge{TenantID: tenantID, Usage: *u, Made: h.made, Window: h.window}, nil
+	if ended.Before(h.made.Add(-maxSkew)) || ended.After(tx.Now().Add(maxSkew)) {
+		ended = tx.Now()
+	}
+	count := func(s *spend) { s.add(u) }
+	if reserved {
+		err = errors.Join(end(tx, tenantID, h, nil), h.change(tx, tenantID, count))
+	} else {
+		h.made = ended
+		err = h.refund(tx, tenantID, count)
+	}
+	charge := &Charge{TenantID: tenantID, Usage: *u, Made: h.made, Window: h.window, Booked: ended}
+	return charge, errors.Join(err, book(tx, tenantID, ended, u))
 }
 
 // Lower replaces the charge's cost by a lower one, in the usage records and in the budget, and counts
 // it as exact. It does nothing if the records are gone.
 func (c *Charge) Lower(tx storage.Tx, costNUSD int64) error {
-	key := rowKey(c.TenantID, c.Made, &c.Usage)
+	key := rowKey(c.TenantID, cmp.Or(c.Booked, c.Made), &c.Usage)
 	row, err := readTally(tx, key)
 	if err != nil || row == (tally{}) {
 		return err

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -189,6 +190,9 @@ func Expire(tx storage.Tx, limit int) (int, error) {
 		h, ok, err := readHeld(tx, d.TenantID, d.What)
 		if err != nil || !ok {
 			return err
+		}
+		if strings.HasPrefix(h.Model, PeerModels) { // a bought run costs only what its seller's line says
+			return end(tx, d.TenantID, h, nil)
 		}
 		return end(tx, d.TenantID, h, h.whole("expired"))
 	})

@@ -39,17 +39,37 @@ func (s Sale) MarshalJSON() ([]byte, error) {
 
 func salesPrefix(tenantID string) string { return tenancy.TenantKey(tenantID, "usage", "sold", "") }
 
-// BookSale adds s to the tenant's sales of the day that contains at.
-func BookSale(tx storage.Tx, tenantID string, at time.Time, s Sale) error {
+func (s *Sale) key(tenantID string, at time.Time) string {
 	key := at.UTC().AppendFormat([]byte(salesPrefix(tenantID)), day)
 	for _, name := range [...]string{s.Organization, s.PartnerTenantID, s.AgentID} {
 		key = appendName(append(key, '/'), name)
 	}
+	return string(key)
+}
+
+// BookSale adds s to the tenant's sales of the day that contains at.
+func BookSale(tx storage.Tx, tenantID string, at time.Time, s Sale) error {
 	var runs, charged int64
-	if _, err := readNumbers(tx, string(key), &runs, &charged); err != nil {
+	key := s.key(tenantID, at)
+	if _, err := readNumbers(tx, key, &runs, &charged); err != nil {
 		return err
 	}
-	writeNumbers(tx, string(key), add(runs, s.Runs), add(charged, s.ChargedNUSD))
+	writeNumbers(tx, key, add(runs, s.Runs), add(charged, s.ChargedNUSD))
+	return nil
+}
+
+// UnbookSale undoes BookSale. It does nothing if the records are gone.
+func UnbookSale(tx storage.Tx, tenantID string, at time.Time, s Sale) error {
+	var runs, charged int64
+	key := s.key(tenantID, at)
+	if found, err := readNumbers(tx, key, &runs, &charged); !found || err != nil {
+		return err
+	}
+	if runs <= s.Runs {
+		tx.Delete(key)
+	} else {
+		writeNumbers(tx, key, runs-s.Runs, max(charged-s.ChargedNUSD, 0))
+	}
 	return nil
 }
 

@@ -52,6 +52,18 @@ var lifecycleBugs = []struct {
 	{"a grant does not count children", "grant limits", []edit{
 		{"agent/run/inbound_grant.go", "return int64(len(children)) < free, err", "return free > 0 || len(children) > 0, err"},
 	}},
+	{"guessed tokens are billed", "received tokens", []edit{
+		{"agent/loop/turn.go", "if s.plan.ForPartner {", "if false {"},
+	}},
+	{"the buyer's time limit waives the fee", "no work is free", []edit{
+		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
+	}},
+	{"a lost run stays in the buyer's usage", "usage, sales and the statement", []edit{
+		{"agent/run/limit_slice.go", "case f.Target().Settlement:", "case f.Target().Settlement && !f.Lost:"},
+	}},
+	{"a run that its buyer ends is disputed", "never dispute", []edit{
+		{"agent/run/limit_purchase.go", "f.Ending = EndedByBuyer", `f.Ending = ""`},
+	}},
 }
 
 // TestSeededBugs_Lifecycle checks that each edit still applies and, in the long form, that the

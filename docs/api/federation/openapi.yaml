@@ -3042,7 +3042,7 @@ components:
         remaining_ms: {type: integer, format: int64, description: "Of the run's time, above 0."}
         correlation_id: {type: string}
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
-        receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none."}
+        receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:

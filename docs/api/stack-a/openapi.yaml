@@ -6391,6 +6391,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
+        fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunCanceledPayload:
@@ -6400,6 +6401,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
+        fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
 

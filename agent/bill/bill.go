@@ -1,0 +1,127 @@
+package bill
+
+import (
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// Price is the terms of one run, and the most that it may cost.
+type Price struct {
+	Terms negotiation.Terms  `json:"terms"`
+	Limit negotiation.Amount `json:"limit"`
+}
+
+// Charge is the amount of a run, and how it came about.
+type Charge struct {
+	Amount negotiation.Amount `json:"amount"`
+	// FeeDue says that Amount includes the fee, and Capped that the cap or the limit has cut it.
+	FeeDue bool `json:"fee_due,omitempty"`
+	Capped bool `json:"capped,omitempty"`
+}
+
+// Charge returns the price of so many tokens, and of the fee if that is due.
+func (p Price) Charge(inputTokens, outputTokens int64, feeDue bool) Charge {
+	uncapped := p.Terms
+	uncapped.Cap = negotiation.MaxAmount + 1
+	full := uncapped.Charge(inputTokens, outputTokens, feeDue)
+	amount := min(full, p.Terms.Cap, p.Limit)
+	return Charge{Amount: amount, FeeDue: feeDue, Capped: amount < full}
+}
+
+// Buyer says which of the things that can end a run are the buyer's. All others are the seller's.
+type Buyer struct {
+	// These are set for each limit that the buyer has set below the seller's.
+	Steps  bool `json:"steps,omitempty"`
+	Time   bool `json:"time,omitempty"`
+	Wait   bool `json:"wait,omitempty"`
+	Tokens bool `json:"tokens,omitempty"`
+	Cost   bool `json:"cost,omitempty"`
+	// Schema says that the output schema is the buyer's, and Approvals that it may approve calls.
+	Schema    bool `json:"schema,omitempty"`
+	Approvals bool `json:"approvals,omitempty"`
+	// Cancel says that the buyer has canceled the run.
+	Cancel bool `json:"cancel,omitempty"`
+}
+
+// Bill is what a run that has ended costs its buyer.
+type Bill struct {
+	Charge
+	// Counted is what the run counts in the buyer's budget at the seller. It includes a fee that is
+	// waived because of a limit of the seller, or the buyer could have any amount of work for free.
+	Counted negotiation.Amount
+}
+
+// Compute returns the bill of a run that has ended: its tokens, plus the fee once work has begun,
+// unless the seller's fault or limit has ended the run.
+func Compute(j *Journal, p Price, b Buyer) Bill {
+	cause := j.cause(b)
+	begun := j.begun || j.end == event.RunCompleted
+	return Bill{
+		Charge:  p.Charge(j.InputTokens, j.OutputTokens, begun && cause == buyer),
+		Counted: p.Charge(j.InputTokens, j.OutputTokens, begun && cause != sellerFault).Amount,
+	}
+}
+
+// cause is what has ended a run.
+type cause int
+
+const (
+	buyer cause = iota // its answer, its cancel, its limit or its input
+	sellerLimit
+	sellerFault
+)
+
+func limitOf(isBuyers bool) cause {
+	if isBuyers {
+		return buyer
+	}
+	return sellerLimit
+}
+
+func (j *Journal) cause(b Buyer) cause {
+	c := sellerFault
+	switch {
+	case j.end == event.RunCompleted:
+		return buyer
+	case j.end == event.RunCanceled && b.Cancel:
+		c = buyer
+	case j.end == event.RunFailed && j.failure != nil:
+		c = j.causeOf(j.failure, b)
+	}
+	if j.waived { // the supplier knows whose limit it was
+		return max(c, sellerLimit)
+	}
+	return c
+}
+
+func (j *Journal) causeOf(e *payload.Error, b Buyer) cause {
+	reason := e.Details["reason"]
+	outOfTime := e.Code == fault.Timeout && e.Details["timeout_ms"] != nil
+	outOfTokens := reason == quota.ReasonRunLimit && e.Details["quota"] == quota.MaxTokens
+	switch {
+	case j.interrupted && (outOfTime || outOfTokens): // the seller's failure has used them up
+		return sellerFault
+	case outOfTime:
+		return limitOf(b.Time || j.waiting && (b.Wait || j.needsAnswer || j.needsApproval && b.Approvals))
+	case outOfTokens:
+		return limitOf(b.Tokens)
+	case reason == quota.ReasonRunLimit:
+		return limitOf(b.Cost)
+	case reason == "output_schema":
+		return limitOf(b.Schema)
+	case reason == "content_filter" || reason == "model_refusal":
+		return sellerLimit
+	}
+	switch e.Code {
+	case fault.StepLimit:
+		return limitOf(b.Steps || j.answered && b.Schema)
+	case fault.InvalidRequest, fault.PayloadTooLarge:
+		return buyer
+	case fault.Internal, fault.Unavailable, fault.Timeout, fault.RateLimited, fault.Unauthorized:
+		return sellerFault
+	}
+	return sellerLimit
+}

@@ -1,0 +1,116 @@
+package bill_test
+
+import (
+	"testing"
+
+	"github.com/nexixai/agentos/agent/bill"
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/negotiation"
+)
+
+type entry struct {
+	t    event.Type
+	body string
+}
+
+func failed(failure string) entry { return entry{event.RunFailed, `{"error":` + failure + `}`} }
+
+func TestCompute(t *testing.T) {
+	const fee, tokens = 1000, 7
+	const (
+		owed    = iota // the fee is due
+		counted        // it only counts in the grant's budget
+		waived
+	)
+	var (
+		started     = entry{event.RunStarted, `{}`}
+		requested   = entry{event.ModelRequested, `{}`}
+		answered    = entry{event.ModelCompleted, `{"status":"ok"}`}
+		refused     = entry{event.ModelCompleted, `{"error":{"code":"quota_exceeded"}}`}
+		unreachable = entry{event.ModelCompleted, `{"route":{},"error":{"code":"dependency_unavailable"}}`}
+		stopped     = entry{event.ModelCompleted, `{"route":{},"error":{"code":"conflict"}}`}
+		called      = entry{event.ToolCallRequested, `{}`}
+		asks        = entry{event.RunWaiting, `{"calls":[{"needs":"answer"}]}`}
+		approval    = entry{event.RunWaiting, `{"calls":[{"needs":"approval"}]}`}
+		canceled    = entry{event.RunCanceled, `{}`}
+		timeout     = failed(`{"code":"timeout","details":{"timeout_ms":5}}`)
+		steps       = failed(`{"code":"step_limit"}`)
+		schema      = failed(`{"code":"internal_error","details":{"reason":"output_schema"}}`)
+		noTokens    = failed(`{"code":"quota_exceeded","details":{"reason":"run_limit","quota":"max_tokens"}}`)
+		noMoney     = failed(`{"code":"quota_exceeded","details":{"reason":"run_limit","quota":"max_cost_usd"}}`)
+		all         = bill.Buyer{Steps: true, Time: true, Wait: true, Tokens: true, Cost: true, Schema: true, Cancel: true}
+	)
+	for name, c := range map[string]struct {
+		events []entry
+		buyer  bill.Buyer
+		want   int
+	}{
+		"completed":                   {[]entry{{event.RunCompleted, `{}`}}, bill.Buyer{}, owed},
+		"canceled before any work":    {[]entry{canceled}, all, waived},
+		"canceled in a model call":    {[]entry{stopped, canceled}, all, owed},
+		"canceled without a backend":  {[]entry{unreachable, canceled}, all, waived},
+		"canceled in a tool call":     {[]entry{called, canceled}, all, owed},
+		"canceled by the seller":      {[]entry{answered, canceled}, bill.Buyer{}, waived},
+		"buyer's steps":               {[]entry{answered, steps}, bill.Buyer{Steps: true}, owed},
+		"seller's steps":              {[]entry{answered, steps}, bill.Buyer{Time: true}, counted},
+		"buyer's time":                {[]entry{answered, timeout}, bill.Buyer{Time: true}, owed},
+		"seller's time":               {[]entry{answered, timeout}, bill.Buyer{Wait: true}, counted},
+		"buyer's wait":                {[]entry{answered, approval, timeout}, bill.Buyer{Wait: true}, owed},
+		"unanswered question":         {[]entry{answered, asks, timeout}, bill.Buyer{}, owed},
+		"buyer's approval":            {[]entry{answered, approval, timeout}, bill.Buyer{Approvals: true}, owed},
+		"seller's approval":           {[]entry{answered, approval, timeout}, bill.Buyer{}, counted},
+		"time after a wait":           {[]entry{answered, asks, started, timeout}, all, owed},
+		"time after a crash":          {[]entry{answered, started, timeout}, all, waived},
+		"time during a crash":         {[]entry{answered, requested, timeout}, all, waived},
+		"tokens after a crash":        {[]entry{answered, started, noTokens}, all, waived},
+		"buyer's tokens":              {[]entry{answered, noTokens}, bill.Buyer{Tokens: true}, owed},
+		"buyer's money":               {[]entry{answered, noMoney}, bill.Buyer{Cost: true}, owed},
+		"limit before the first call": {[]entry{refused, noMoney}, all, waived},
+		"cap":                         {[]entry{answered, noMoney}, bill.Buyer{Tokens: true}, counted},
+		"buyer's schema":              {[]entry{answered, schema}, bill.Buyer{Schema: true}, owed},
+		"steps for corrections":       {[]entry{{event.ModelCompleted, `{"output":{}}`}, steps}, bill.Buyer{Schema: true}, owed},
+		"seller's schema":             {[]entry{answered, schema}, bill.Buyer{}, counted},
+		"buyer's input":               {[]entry{called, failed(`{"code":"invalid_request"}`)}, bill.Buyer{}, owed},
+		"seller's failure":            {[]entry{answered, failed(`{"code":"internal_error"}`)}, all, waived},
+		"seller's budget":             {[]entry{answered, failed(`{"code":"quota_exceeded"}`)}, all, counted},
+		"vendor's filter": {
+			[]entry{answered, failed(`{"code":"invalid_request","details":{"reason":"content_filter"}}`)}, all, counted,
+		},
+		"supplier's steps": {
+			[]entry{answered, {event.RunFailed, `{"error":{"code":"step_limit"},"fee_due":false}`}}, all, counted,
+		},
+		"malformed end": {[]entry{answered, {event.RunFailed, `{"error":5`}}, all, waived},
+	} {
+		j := bill.Journal{InputTokens: 3, OutputTokens: 2}
+		for _, e := range append([]entry{started}, c.events...) {
+			j.Add(e.t, []byte(e.body))
+		}
+		want := map[int]bill.Bill{
+			owed:    {Charge: bill.Charge{Amount: fee + tokens, FeeDue: true}, Counted: fee + tokens},
+			counted: {Charge: bill.Charge{Amount: tokens}, Counted: fee + tokens},
+			waived:  {Charge: bill.Charge{Amount: tokens}, Counted: tokens},
+		}[c.want]
+		price := bill.Price{Terms: negotiation.Terms{Fee: fee, Input: 1e6, Output: 2e6, Cap: 2 * fee}, Limit: 2 * fee}
+		if got := bill.Compute(&j, price, c.buyer); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
+}
+
+func TestPrice_Charge(t *testing.T) {
+	terms := negotiation.Terms{Fee: 10, Output: 1e6, Cap: 20}
+	for _, c := range []struct {
+		limit  negotiation.Amount
+		output int64
+		want   bill.Charge
+	}{
+		{20, 10, bill.Charge{Amount: 20, FeeDue: true}},
+		{30, 11, bill.Charge{Amount: 20, FeeDue: true, Capped: true}},
+		{15, 10, bill.Charge{Amount: 15, FeeDue: true, Capped: true}},
+		{20, 1 << 62, bill.Charge{Amount: 20, FeeDue: true, Capped: true}},
+	} {
+		if got := (bill.Price{Terms: terms, Limit: c.limit}).Charge(0, c.output, true); got != c.want {
+			t.Errorf("%d tokens under a limit of %d: got %+v, want %+v", c.output, c.limit, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package run
+
+import (
+	"strings"
+
+	"github.com/nexixai/agentos/agent/bill"
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// feeDueMember is the member of run.failed and run.canceled by which the origin of a priced run
+// learns whether it owes the fee. Only the executor knows whose limit has ended the run.
+const feeDueMember = "fee_due"
+
+func (s *sale) price() bill.Price {
+	return bill.Price{Terms: s.Terms, Limit: negotiation.Amount(s.LimitNUSD)}
+}
+
+// buyersLimits returns which limits of an admitted run are the buyer's. options are the run's.
+func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *RunOptions, ad *admission) (bill.Buyer, error) {
+	asked, unasked := &in.Create, in.Create
+	unasked.Given = 0
+	own, err := c.admissible(r, &unasked)
+	lowered := func(option given, value, sellers int64) bool { // a supplier has limits of its own
+		return asked.Given&option != 0 && (asked.Forwarding != nil || value < sellers)
+	}
+	return bill.Buyer{
+		Steps: lowered(givenSteps, int64(options.MaxSteps), int64(own.MaxSteps)),
+		// The origin's deadline binds too. If both sides have the same default, it is always a little earlier.
+		Time:   lowered(givenTimeout, options.TimeoutMS, own.TimeoutMS) || options.TimeoutMS < own.TimeoutMS/10*9,
+		Wait:   lowered(givenWait, options.MaxWaitMS, own.MaxWaitMS),
+		Tokens: ad.counter.Limit[tokens] != unlimited && ad.counter.Source[tokens] == byRequest,
+		Cost:   ad.Sale.Source == byRequest,
+		Schema: member(member(asked.Record, "request"), "output_schema") != nil, Approvals: in.MayApprove,
+	}, err
+}
+
+// computeBill returns the bill of a priced run that has ended. A damaged journal owes no fee.
+func (st *state) computeBill(r storage.Reader, s *sale) (bill.Bill, error) {
+	j, from := bill.Journal{InputTokens: st.InputTokens, OutputTokens: st.OutputTokens}, uint64(1)
+	if st.Status == Completed {
+		from = st.Sequence
+	}
+	err := st.readEvents(r, from, st.Sequence, func(v *event.View) error {
+		j.Add(event.Type(v.Type), v.Payload)
+		return nil
+	})
+	if unreadable(err) {
+		err = nil
+	}
+	buyer := s.Causes
+	buyer.Cancel = st.canceledBy(s)
+	buyer.Cost = buyer.Cost && !st.Remote.out() // a supplier's limits on cost are about the seller's money
+	return bill.Compute(&j, s.price(), buyer), err
+}
+
+func (st *state) canceledBy(s *sale) bool { return strings.HasSuffix(st.CancelBy, "@"+s.Buyer) }
+
+// saleCharge returns the charge of a priced run whose sale has been booked.
+func (st *state) saleCharge(r storage.Reader, s *sale) (bill.Charge, error) {
+	fee := s.FeeDue
+	if !s.Settlement {
+		last, err := st.lastEvent(r)
+		if err != nil {
+			return bill.Charge{}, err
+		}
+		fee = st.feeDue(event.Type(last.Type), last.Payload, st.canceledBy(s))
+	}
+	return s.price().Charge(st.InputTokens, st.OutputTokens, fee), nil
+}
+
+// bookSale adds the charge of a priced run that has ended to the tenant's sales, and returns what the
+// run counts in its grant's budget. It saves a.
+func (st *state) bookSale(tx storage.Tx, a *account) (counted int64, err error) {
+	b, err := st.computeBill(tx, a.Sale)
+	if err == nil && a.Sale.Settlement {
+		a.Sale.FeeDue = b.FeeDue
+		err = st.saveAccount(tx, a)
+	}
+	if err != nil {
+		return 0, err
+	}
+	charge, err := st.saleCharge(tx, a.Sale)
+	if err != nil {
+		return 0, err
+	}
+	counted = int64(max(charge.Amount, b.Counted))
+	in, err := readInbound(tx, st.keys)
+	if err != nil || charge.Amount == 0 {
+		return counted, err
+	}
+	return counted, quota.BookSale(tx, st.tenantID, timeOf(st.CompletedMS), quota.Sale{
+		Organization: in.Organization, PartnerTenantID: in.TenantID, AgentID: st.AgentID,
+		Runs: 1, ChargedNUSD: int64(charge.Amount),
+	})
+}
+
+// statedFee returns the value of feeDueMember for the origin of a run that has ended, or nil.
+func (k keys) statedFee(r storage.Reader) (*bool, error) {
+	a, err := findRecord[account](r, k.account())
+	if err != nil || a == nil || a.Sale == nil || !a.Sale.Settlement {
+		return nil, err
+	}
+	return &a.Sale.FeeDue, nil
+}

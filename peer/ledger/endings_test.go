@@ -1,0 +1,89 @@
+package ledger_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nexixai/agentos/agent/bill"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// The buyer accepts the line of a run that it has ended only within what the run was sent with.
+// Otherwise a seller could bill anything after a cancel.
+func TestEndedByBuyer(t *testing.T) {
+	t.Parallel()
+	terms := negotiation.Terms{Fee: 100, Output: 1e6, Cap: 1000}
+	bills := func(f *run.Facts, output int64, c bill.Charge) {
+		f.OutputTokens, f.Amount, f.Charge = output, c.Amount, &c
+	}
+	for name, c := range map[string]struct {
+		change func(ours, theirs *run.Facts)
+		reason string
+	}{
+		"it went on":     {func(_, f *run.Facts) { bills(f, 50, bill.Charge{Amount: 150, FeeDue: true}) }, ""},
+		"to the slice":   {func(_, f *run.Facts) { bills(f, 900, bill.Charge{Amount: 500, FeeDue: true, Capped: true}) }, ""},
+		"without a fee":  {func(_, f *run.Facts) { bills(f, 2, bill.Charge{Amount: 2}) }, ""},
+		"past the slice": {func(_, f *run.Facts) { bills(f, 900, bill.Charge{Amount: 1000, FeeDue: true}) }, "amount"},
+		"too much":       {func(_, f *run.Facts) { bills(f, 2, bill.Charge{Amount: 103, FeeDue: true}) }, "amount"},
+		"another past":   {func(_, f *run.Facts) { bills(f, 1, bill.Charge{Amount: 101, FeeDue: true}) }, "output_tokens"},
+		"unseen start":   {func(f, _ *run.Facts) { f.StartedMS, f.Terms = 0, nil }, ""},
+		"higher terms": {func(ours, theirs *run.Facts) {
+			ours.StartedMS, ours.Terms, theirs.Terms = 0, nil, &negotiation.Terms{Fee: 101, Cap: 1000}
+		}, "terms"},
+		"a free run": {func(f, _ *run.Facts) { f.StartedMS, f.Terms, f.Purchase = 0, nil, nil }, "terms"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			ours := p.facts(1)[0]
+			ours.Terms = &terms
+			theirs := ours
+			bills(&theirs, 2, bill.Charge{Amount: 102, FeeDue: true})
+			ours.Status, ours.Amount, ours.Superseded, ours.Ending = run.Failed, 0, true, run.EndedByBuyer
+			ours.Purchase = &run.Purchase{
+				TenantID: ours.OriginTenantID, RunID: ours.RunID, Reservation: quota.Reservation{ID: "rsv_1"},
+				Price: bill.Price{Terms: terms, Limit: 500}, MaxTokens: 1000,
+			}
+			c.change(&ours, &theirs)
+			p.buyer.mark(run.AsOrigin, ours)
+			p.seller.mark(run.AsExecutor, theirs)
+			pass(10 * time.Second)
+			got, booked := p.record(p.seller, theirs), len(p.buyer.values("tenant/tnt_buyer/usage/")) > 0
+			if got.Reason != c.reason || (got.State == receipt.Agreed) != booked || booked != (c.reason == "") {
+				t.Errorf("%s: the line is %s (%s), want the reason %q; booked: %v", name, got.State, got.Reason, c.reason, booked)
+			}
+		})
+	}
+}
+
+// A lost run is void, and one that never arrived has no line. Neither is a problem, or ever missing.
+func TestLostRuns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		skipToLateJanuary(20)
+		p := newPair(t)
+		theirs := p.facts(3)
+		ours := slices.Clone(theirs)
+		for i := range ours {
+			ours[i].Status, ours[i].Amount, ours[i].Superseded, ours[i].Ending = run.Failed, 0, true, run.EndedVoid
+		}
+		p.buyer.mark(run.AsOrigin, ours...)
+		p.seller.mark(run.AsExecutor, theirs[0])
+		pass(10 * time.Second)
+		ours[1].Ending = run.NeverArrived
+		p.buyer.mark(run.AsOrigin, ours[1])
+		pass(10 * time.Second)
+		p.wantRows(p.buyer, january, "unsettled 2000-01 1", "void 2000-01 1")
+		for _, at := range []*org{p.buyer, p.seller} {
+			if p.wantProblems(at); at.audited("ledger.dispute") > 0 {
+				t.Errorf("%s has audited a dispute", at.name)
+			}
+		}
+		passUntil(time.February, 2)
+		p.wantStatement(january, "void 2000-01 1")
+	})
+}
