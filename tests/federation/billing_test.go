@@ -231,16 +231,19 @@ func TestBilling_Chain(t *testing.T) {
 	commandAs(t, m.globex, m.seller.Key, true, "offers", "use", "initech/"+pricedAgent)
 	m.offerPriced(t, "--per-run", "0.25", "--subcontracts")
 
-	signedLine(t, m.buyer, m.order(t, "failed", strings.Repeat("word ", 12_000)), "agreed", 0)
-	signedLine(t, m.buyer, m.order(t, "failed", twoCalls, fewSteps), "agreed", quarter)
-	m.balanced(t)
-
-	runID := m.buyer.Ask(t, pricedAgent, "/wait 2s\n/say done", longWait)
-	await(t, supplier.Client, runID, modelAsked)
-	m.proxy.Cut()
-	signedLine(t, supplier, runID, "agreed", -1)
-	m.proxy.Heal()
-	signedLine(t, m.buyer, runID, "agreed", quarter)
+	t.Run("limits", func(t *testing.T) {
+		signedLine(t, m.buyer, m.order(t, "failed", strings.Repeat("word ", 12_000)), "agreed", 0)
+		signedLine(t, m.buyer, m.order(t, "failed", twoCalls, fewSteps), "agreed", quarter)
+		m.balanced(t)
+	})
+	t.Run("silent buyer", func(t *testing.T) {
+		runID := m.buyer.Ask(t, pricedAgent, "/wait 2s\n/say done", longWait)
+		await(t, supplier.Client, runID, modelAsked)
+		m.proxy.Cut()
+		signedLine(t, supplier, runID, "agreed", -1)
+		m.proxy.Heal()
+		signedLine(t, m.buyer, runID, "agreed", quarter)
+	})
 }
 
 // TestBilling_Released checks that the rules of the latest release hold with its nodes, without

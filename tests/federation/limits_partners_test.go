@@ -107,9 +107,9 @@ func pricedChildren(t *testing.T, o trio) {
 		t.Errorf("a run at a lower price is %s with %+v", r.Status, r.Usage)
 	}
 
-	// The buyer learns its own figures through the withheld journal, and pays the fee.
+	// The buyer learns its own figures through the withheld journal. No model was asked, so no fee is due.
 	r := finished(t, acme, "agt_of_globex", "/tokens 2000", `"max_cost_usd":0.02`)
-	if wantRunLimit(t, r, "0.02 USD"); r.Usage.CostUSD != 0.01 {
+	if wantRunLimit(t, r, "0.02 USD"); r.Usage.CostUSD != 0 {
 		t.Errorf("the run has %+v", r.Usage)
 	}
 }

@@ -28,7 +28,7 @@ func offerReports(t *testing.T, m *market) {
 
 	create := []string{"runs", "create", "--agent", "agt_x", "--text", "/tokens 1000"}
 	mentions(t, buyer(true, append(create, "--watch", "--max-tokens", "500")...), "the output is truncated")
-	mentions(t, buyer(false, append(create, "--watch", "--max-tokens", "50")...), "limit of 50 tokens has no room", "costs $0.02")
+	mentions(t, buyer(false, append(create, "--watch", "--max-tokens", "50")...), "limit of 50 tokens has no room") // no model is asked, so no fee is due
 	mentions(t, buyer(true, append(create, "--dry-run", "--max-cost", "0.01")...), "nowhere", "no room for the price of $0.02")
 
 	m.ask(t, "agt_tool_echo", `{"text":"hi"}`)
