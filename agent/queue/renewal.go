@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -72,7 +73,7 @@ func (s *Sessions) setDuplicated(there bool) {
 
 // begin opens a new session. It returns false if ctx has ended.
 func (s *Sessions) begin(ctx context.Context) bool {
-	session := s.replace()
+	session, failures := s.replace(), zaplog.NewLimiter(time.Minute)
 	for ctx.Err() == nil {
 		sent := s.moment()
 		ask, cancel := context.WithTimeout(ctx, s.validity())
@@ -92,7 +93,7 @@ func (s *Sessions) begin(ctx context.Context) bool {
 			session = s.replace()
 			continue
 		}
-		if ctx.Err() == nil {
+		if _, ok := failures.Allow(""); ok && ctx.Err() == nil {
 			s.log.Warn("session not opened yet", zap.Error(err))
 		}
 		if !retry.Wait(ctx, nil, s.ttl/10) {

@@ -45,6 +45,9 @@ type Options struct {
 	// Delayed is called during a call that has no response after Notice, except for model calls and streams. err is nil if
 	// nothing has been received yet, and later the error of an attempt that is about to be retried.
 	Delayed func(err error)
+	// Behind is called for a response from a node that has no leader or is behind its cluster, unless the
+	// call asked for Stale data.
+	Behind func()
 	// Patience is how long Follow keeps reconnecting without receiving anything new; negative means until its context ends.
 	Patience time.Duration
 }

@@ -113,6 +113,9 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 		if a != nil && c.call.Answer != nil {
 			*c.call.Answer = *a
 		}
+		if err == nil && c.o.Behind != nil && c.call.Consistency != Stale && a.Stale() {
+			c.o.Behind()
+		}
 		if err == nil || try >= c.o.Retries || !c.repeatable(r) || !passing(err) {
 			return a, err
 		}

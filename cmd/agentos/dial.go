@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -175,6 +176,9 @@ func (a *app) clientOptions(at target) (o *client.Options, err error) {
 		}
 		a.say("%s; trying again", a.describe(err))
 	}
+	o.Behind = sync.OnceFunc(func() {
+		a.say("warning: this node has no leader or is behind its cluster, so what it shows may be out of date")
+	})
 	if a.pinged != "" {
 		o.Retries = -1
 		o.Delayed = func(error) { a.say("no response from %s yet", plain(a.pinged)) }

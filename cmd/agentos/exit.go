@@ -359,6 +359,9 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 		if e.Details["service"] == "quorum" {
 			return exitUnreachable, "agentos cluster status shows which members are down"
 		}
+		if e.Details["service"] == "disk" {
+			return exitUnreachable, "agentos cluster status names the full disks; the runbook AgentOSDiskFull says what frees them"
+		}
 		if e.Details["peer"] != nil {
 			return exitUnreachable, "the other organisation's node is down or can't be reached; agentos peers list shows what is known about it"
 		}

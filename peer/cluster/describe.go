@@ -112,7 +112,7 @@ func (m *Membership) Describe(ctx context.Context) *Description {
 		d.Members = append(d.Members, one)
 		d.Warnings = append(d.Warnings, one.transferWarnings()...)
 	}
-	d.addWarnings(voters)
+	d.addWarnings(voters, own.Diverged)
 	if m.o.Warnings != nil {
 		d.Warnings = append(d.Warnings, m.o.Warnings()...)
 	}
@@ -148,7 +148,7 @@ func storeWarnings(st, own *Status) (warnings []string) {
 	switch {
 	case st.Diverged:
 		warnings = append(warnings, fmt.Sprintf("The data of %s differs from the cluster's, and it has stopped serving. "+
-			"Stop it, keep a copy of its data directory, and let it join again with an empty one.", st.StackID))
+			"Follow /runbooks/AgentOSMemberDiverged before you empty any data directory.", st.StackID))
 	case st.Applied == own.Applied && st.Hash != own.Hash && !own.Diverged:
 		warnings = append(warnings, fmt.Sprintf("The data of %s and %s differs at entry %d: see /runbooks/AgentOSMemberDiverged.",
 			st.StackID, own.StackID, st.Applied))
@@ -159,19 +159,30 @@ func storeWarnings(st, own *Status) (warnings []string) {
 	return warnings
 }
 
-// addWarnings adds the warnings for the operator.
-func (d *Description) addWarnings(voters int) {
-	alive := 0
+// addWarnings adds the warnings for the operator. After a divergence it doesn't advise a recovery, which
+// could keep the wrong data.
+func (d *Description) addWarnings(voters int, selfDiverged bool) {
+	alive, diverged := 0, 0
 	for _, m := range d.Members {
-		if m.Role == "voter" && m.Status == "alive" && !m.Diverged {
+		switch {
+		case m.Role != "voter":
+		case m.Diverged:
+			diverged++
+		case m.Status == "alive":
 			alive++
 		}
 	}
 	switch {
+	case 2*diverged > voters:
+		d.Warnings = append(d.Warnings, "Most voters differ from their last leader, so its data is probably the odd one: "+
+			"keep the directories of the others.")
+	case selfDiverged:
+		d.Warnings = append(d.Warnings, "This node no longer follows the cluster: ask another member who leads.")
 	case d.Leader == nil:
 		d.Warnings = append(d.Warnings, "There is no leader: nothing can be written until more than half of the voters are back. If they are lost for good, one that is left can go on: agentos cluster recover.")
 	case voters > 1 && alive <= voters/2+1 && alive < voters:
-		d.Warnings = append(d.Warnings, "One more voter lost, and nothing can be written: bring the dead ones back, or remove them with 'agentos cluster remove NODE --yes-really' and let others join.")
+		d.Warnings = append(d.Warnings, "One more voter lost, and nothing can be written: bring the dead ones back, "+
+			"or let others join and remove them with 'agentos cluster remove NODE --yes-really'.")
 	case voters == 2:
 		d.Warnings = append(d.Warnings, "Two voters survive no failure: "+d.thirdVoter())
 	}

@@ -48,3 +48,17 @@ func TestDescription_DeadVoters(t *testing.T) {
 		t.Errorf("the warnings are %q", d.Warnings)
 	}
 }
+
+// TestDescription_MostDiverged checks that the operator isn't told to recover from the odd member.
+func TestDescription_MostDiverged(t *testing.T) {
+	t.Parallel()
+	d := &cluster.Description{CanSign: true, Members: []cluster.MemberDescription{
+		{StackID: "stk_a", Role: "voter", Status: "alive"},
+		{StackID: "stk_b", Role: "voter", Status: "alive", Diverged: true},
+		{StackID: "stk_c", Role: "voter", Status: "alive", Diverged: true},
+	}}
+	d.Warn(3)
+	if len(d.Warnings) != 1 || !strings.Contains(d.Warnings[0], "keep the directories of the others") {
+		t.Errorf("the warnings are %q", d.Warnings)
+	}
+}

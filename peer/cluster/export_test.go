@@ -31,4 +31,4 @@ const (
 )
 
 // Warn adds the warnings for a cluster with this number of voters.
-func (d *Description) Warn(voters int) { d.addWarnings(voters) }
+func (d *Description) Warn(voters int) { d.addWarnings(voters, false) }

@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
@@ -192,7 +193,11 @@ func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body 
 	conn, err := s.dial(ctx, addr, fingerprint)
 	if err != nil {
 		if fault.Is(err, fault.Unauthorized) { // the pinned fingerprint doesn't match
-			return nil, fault.New(fault.Forbidden, "The federation listener at %s is not the inviter's: %s.", place(addr), carrier.Reason(err)).Because(err)
+			no := fault.New(fault.Forbidden, "The federation listener at %s is not the inviter's: %s.", place(addr), carrier.Reason(err))
+			if netscope.Of(addr) == netscope.Machine {
+				no.Message += " That is a loopback address: an inviter on another machine has to set federation-advertise."
+			}
+			return nil, no.Because(err)
 		}
 		return nil, unreachable(addr, err)
 	}

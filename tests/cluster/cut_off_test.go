@@ -50,6 +50,11 @@ func TestCutOff_Streams(t *testing.T) {
 		t.Errorf("runs watch ends with code %d, and says: %s", watch.Code, watch.Stderr)
 	}
 
+	argv = append([]string{suite.Binary(t), "runs", "list"}, adminFlagsOf(t, alone, tn.Key)...)
+	if list := alone.Machine.Run(t, bound, t.TempDir(), nil, argv...); !strings.Contains(list.Stderr, "may be out of date") {
+		t.Errorf("runs list ends with code %d, and says: %s", list.Code, list.Stderr)
+	}
+
 	alone.Machine.Rejoin()
 	alone.AwaitReady(t)
 	tn.Want(t, 200, "POST", "/v1/runs/"+waits+":cancel", nil)
