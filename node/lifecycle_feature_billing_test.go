@@ -15,7 +15,41 @@ import (
 
 // A priced run has one amount on each hop: in the buyer's usage, in the seller's sales and on its line.
 // It has no guessed tokens, and has the fee unless the seller has failed.
-var _ = register(feature{name: "billing", always: true, onEvent: recordWork, windDown: awaitSignatures, atRest: checkBills})
+var _ = register(feature{
+	name: "billing", always: true, actions: []action{{3, interruptPurchase}},
+	onEvent: recordWork, windDown: awaitSignatures, atRest: checkBills,
+})
+
+// interruptPurchase buys a run that does some work, and lets one side end or disturb it. Other steps
+// seldom meet a priced run at the right moment.
+func interruptPurchase(d *draw) step {
+	if !d.has("offers") || !sells(d) {
+		return passTime(d)
+	}
+	how, work := oneOf(d, "times out", "is revoked", "loses its worker"), "/call tool.echo {}\n/wait 8s\n"
+	r := d.newRequestWith(func(r *request) {
+		r.origin, r.host, r.user, r.create.PolicyContext, r.create.Context.Channel = 0, d.executor(), 0, nil, ""
+		r.create.Options.TimeoutMS, r.create.Options.MaxWaitMS, r.create.Options.MaxHops = 60_000, 30_000, nil
+	})
+	switch {
+	case how == "times out":
+		r.create.Options.TimeoutMS, r.create.Options.MaxWaitMS = 3000, 0
+	case how == "is revoked" && d.has("questions"):
+		work = `/call tool.ask {"question":"Which part?"}` + "\n"
+	}
+	r.create.Input.Text = strings.Replace(r.create.Input.Text, "\n", "\n"+work, 1)
+	return newStep(func(w *world) {
+		w.acceptTerms(w.orgs[0], w.orgs[1], offeredFee)
+		w.submit(r)
+		w.pass(time.Second)
+		switch o := w.orgs[r.host]; how {
+		case "is revoked":
+			w.revokeKey(0)
+		case "loses its worker":
+			w.kill(o, 0, 0, time.Second)
+		}
+	}, "buy %v, which %s", r, how)
+}
 
 // work is what a run has done at a seller.
 type work struct {

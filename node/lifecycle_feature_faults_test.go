@@ -33,31 +33,33 @@ func changeLeader(d *draw) step {
 func killNode(d *draw) step {
 	org, index, commands := d.org(), d.below(d.plan.nodes), oneOf(d, 0, 1+d.below(4), 1+d.below(20))
 	down := oneOf(d, time.Second, time.Second, 15*time.Second)
-	return newStep(func(w *world) {
-		o := w.orgs[org]
-		p := o.nodes[index].Load()
-		if p.doomed {
+	return newStep(func(w *world) { w.kill(w.orgs[org], index, commands, down) },
+		"node %d of %s is killed after %d commands, for %v", index+1, orgNames[org], commands, down)
+}
+
+func (w *world) kill(o *org, index, commands int, down time.Duration) {
+	p := o.nodes[index].Load()
+	if p.doomed {
+		return
+	}
+	p.doomed = true
+	if p.killIn.Store(int64(commands)); commands == 0 {
+		p.kill()
+	}
+	var awaitDeath func()
+	awaitDeath = func() {
+		if p.alive.Err() == nil {
+			w.after(checkEvery, awaitDeath)
 			return
 		}
-		p.doomed = true
-		if p.killIn.Store(int64(commands)); commands == 0 {
-			p.kill()
+		w.log("%s is dead", o.stackID(index))
+		w.tally["kills"]++
+		if leader, _ := o.store.currentLeader(); leader == nil {
+			o.elect(0)
 		}
-		var awaitDeath func()
-		awaitDeath = func() {
-			if p.alive.Err() == nil {
-				w.after(checkEvery, awaitDeath)
-				return
-			}
-			w.log("%s is dead", o.stackID(index))
-			w.tally["kills"]++
-			if leader, _ := o.store.currentLeader(); leader == nil {
-				o.elect(0)
-			}
-			w.after(down, func() { o.restart(index) })
-		}
-		w.after(checkEvery, awaitDeath)
-	}, "node %d of %s is killed after %d commands, for %v", index+1, orgNames[org], commands, down)
+		w.after(down, func() { o.restart(index) })
+	}
+	w.after(checkEvery, awaitDeath)
 }
 
 func (o *org) restart(index int) {

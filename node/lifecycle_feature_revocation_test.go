@@ -18,14 +18,7 @@ var _ = register(feature{
 func revoke(d *draw) step {
 	if !d.has("forwarding") || d.chance(70) {
 		index := oneOf(d, 0, 0, 0, d.below(len(userPolicies)))
-		return newStep(func(w *world) {
-			if u, ok := w.user(0, index); ok {
-				u.retired = true
-				if w.accepted(w.orgs[0].operator.RevokeKey(w.ctx(), busyTenantID, u.keyID)) {
-					u.revoked = w.tick()
-				}
-			}
-		}, "revoke the key of user %d", index)
+		return newStep(func(w *world) { w.revokeKey(index) }, "revoke the key of user %d", index)
 	}
 	org := d.executor()
 	switch d.below(8) {
@@ -48,6 +41,15 @@ func revoke(d *draw) step {
 			w.grant(org, g)
 		})
 	}, "%s withdraws its grant for %v", orgNames[org], pause)
+}
+
+func (w *world) revokeKey(index int) {
+	if u, ok := w.user(0, index); ok {
+		u.retired = true
+		if w.accepted(w.orgs[0].operator.RevokeKey(w.ctx(), busyTenantID, u.keyID)) {
+			u.revoked = w.tick()
+		}
+	}
 }
 
 // lastWait returns when the latest wait ended that an effect follows from: one of its own run before

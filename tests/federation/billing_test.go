@@ -277,11 +277,14 @@ func TestBilling_EarlyLine(t *testing.T) {
 	c := pairOf(t, binary, binary, 1)
 	m, other := c.market(t), c.market(t)
 	m.offerPriced(t, "--per-run", "0.25")
+	other.offerPriced(t, "--per-run", "0.25")
 	runID := m.buyer.Ask(t, pricedAgent, asking, longWait)
 	awaitListed(t, m.buyer, runID, "answer")
-	m.export(t, 200, []exportedGrant{})
+	_, kept := other.grants(t)
+	m.export(t, 200, []exportedGrant{*kept})
+	c.proxy.Cut() // or an open stream would bring the run's end
 	m.seller.Want(t, 200, "POST", "/v1/runs/"+runID+":cancel", nil)
-	other.offerPriced(t, "--per-run", "0.25")
+	c.proxy.Heal()
 	signedLine(t, other.buyer, other.order(t, "completed", "hi"), "agreed", quarter)
 	for _, n := range []*harness.Node{c.globex.Nodes[0], c.acme.Nodes[0]} {
 		n.ShiftLedgerClock(t, 7*24*time.Hour+2*time.Hour)
