@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -109,19 +110,54 @@ func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*
 	return shown, nil
 }
 
-// listReceipts responds with the receipts of the tenant's runs. Lines that are on no page yet are left out.
+// receiptFilter returns the tenant and the filter that the query of a list of receipts names.
+func (c *call) receiptFilter() (tenantID string, f ledger.Filter, err error) {
+	q := c.query
+	tenantID, f = cmp.Or(q.Get("tenant_id"), c.auth.TenantID), ledger.Filter{
+		Organization: q.Get("organization"), AgentID: q.Get("agent_id"), Month: receipt.Month(q.Get("month")),
+		State: receipt.State(q.Get("state")), Role: ledger.Role(q.Get("role")),
+	}
+	switch {
+	case q.Has("month") && !f.Month.Valid():
+		err = fault.Invalid("month", "month must be a year and a month, such as 2026-12.")
+	case q.Has("state") && !slices.Contains(receipt.States(), f.State):
+		err = fault.Invalid("state", "state must be one of %s.", receipt.States())
+	case q.Has("role") && f.Role != ledger.Origin && f.Role != ledger.Executor:
+		err = fault.Invalid("role", "role must be origin or executor.")
+	case q.Has("agent_id"):
+		err = validID("agent_id", f.AgentID)
+	}
+	if q.Has("tenant_id") {
+		err = cmp.Or(err, validID("tenant_id", q.Get("tenant_id")), c.auth.Administers(tenantID))
+	}
+	return tenantID, f, err
+}
+
+// listReceipts responds with the receipts of a tenant's runs, and with its lines that are on no page.
 func (c *call) listReceipts() error {
 	read, cursor, limit, err := c.page()
 	if err != nil {
 		return err
 	}
-	after, err := tenancy.ParseCursor(cursor, c.auth.TenantID, "receipts", "")
+	tenantID, filter, err := c.receiptFilter()
 	if err != nil {
 		return err
 	}
-	records, next, err := c.s.o.Ledger.Lines(c.ctx(), read, c.auth.TenantID, after, limit)
+	after, err := tenancy.ParseCursor(cursor, tenantID, "receipts", "")
 	if err != nil {
 		return err
+	}
+	records, next, err := c.s.o.Ledger.Lines(c.ctx(), read, tenantID, filter, after, limit)
+	if err != nil {
+		return err
+	}
+	var unsigned []receipt.Summary
+	for _, r := range records {
+		if r.Page == nil {
+			line := r.Ledger.Parties().Summarize(&r.Line)
+			line.State = r.State
+			unsigned = append(unsigned, line)
+		}
 	}
 	records = slices.DeleteFunc(records, func(r ledger.Record) bool { return r.Page == nil })
 	positions := map[*receipt.Page][]int{}
@@ -138,5 +174,6 @@ func (c *call) listReceipts() error {
 		}
 		receipts[i], ofPage[r.Page] = ofPage[r.Page][0], ofPage[r.Page][1:]
 	}
-	return c.reply(http.StatusOK, listOf("receipts", receipts), cursorOf(tenancy.Cursor(c.auth.TenantID, "receipts", "", next)))
+	return c.reply(http.StatusOK, listOf("receipts", receipts), listOf("unsigned_lines", unsigned),
+		cursorOf(tenancy.Cursor(tenantID, "receipts", "", next)))
 }

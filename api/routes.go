@@ -34,9 +34,9 @@ func invoke(path string, openAI bool, serve func(*call) error) Route {
 }
 
 // forOperators reports whether the admin listener serves the route. Commands of a platform
-// administrator also read offers and peers, which tenants may do at the API.
+// administrator also read offers, peers and receipts, which tenants may do at the API.
 func (r Route) forOperators() bool {
-	return r.Admin || r.Scope == "" || r.Scope == tenancy.PlatformAdmin ||
+	return r.Admin || r.Scope == "" || r.Scope == tenancy.PlatformAdmin || r.Template == "/v1/federation/receipts" ||
 		strings.HasPrefix(r.Template, "/v1/federation/offers") || strings.HasPrefix(r.Template, "/v1/federation/peers")
 }
 
@@ -160,6 +160,8 @@ var apiRoutes = []Route{
 	at("PUT", "/v1/federation/peerings/{peering_id}/ca", tenancy.PlatformAdmin, (*call).putPeeringCA),
 	at("GET", "/v1/federation/peerings/{peering_id}/statements", tenancy.PlatformAdmin, (*call).listStatements),
 	at("GET", "/v1/federation/peerings/{peering_id}/pages", tenancy.PlatformAdmin, (*call).listLedgerPages),
+	at("PUT", "/v1/federation/peerings/{peering_id}/adjustments", tenancy.PlatformAdmin, (*call).proposeAdjustment),
+	at("GET", "/v1/federation/statements", tenancy.PlatformAdmin, (*call).listStatements),
 	at("GET", "/v1/federation/receipts", tenancy.TenantsAdmin, (*call).listReceipts),
 	at("POST", "/v1/federation/peerings/{peering_id}:introduce", tenancy.PlatformAdmin, (*call).introduce),
 	at("POST", "/v1/federation/peering-requests", tenancy.PlatformAdmin, (*call).requestPeering),

@@ -206,11 +206,13 @@ var samples = map[string]sample{
 	"GET /v1/calls": {status: 200},
 	"POST /v1/runs/{run_id}/calls/{tool_call_id}:resolve": {status: 200, body: `{"resolve":{"decision":"deny"}}`, foreign: "run_id"},
 
-	"PUT /v1/federation/peerings/{peering_id}/addresses":  {status: 409, body: `{"addresses":["a:1"]}`}, // nobody has accepted it
-	"GET /v1/federation/receipts":                         {status: 200},
-	"GET /v1/federation/peerings/{peering_id}/statements": {status: 200},
-	"GET /v1/federation/peerings/{peering_id}/pages":      {status: 400}, // without a ledger_id
-	"PUT /v1/federation/peerings/{peering_id}/ca":         {status: 409, body: `{"bundle":"-"}`},
+	"PUT /v1/federation/peerings/{peering_id}/addresses":   {status: 409, body: `{"addresses":["a:1"]}`}, // nobody has accepted it
+	"PUT /v1/federation/peerings/{peering_id}/adjustments": {status: 404, body: `{"ledger_id":"ldg_1","page":1,"position":0,"amount":"0"}`},
+	"GET /v1/federation/statements":                        {status: 200},
+	"GET /v1/federation/receipts":                          {status: 200},
+	"GET /v1/federation/peerings/{peering_id}/statements":  {status: 200},
+	"GET /v1/federation/peerings/{peering_id}/pages":       {status: 400}, // without a ledger_id
+	"PUT /v1/federation/peerings/{peering_id}/ca":          {status: 409, body: `{"bundle":"-"}`},
 
 	"POST /v1/federation/peerings/{peering_id}:introduce":        {status: 409, body: `{"me":true}`},
 	"POST /v1/federation/peering-requests":                       {status: 409, body: `{"organization":"initech","via":"prg_a"}`},

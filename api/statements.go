@@ -25,23 +25,28 @@ type statementView struct {
 	Totals    map[receipt.State]receipt.Total `json:"totals"`
 	Problems  []string                        `json:"problems"`
 	Statement json.RawMessage                 `json:"statement"`
+	Proposals []ledger.Proposal               `json:"proposals,omitempty"`
 }
 
 // ledgers returns the ledgers of the peering that the path names. An organisation's name stands for
-// all peerings with it, because ledgers outlast their peering.
+// all peerings with it, because ledgers outlast their peering. A path without one stands for all partners.
 func (c *call) ledgers() ([]ledger.Ledger, storage.Read, error) {
-	name, read, err := c.readOne("peering_id")
+	name := c.params.ByName("peering_id")
+	read, err := c.read()
+	if name != "" {
+		err = cmp.Or(validID("peering_id", name), err)
+	}
 	if err != nil {
 		return nil, read, err
 	}
 	var all []ledger.Ledger
-	if registry.IsPeeringID(name) {
+	if name == "" || registry.IsPeeringID(name) {
 		all, err = c.s.o.Ledger.Ledgers(c.ctx(), read, name)
 	} else {
 		all, err = c.s.o.Ledger.Ledgers(c.ctx(), read, "")
 		all = slices.DeleteFunc(all, func(l ledger.Ledger) bool { return l.Organization != name })
 	}
-	if err == nil && len(all) == 0 {
+	if err == nil && len(all) == 0 && name != "" {
 		_, _, err = c.s.o.Peerings.Get(c.ctx(), read, name)
 	}
 	// Both sides list them in the same order.
@@ -79,6 +84,7 @@ func viewOfStatement(s *ledger.Statement, now time.Time) statementView {
 	v := statementView{
 		PeeringID: s.Ledger.PeeringID, Role: s.Ledger.Role, State: standingOf(s).State, SHA256: s.Statement.Hash(),
 		Totals: map[receipt.State]receipt.Total{}, Problems: []string{}, Statement: json.RawMessage(s.Statement.Encode()),
+		Proposals: s.Ledger.Proposals,
 	}
 	for _, state := range receipt.States() {
 		v.Totals[state] = s.Statement.Total(state)
@@ -89,7 +95,7 @@ func viewOfStatement(s *ledger.Statement, now time.Time) statementView {
 	return v
 }
 
-// listStatements responds with a partner's statements for a month, one for each ledger.
+// listStatements responds with a month's statements with one partner or with all, one for each ledger.
 func (c *call) listStatements() error {
 	now := c.s.o.Ledger.Now()
 	month, format := receipt.MonthOf(now), c.query.Get("format")
@@ -118,7 +124,7 @@ func (c *call) listStatements() error {
 		return c.replyRaw(http.StatusOK, "text/csv; charset=utf-8", receipt.CSV(standings))
 	}
 	members := []member{{"month", month}, {"statements", views}}
-	if withManifest && len(found) > 0 {
+	if withManifest && len(found) > 0 && c.params.ByName("peering_id") != "" {
 		manifest, err := c.manifestOf(found, standings)
 		if err != nil {
 			return err
@@ -153,21 +159,57 @@ func (c *call) listLedgerPages() error {
 	if err != nil {
 		return fault.Invalid("after", "after must be the number of a page, or 0.")
 	}
-	ledgerID := c.query.Get("ledger_id")
-	if err := validID("ledger_id", ledgerID); err != nil {
-		return err
-	}
-	all, _, err := c.ledgers()
+	l, err := c.ledger(c.query.Get("ledger_id"))
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(all, func(l ledger.Ledger) bool { return l.ID == ledgerID })
-	if i < 0 {
-		return fault.New(fault.NotFound, "The peering has no ledger %s.", ledgerID)
-	}
-	pages, certs, err := c.s.o.Ledger.Pages(c.ctx(), read, all[i].PeeringID, ledgerID, int64(after), limit)
+	pages, certs, err := c.s.o.Ledger.Pages(c.ctx(), read, l.PeeringID, l.ID, int64(after), limit)
 	if err != nil {
 		return err
 	}
 	return c.reply(http.StatusOK, listOf("pages", pages), listOf("signers", certs.Signers))
+}
+
+// ledger returns one of the path's ledgers.
+func (c *call) ledger(ledgerID string) (*ledger.Ledger, error) {
+	if err := validID("ledger_id", ledgerID); err != nil {
+		return nil, err
+	}
+	all, _, err := c.ledgers()
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(all, func(l ledger.Ledger) bool { return l.ID == ledgerID })
+	if i < 0 {
+		return nil, fault.New(fault.NotFound, "The peering has no ledger %s.", ledgerID)
+	}
+	return &all[i], nil
+}
+
+// proposeAdjustment stores the amount that this side accepts for a disputed line.
+func (c *call) proposeAdjustment() error {
+	var body struct {
+		LedgerID string `json:"ledger_id"`
+		Page     int64  `json:"page"`
+		Position *int   `json:"position"`
+		Amount   string `json:"amount"`
+	}
+	var amount receipt.Nanos
+	switch err := c.body(&body); {
+	case err != nil:
+		return err
+	case body.Page < 1:
+		return fault.Invalid("page", "page must be the number of the disputed line's page.")
+	case body.Position == nil || *body.Position < 0 || *body.Position >= receipt.MaxLines:
+		return fault.Invalid("position", "position must be that of the disputed line on its page, from 0.")
+	case amount.UnmarshalText([]byte(body.Amount)) != nil || amount > receipt.MaxAmount:
+		return fault.Invalid("amount", "amount must be a string of digits in nano-dollars, and at most %v.", receipt.MaxAmount)
+	}
+	l, err := c.ledger(body.LedgerID)
+	if err != nil {
+		return err
+	}
+	a := receipt.Adjustment{Page: body.Page, Position: *body.Position, Amount: amount}
+	index, err := c.s.o.Ledger.Propose(c.ctx(), c.actor().ForPlatform(), l, a)
+	return c.result(index, err, http.StatusOK, member{"adjustment", a})
 }

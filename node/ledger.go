@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/ledger"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -32,6 +33,7 @@ func (n *Node) openLedger() {
 	o := ledger.Options{
 		Store: n.w.store, Commands: n.w.commands.ledger, ClusterID: n.dir.id.ClusterID, Key: n.cluster.credentials.tls,
 		Peerings: n.cluster.peerings, Links: n.federation.links, Addresses: n.answeringAddresses, Logger: n.log.Named("ledger"),
+		Settlement: n.negotiatedSettlement,
 	}
 	if ledgerClockFile != "" {
 		o.MaxSleep, o.Now = 250*time.Millisecond, func() time.Time {
@@ -55,6 +57,13 @@ func (n *Node) answeringAddresses(peeringID string) (addresses []string) {
 		return p.Addresses
 	}
 	return addresses
+}
+
+// negotiatedSettlement reports whether this cluster and a peering's have agreed on the feature settlement.
+func (n *Node) negotiatedSettlement(peeringID string) bool {
+	return slices.ContainsFunc(n.federation.peers.Nodes(peeringID), func(p registry.Peer) bool {
+		return p.Agreement != nil && slices.Contains(p.Agreement.Features, "settlement")
+	})
 }
 
 // ledgerMetrics counts the ledgers that need an operator.

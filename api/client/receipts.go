@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -35,8 +36,10 @@ type ReceiptSummary struct {
 	StartedAt    time.Time    `json:"started_at"`
 	CompletedAt  time.Time    `json:"completed_at"`
 	Status       string       `json:"status"`
-	State        string       `json:"state"`             // agreed, disputed or unsettled
+	State        string       `json:"state"`             // agreed, disputed, void, missing or unsettled
 	Dispute      string       `json:"dispute,omitempty"` // the reason
+	// Adjusted says that the cost is what both sides have agreed on after a dispute.
+	Adjusted bool `json:"adjusted,omitempty"`
 }
 
 // ReceiptUsage is the tokens of a receipt's run, and its charge.
@@ -81,11 +84,36 @@ func (c *Client) GetReceipt(ctx context.Context, runID string, q ReceiptQuery) (
 }
 
 // Receipts lists the receipts of the tenant's runs, newest first.
-func (c *Client) Receipts() *List[Receipt] {
-	return &List[Receipt]{c: c, path: "/v1/federation/receipts", plural: "receipts"}
+func (c *Client) Receipts() *List[Receipt] { return c.FindReceipts(ReceiptFilter{}) }
+
+// ReceiptFilter selects receipts. A field that is "" selects all.
+type ReceiptFilter struct {
+	// TenantID is the caller's own tenant if it is "". A platform administrator may name any.
+	TenantID string
+	// Organization is the partner.
+	Organization string
+	AgentID      string
+	// Month is that in which the run completed, such as "2026-12".
+	Month string
+	State string
+	// Role is "origin" for runs that were sent, and "executor" for those that were received.
+	Role string
 }
 
-// Statements are the statements with one partner for a month.
+// FindReceipts is Receipts with a filter. Lines that are on no signed page have no receipt: each page
+// has them as ReceiptSummary values in "unsigned_lines"; see Page.Beside.
+func (c *Client) FindReceipts(f ReceiptFilter) *List[Receipt] {
+	query := url.Values{}
+	set(query, "tenant_id", f.TenantID)
+	set(query, "organization", f.Organization)
+	set(query, "agent_id", f.AgentID)
+	set(query, "month", f.Month)
+	set(query, "state", f.State)
+	set(query, "role", f.Role)
+	return &List[Receipt]{c: c, path: "/v1/federation/receipts", plural: "receipts", query: query}
+}
+
+// Statements are the statements for a month, with one partner or with all.
 type Statements struct {
 	Month      string      `json:"month"`
 	Statements []Statement `json:"statements"` // one for each ledger
@@ -99,10 +127,37 @@ type Statement struct {
 	Role      string `json:"role"`  // origin if this cluster has sent the runs, else executor
 	State     string `json:"state"` // provisional, unsettled, agreed or disputed
 	SHA256    string `json:"sha256"`
-	// Totals has the sums of the agreed, disputed, missing and unsettled rows.
+	// Totals has the sums of the rows by state.
 	Totals   map[string]StatementTotal `json:"totals"`
 	Problems []string                  `json:"problems"`
 	Sums     StatementSums             `json:"statement"`
+	// Proposals are this side's adjustments in the ledger that wait for the partner, of any month.
+	Proposals []Proposal `json:"proposals,omitempty"`
+}
+
+// Adjustment is the place of a disputed line in its ledger, and the amount that ends the dispute.
+type Adjustment struct {
+	Page       int64 `json:"page"`
+	Position   int   `json:"position"`
+	AmountNUSD int64 `json:"amount,string"` // in nano-dollars
+}
+
+// Proposal is an Adjustment that only this side has proposed.
+type Proposal struct {
+	Adjustment
+	RunID     string    `json:"run_id"`
+	ExpiresAt time.Time `json:"expires_at"`
+}
+
+// ProposeAdjustment states the amount that this side accepts for a disputed line. Both sides sign the
+// adjustment once the partner has proposed the same.
+func (c *Client) ProposeAdjustment(ctx context.Context, peering, ledgerID string, a Adjustment) (*Adjustment, error) {
+	body := struct {
+		LedgerID string `json:"ledger_id"`
+		Adjustment
+	}{ledgerID, a}
+	const path = "/v1/federation/peerings/{peering_id}/adjustments"
+	return change[Adjustment](ctx, c, http.MethodPut, "adjustment", path, body, peering)
 }
 
 // StatementSums is the part of a Statement that both sides sign.
@@ -133,6 +188,8 @@ type StatementRow struct {
 	ExecutorTenant string         `json:"executor_tenant"`
 	AgentID        string         `json:"agent_id"`
 	Terms          StatementTerms `json:"terms,omitzero"`
+	// Basis is without_fee, capped or adjustment if Terms are not the offer's, but those that were applied.
+	Basis string `json:"basis,omitempty"`
 	StatementTotal
 }
 
@@ -170,6 +227,18 @@ func (c *Client) GetStatements(ctx context.Context, peering string, q StatementQ
 		query.Set("manifest", "true")
 	}
 	return getWhole[Statements](ctx, c, statementsPath, peering, query)
+}
+
+// GetAllStatements returns the statements with all partners for a month; "" is the current month in UTC.
+func (c *Client) GetAllStatements(ctx context.Context, month string) (*Statements, error) {
+	query := url.Values{}
+	set(query, "month", month)
+	a, err := c.Do(ctx, Request{Method: http.MethodGet, Path: "/v1/federation/statements", Query: query})
+	if err != nil {
+		return nil, err
+	}
+	all := &Statements{}
+	return all, errors.Join(a.member("month", &all.Month), a.member("statements", &all.Statements))
 }
 
 // StatementsCSV returns the rows of GetStatements as CSV in the columns of FOCUS 1.2.

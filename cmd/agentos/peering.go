@@ -77,7 +77,7 @@ PEERING is the other organisation's name, or the peering's id.`,
 			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering exports globex --add --tenant tnt_demo",
 		},
 		a.peeringInviteCommand(), a.peeringAcceptCommand(), a.peeringExportsCommand(), a.peeringAddressesCommand(), a.peeringTrustCommand(), a.peeringRevokeCommand(),
-		a.peeringStatementCommand(),
+		a.peeringStatementCommand(), a.peeringAdjustCommand(),
 		a.peeringIntroduceCommand(), a.peeringRequestCommand(), a.peeringDeclineCommand(),
 		list.command(a, &cobra.Command{Use: "list", Short: "List peerings, open invitations and requests", Example: "  agentos peering list"}),
 		a.peeringReattachCommand(),
@@ -344,7 +344,10 @@ func (a *app) peeringRevokeCommand() *cobra.Command {
 		Use:   "revoke PEERING --yes-really",
 		Short: "End a peering for good, or withdraw an invitation",
 		Long: `End a peering for good: its open connections are closed within 5 s at every node, and nothing is sent either way any more.
-The record stays. To work with that organisation again, both sides revoke the old peering and pair again.`,
+The record stays. To work with that organisation again, both sides revoke the old peering and pair again.
+
+Both sides first sign a closing statement of their runs, which takes up to 10 s. That needs an active peering and a partner
+that responds; otherwise the sums stay provisional. Let open runs end first: their lines can't be signed afterwards.`,
 		Example: "  agentos peering revoke globex --yes-really",
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
@@ -353,6 +356,9 @@ The record stays. To work with that organisation again, both sides revoke the ol
 			return nil
 		},
 	}, rolePlatformAdmin, "one organisation or peering id", "revoked", (*client.Client).RevokePeering)
+	cmd.PostRun = func(cmd *cobra.Command, args []string) { // the revocation holds, whatever happens here
+		_ = a.with(rolePlatformAdmin, func(c *conn) error { return a.reportClosing(cmd.Context(), c, args[0]) })
+	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
 	return cmd
 }

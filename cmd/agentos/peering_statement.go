@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,17 +19,32 @@ import (
 )
 
 func (a *app) peeringStatementCommand() *cobra.Command {
-	var month, csv, dir string
+	var o statementOptions
+	var csv string
+	var all bool
 	cmd := &cobra.Command{
-		Use: "statement PEERING", Short: "Show what a month's runs with a partner have cost, as both sides have signed it",
+		Use: "statement PEERING|--all", Short: "Show what a month's runs with a partner have cost, as both sides have signed it",
 		Long: `Show a month's sums by tenant, agent and terms, for each direction in which runs were sent. Only agreed runs are owed.
 The sums are provisional until both sides sign them, on the second day after the month in UTC. From then on both hold the
 same bytes. An organisation's name also covers earlier peerings with it.
 
+--lines shows the runs instead of their sums, also in the file of --csv. It covers the runs on signed pages; "agentos
+receipts list" also has the others.
+
 --export writes the statements with all their signed pages, which "agentos receipts verify DIR" checks without a node.`,
-		Example: "  agentos peering statement globex\n  agentos peering statement globex --month 2026-12 --csv globex.csv --export globex-2026-12",
-		Args:    exactly(1, "one organisation or peering id"),
+		Example: "  agentos peering statement globex\n  agentos peering statement globex --month 2026-12 --csv globex.csv --export globex-2026-12" +
+			"\n  agentos peering statement --all --month 2026-12 --lines --csv runs.csv",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if all {
+				return none(cmd, args)
+			}
+			return exactly(1, "one organisation or peering id, or --all")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			month, dir := o.month, o.dir
+			if all && dir != "" {
+				return usage("an export is for one partner; name it instead of --all")
+			}
 			if cmd.Flags().Changed("month") && !receipt.Month(month).Valid() {
 				return usage("--month is %q, and has to be a year and a month, such as 2026-12", month)
 			}
@@ -43,59 +59,101 @@ same bytes. An organisation's name also covers earlier peerings with it.
 				return err
 			}
 			defer file.discard()
-			return a.with(rolePlatformAdmin, func(c *conn) error {
-				return a.statement(cmd.Context(), c, args[0], month, file, dir)
-			})
+			if o.csv = file; !all {
+				o.peering = args[0]
+			}
+			return a.with(rolePlatformAdmin, func(c *conn) error { return a.statement(cmd.Context(), c, o) })
 		},
 	}
-	cmd.Flags().StringVar(&month, "month", "", "the month in UTC, such as 2026-12; the current one when left out")
+	cmd.Flags().StringVar(&o.month, "month", "", "the month in UTC, such as 2026-12; the current one when left out")
 	cmd.Flags().StringVar(&csv, "csv", "", "also write the rows to this file, in the columns of FOCUS 1.2")
-	cmd.Flags().StringVar(&dir, "export", "", "also write the statements and their pages into this new directory")
+	cmd.Flags().StringVar(&o.dir, "export", "", "also write the statements and their pages into this new directory")
+	cmd.Flags().BoolVar(&o.lines, "lines", false, "list each run instead of the sums")
+	cmd.Flags().BoolVar(&all, "all", false, "cover all partners")
 	return cmd
 }
 
-func (a *app) statement(ctx context.Context, c *conn, peering, month string, csv *outFile, dir string) error {
-	found, err := c.GetStatements(ctx, peering, client.StatementQuery{Month: month, Manifest: dir != ""})
-	if err != nil {
-		return err
+// statementOptions are the arguments of "peering statement". peering is "" for all partners.
+type statementOptions struct {
+	peering, month, dir string
+	csv                 *outFile
+	lines               bool
+}
+
+// getStatements returns the statements that o selects, as received and decoded.
+func getStatements(ctx context.Context, c *conn, o statementOptions) (*client.Statements, []receipt.Standing, error) {
+	var found *client.Statements
+	var err error
+	if o.peering == "" {
+		found, err = c.GetAllStatements(ctx, o.month)
+	} else {
+		found, err = c.GetStatements(ctx, o.peering, client.StatementQuery{Month: o.month, Manifest: o.dir != ""})
 	}
-	body := c.body()
+	if err != nil {
+		return nil, nil, err
+	}
 	standings := make([]receipt.Standing, len(found.Statements))
 	for i, s := range found.Statements {
 		text, _ := json.Marshal(s.Sums)
 		if standings[i].Statement, err = receipt.DecodeStatement(string(text)); err != nil {
-			return err
+			return nil, nil, err
 		}
 		standings[i].State = receipt.State(s.State)
+	}
+	return found, standings, nil
+}
+
+func (a *app) statement(ctx context.Context, c *conn, o statementOptions) error {
+	found, standings, err := getStatements(ctx, c, o)
+	if err != nil {
+		return err
+	}
+	body := c.body()
+	for _, s := range found.Statements {
 		for _, problem := range s.Problems {
 			a.say("warning: %s", plain(problem))
 		}
+		for _, p := range s.Proposals {
+			a.say("the adjustment of %s to %v waits for the partner to name the same amount",
+				plain(p.RunID), receipt.Nanos(p.AmountNUSD))
+		}
 	}
 	if len(standings) == 0 {
-		nothing := fmt.Errorf("no runs with %s are recorded for %s", plain(peering), plain(found.Month))
-		if dir != "" {
+		nothing := fmt.Errorf("no runs with %s are recorded for %s", plain(cmp.Or(o.peering, "partners")), plain(found.Month))
+		if o.dir != "" {
 			nothing = fmt.Errorf("%w, so there is nothing signed to export, and no file is written", nothing)
 			return &codedError{code: exitNotFound, err: nothing, hint: "--month chooses another month"}
 		}
 		a.say("%v", nothing)
 	}
-	if dir != "" {
-		if err := exportStatements(ctx, c, filepath.Clean(dir), found, standings); err != nil {
+	var items map[string][]receipt.Item
+	text := receipt.CSV(standings)
+	if o.lines {
+		if items, err = statementItems(ctx, c, found, standings); err != nil {
+			return err
+		}
+		text = receipt.ItemsCSV(standings, items)
+	}
+	if o.dir != "" {
+		if err := exportStatements(ctx, c, filepath.Clean(o.dir), found, standings); err != nil {
 			return err
 		}
 	}
-	if csv != nil {
-		if _, err := csv.Write(receipt.CSV(standings)); err != nil {
+	if o.csv != nil {
+		if _, err := o.csv.Write(text); err != nil {
 			return err
 		}
-		if err := csv.commit(); err != nil {
+		if err := o.csv.commit(); err != nil {
 			return err
 		}
 	}
-	if a.output == "json" {
-		return a.json(body)
+	switch {
+	case a.output != "json":
+		return a.printStatements(standings, formerLedgers(ctx, c, found.Statements), items)
+	case o.lines:
+		return a.json(withItems(found, items))
 	}
-	return a.printStatements(standings, formerLedgers(ctx, c, found.Statements))
+	return a.json(body)
 }
 
 // formerLedgers returns the ledgers of a revoked peering, or of a cluster that a restore has replaced.
@@ -121,8 +179,8 @@ func direction(s receipt.Standing) string {
 }
 
 // printStatements prints statements by direction, former ledgers first, and the total of a direction
-// that has several.
-func (a *app) printStatements(standings []receipt.Standing, former map[string]bool) error {
+// that has several. items replace the rows unless they are nil.
+func (a *app) printStatements(standings []receipt.Standing, former map[string]bool, items map[string][]receipt.Item) error {
 	groups := map[string][]receipt.Standing{}
 	for _, first := range []bool{true, false} {
 		for _, s := range standings {
@@ -136,7 +194,7 @@ func (a *app) printStatements(standings []receipt.Standing, former map[string]bo
 			fmt.Fprintln(a.out)
 		}
 		group := groups[name]
-		if err := a.printLedgers(group, former); err != nil {
+		if err := a.printLedgers(group, former, items); err != nil {
 			return err
 		}
 		if len(group) > 1 {
@@ -152,7 +210,7 @@ func (a *app) printStatements(standings []receipt.Standing, former map[string]bo
 	return nil
 }
 
-func (a *app) printLedgers(standings []receipt.Standing, former map[string]bool) error {
+func (a *app) printLedgers(standings []receipt.Standing, former map[string]bool, items map[string][]receipt.Item) error {
 	for i, s := range standings {
 		if i > 0 {
 			fmt.Fprintln(a.out)
@@ -166,24 +224,46 @@ func (a *app) printLedgers(standings []receipt.Standing, former map[string]bool)
 			return err
 		}
 		fmt.Fprintln(a.out)
-		t = newTable(a.out, "state", "month", "tenant", "host tenant", "agent", "runs", "tokens", "amount", "terms")
-		t.narrow = narrow{leave: []string{"host tenant", "tokens"}, below: []string{"terms"}}
-		for _, r := range s.Rows {
-			month, price := string(r.Month), r.Terms.Price()
-			if r.Month < s.Month {
-				month += " (correction)"
-			}
-			if r.AgentID == "" {
-				price = "all further groups"
-			}
-			tokens := uint64(r.InputTokens) + uint64(r.OutputTokens)
-			t.row(r.State, month, r.OriginTenant, r.ExecutorTenant, r.AgentID, r.Runs, tokens, r.Amount, price)
+		if items == nil {
+			t = a.rowsTable(s)
+		} else {
+			t = a.itemsTable(items[s.Ledger])
 		}
 		if err := t.flush(); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (a *app) rowsTable(s receipt.Standing) *table {
+	t := newTable(a.out, "state", "month", "tenant", "host tenant", "agent", "runs", "tokens", "amount", "terms")
+	t.narrow = narrow{leave: []string{"host tenant", "tokens"}, below: []string{"terms"}}
+	for _, r := range s.Rows {
+		month := string(r.Month)
+		if r.Month < s.Month {
+			month += " (correction)"
+		}
+		t.row(r.State, month, r.OriginTenant, r.ExecutorTenant, r.AgentID, r.Runs, rowTokens(r), r.Amount, rowPrice(r))
+	}
+	return t
+}
+
+func rowTokens(r receipt.Row) string {
+	return fmt.Sprintf("%d in, %d out", r.InputTokens, r.OutputTokens)
+}
+
+// rowPrice describes the prices that were applied in a row.
+func rowPrice(r receipt.Row) string {
+	switch {
+	case r.AgentID == "":
+		return "all further groups"
+	case r.Basis == receipt.BasisWithoutFee:
+		return r.Terms.Price() + " (no fee was due)"
+	case r.Basis != "":
+		return fmt.Sprintf("%s (%s)", r.Terms.Price(), r.Basis)
+	}
+	return r.Terms.Price()
 }
 
 // statementRows says whose statement it is, how far it is signed, and its totals.
@@ -252,13 +332,27 @@ func (x *exportWriter) write(path string, data []byte) error {
 	return os.WriteFile(filepath.Join(x.dir, path), data, 0o600)
 }
 
-// ledger writes a statement and its pages. It holds one response at a time.
+// ledger writes a statement and its pages.
 func (x *exportWriter) ledger(ctx context.Context, peeringID string, s receipt.Standing) error {
 	if err := os.Mkdir(filepath.Join(x.dir, s.Ledger), 0o700); err != nil {
 		return err
 	}
+	err := eachPage(ctx, x.c, peeringID, s, func(number int64, page json.RawMessage, signers []json.RawMessage) error {
+		return errors.Join(x.addSigners(page, signers), x.write(receipt.PageFile(s.Ledger, number), page))
+	})
+	if err != nil {
+		return err
+	}
+	return x.write(receipt.StatementFile(s.Ledger), []byte(s.Encode()))
+}
+
+// eachPage visits the pages of a statement in order. It holds one response at a time.
+func eachPage(
+	ctx context.Context, c *conn, peeringID string, s receipt.Standing,
+	visit func(number int64, page json.RawMessage, signers []json.RawMessage) error,
+) error {
 	for number := s.FirstPage; number <= s.End(); {
-		some, err := x.c.GetLedgerPages(ctx, peeringID, s.Ledger, number-1)
+		some, err := c.GetLedgerPages(ctx, peeringID, s.Ledger, number-1)
 		if err != nil {
 			return err
 		}
@@ -266,13 +360,13 @@ func (x *exportWriter) ledger(ctx context.Context, peeringID string, s receipt.S
 			return fmt.Errorf("the node doesn't have page %d of the ledger %s; try again", number, s.Ledger)
 		}
 		for _, raw := range some.Pages[:min(int64(len(some.Pages)), s.End()-number+1)] {
-			if err := errors.Join(x.addSigners(raw, some.Signers), x.write(receipt.PageFile(s.Ledger, number), raw)); err != nil {
+			if err := visit(number, raw, some.Signers); err != nil {
 				return err
 			}
 			number++
 		}
 	}
-	return x.write(receipt.StatementFile(s.Ledger), []byte(s.Encode()))
+	return nil
 }
 
 // addSigners adds those of the candidates that have signed the page.

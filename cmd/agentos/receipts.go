@@ -19,15 +19,6 @@ import (
 )
 
 func (a *app) receiptsCommand() *cobra.Command {
-	list := listing[client.Receipt]{
-		role: roleTenantAdmin, plural: "receipts", from: (*client.Client).Receipts,
-		heads:  []string{"run", "agent", "origin", "executor", "status", "cost", "state", "completed"},
-		narrow: narrow{leave: []string{"origin", "status", "executor", "completed"}},
-		row: func(t *table, r client.Receipt) {
-			s := &r.Summary
-			t.row(s.RunID, s.AgentID, s.Origin, s.Executor, s.Status, receiptCost(s), receiptState(s), s.CompletedAt)
-		},
-	}
 	return group(
 		&cobra.Command{
 			Use: "receipts", Short: "Get and verify the signed receipts of runs between organisations",
@@ -35,8 +26,7 @@ func (a *app) receiptsCommand() *cobra.Command {
 "agentos peering statement" adds the receipts of a month up.`,
 			Example: "  agentos receipts get run_01M88EWXW9Q029AP8RK462PMSR --out receipt.json\n  agentos receipts verify receipt.json",
 		},
-		a.receiptsGetCommand(), a.receiptsVerifyCommand(),
-		list.command(a, &cobra.Command{Use: "list", Short: "List the tenant's receipts, newest first", Example: "  agentos receipts list"}),
+		a.receiptsGetCommand(), a.receiptsVerifyCommand(), a.receiptsListCommand(),
 	)
 }
 
@@ -95,6 +85,9 @@ func receiptCost(s *client.ReceiptSummary) string {
 }
 
 func receiptState(s *client.ReceiptSummary) string {
+	if s.Adjusted {
+		return s.State + " (adjusted)"
+	}
 	if s.Dispute != "" {
 		return s.State + " (" + s.Dispute + ")"
 	}

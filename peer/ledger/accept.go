@@ -37,6 +37,8 @@ type acceptArgs struct {
 	Strays   int64            `json:"strays,omitempty"`
 	// Found counts lines that were missing.
 	Found int64 `json:"found,omitempty"`
+	// Adjustment is the page's line if that is one, and agreed.
+	Adjustment *receipt.Line `json:"adjustment,omitempty"`
 	// Month is that of a statement.
 	Month receipt.Month `json:"month,omitempty"`
 	// Countersigned is the last page that the executor has acknowledged.
@@ -117,7 +119,11 @@ func (s *Service) verify(l *Ledger, p *receipt.Page, certs *receipt.Certificates
 
 // compare finds the page's place in the ledger, and what the origin disputes.
 func (c *comparison) compare(r storage.Reader, runs Runs, l *Ledger, p *receipt.Page, contents *receipt.Contents) error {
-	switch {
+	// A revocation syncs beside the leader, and may have stored this page or asked for its statement.
+	if err := l.reload(r); err != nil {
+		return err
+	}
+	switch c.Revision = l.Revision; {
 	case contents.Number <= l.Head:
 		forked, err := l.diverges(r, contents.Number, p.Hash())
 		if c.known = !forked; forked {
@@ -130,6 +136,8 @@ func (c *comparison) compare(r storage.Reader, runs Runs, l *Ledger, p *receipt.
 		c.stop = stopFork
 	case contents.Statement != nil:
 		return c.compareStatement(r, l, contents.Statement.Month, p.Lines[0])
+	case contents.Adjustment() != nil:
+		return c.compareAdjustment(r, l, contents.Adjustment())
 	default:
 		return c.compareLines(r, runs, l, contents.Lines)
 	}
@@ -277,6 +285,7 @@ func evalAccept(tx storage.Tx, l *Ledger, a acceptArgs) error {
 	return errors.Join(
 		l.place(tx, a.Placed),
 		l.apply(tx, a.Sums, l.Head),
+		l.endDispute(tx, a.Adjustment, l.Head, a.Page.Countersignature),
 		storeSigners(tx, l.PeeringID, a.Signers...),
 		l.noteDisputes(tx, l.Head, l.countDisputes(a.Page.Countersignature.Disputes), a.Disputed, a.Now),
 	)

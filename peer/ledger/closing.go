@@ -1,14 +1,11 @@
 package ledger
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -19,9 +16,6 @@ const (
 	closedRestored = "restored"
 	closedRevoked  = "revoked"
 )
-
-// lastSyncTime is how long a revocation waits for its ledgers.
-const lastSyncTime = 3 * time.Second
 
 // settles reports whether a restore has closed the ledger. It gets no new lines, but the two sides
 // still exchange its pages and sign its statements.
@@ -115,38 +109,4 @@ func (l *Ledger) succeed(tx storage.Tx) error {
 		return err
 	}
 	return errors.Join(l.close(tx, ""), next.put(tx))
-}
-
-// LastSync lets the ledgers of an active peering settle before it is revoked, for at most
-// lastSyncTime. An executor can only wait for its origin's call.
-func (s *Service) LastSync(ctx context.Context, peeringID string) {
-	if p, _ := s.o.Peerings.ByID(peeringID); p.State != registry.PeeringActive {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, lastSyncTime)
-	defer cancel()
-	began := time.Now()
-	_ = retry.Poll(ctx, lastSyncTime/12, func() bool {
-		var pending []Ledger
-		marked := false
-		err := s.view(ctx, func(r storage.Snapshot) (err error) {
-			if pending, err = List(r, peeringID); err != nil {
-				return err
-			}
-			return r.Scan(storage.Prefix(run.MarkerKeys), func(string, []byte) bool {
-				marked = true
-				return false
-			})
-		})
-		pending = slices.DeleteFunc(pending, func(l Ledger) bool {
-			return l.State != Open || l.OpenLines == 0 && l.Head == l.Countersigned
-		})
-		for i := range pending {
-			if pending[i].Role == Origin {
-				_, _ = s.syncOnce(ctx, &pending[i]) // what fails stays unsettled
-			}
-		}
-		// The markers may be another peering's, so they get one pass and no more.
-		return err != nil || len(pending) == 0 && (!marked || time.Since(began) > gather*3/2)
-	})
 }

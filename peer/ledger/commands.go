@@ -60,6 +60,9 @@ type Commands struct {
 	recover storage.Call[recoverArgs, struct{}]
 	settle  storage.Call[settleArgs, struct{}]
 	expire  storage.Call[target, struct{}]
+	// These need feature.Settlement.
+	propose storage.Call[proposeArgs, struct{}]
+	ask     storage.Call[askArgs, struct{}]
 }
 
 // Define adds the commands to reg.
@@ -82,6 +85,8 @@ func Define(reg *storage.Registry, runs Runs) *Commands {
 	c.recover = define(reg, "ledger.recover", evalRecover)
 	c.settle = define(reg, "ledger.settle", evalSettle)
 	c.expire = define(reg, "ledger.expire", evalExpire)
+	c.propose = define(reg, "ledger.propose", evalPropose)
+	c.ask = define(reg, "ledger.ask", evalAsk)
 	return c
 }
 

@@ -77,7 +77,7 @@ func TestLostRuns(t *testing.T) {
 		ours[1].Ending = run.NeverArrived
 		p.buyer.mark(run.AsOrigin, ours[1])
 		pass(10 * time.Second)
-		p.wantRows(p.buyer, january, "unsettled 2000-01 1", "void 2000-01 1")
+		p.wantRows(p.buyer, january, "void 2000-01 1", "unsettled 2000-01 1")
 		for _, at := range []*org{p.buyer, p.seller} {
 			if p.wantProblems(at); at.audited("ledger.dispute") > 0 {
 				t.Errorf("%s has audited a dispute", at.name)

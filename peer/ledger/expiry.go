@@ -7,12 +7,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 const (
@@ -32,8 +35,9 @@ func (s *Service) expire(ctx context.Context, l *Ledger) error {
 				return err
 			}
 			page, lines, err := l.expired(r, s.now())
-			due = page || len(lines) > 0
-			return err
+			late, lateErr := l.expiredLate(r, s.now())
+			due = page || len(lines) > 0 || len(late) > 0 || slices.ContainsFunc(l.Proposals, lapsed(s.now()))
+			return errors.Join(err, lateErr)
 		})
 		if err != nil || !due {
 			return err
@@ -63,7 +67,53 @@ func (l *Ledger) expired(r storage.Reader, now time.Time) (page bool, lines []ow
 	return err == nil && now.Sub(head.Time) > retention, lines, err
 }
 
+// lapsed returns a function that reports whether a proposal has expired.
+func lapsed(now time.Time) func(Proposal) bool {
+	return func(p Proposal) bool { return now.After(p.ExpiresAt) }
+}
+
+// noteLate lets the entry of a line expire for which the origin has stopped waiting.
+func (l *Ledger) noteLate(tx storage.Tx, ref runRef, now time.Time) {
+	if feature.Settlement.Enabled(tx) {
+		tx.Set(lateIndex(l.ID).Key(now.UnixMilli(), ref.TenantID, ref.RunID), nil)
+	}
+}
+
+// expiredLate returns some expired keys of noteLate.
+func (l *Ledger) expiredLate(r storage.Reader, now time.Time) (late []leader.Entry, err error) {
+	x := lateIndex(l.ID)
+	err = r.Scan(storage.Range{From: x.Prefix, To: x.Key(now.Add(-retention).UnixMilli())}, func(key string, _ []byte) bool {
+		e, _ := x.Parse(strings.Clone(key))
+		late = append(late, e)
+		return len(late) < maxMissing
+	})
+	return late, err
+}
+
+// expireLate deletes the expired entries of noteLate whose line has never come.
+func (l *Ledger) expireLate(tx storage.Tx, now time.Time) error {
+	late, err := l.expiredLate(tx, now)
+	for _, key := range late {
+		tx.Delete(key.Key)
+		e, err := l.entry(tx, runRef{key.TenantID, key.ID})
+		if err != nil {
+			return err
+		} else if e == nil || e.Line == nil || e.OpenMS != 0 {
+			continue
+		}
+		if l.Revision++; e.MissingIn != "" {
+			l.MissingLines--
+		}
+		tx.Delete(entryKey(key.TenantID, key.ID, l.ID))
+	}
+	return err
+}
+
 func evalExpire(tx storage.Tx, l *Ledger, a target) error {
+	l.Proposals = slices.DeleteFunc(l.Proposals, lapsed(a.Now))
+	if err := l.expireLate(tx, a.Now); err != nil {
+		return err
+	}
 	due, lines, err := l.expired(tx, a.Now)
 	for _, own := range lines {
 		ref := l.ref(own.Line)
@@ -92,6 +142,9 @@ func evalExpire(tx storage.Tx, l *Ledger, a target) error {
 		} else if e != nil && e.Page == l.Expired {
 			tx.Delete(entryKey(ref.TenantID, ref.RunID, l.ID))
 		}
+	}
+	if line := c.Adjustment(); line != nil {
+		tx.Delete(adjustedKey(l.ID, line.Adjusts))
 	}
 	tx.Delete(headKey(l.ID, l.Expired))
 	tx.Delete(bodyKey(l.ID, l.Expired))

@@ -15,6 +15,8 @@ const (
 	holdKeys      = "ledger/holds/"       // why priced runs are refused
 	entryKeys     = "ledger/lines/"       // entry
 	openKeys      = "ledger/open/"        // the entries that wait for a page, by age
+	lateKeys      = "ledger/late/"        // the entries that have stopped waiting, by age
+	adjustedKeys  = "ledger/adjusted/"    // the page of a disputed line's adjustment
 	headKeys      = "ledger/heads/"       // pageRecord
 	bodyKeys      = "ledger/pages/"       // the compressed leaves of a page
 	sumKeys       = "ledger/sums/"        // the rows of a month's statement
@@ -30,6 +32,8 @@ func declareKinds(reg *storage.Registry) {
 		holdKeys+"{peering}/{role}",
 		entryKeys+"{tenant}/{run}/{ledger}",
 		openKeys+"{ledger}/{ms}/{tenant}/{run}",
+		lateKeys+"{ledger}/{ms}/{tenant}/{run}",
+		adjustedKeys+"{ledger}/{number}/{position}",
 		headKeys+"{ledger}/{number}",
 		bodyKeys+"{ledger}/{number}",
 		sumKeys+"{ledger}/{month}/{row}",
@@ -49,6 +53,8 @@ func entryKey(tenantID, runID, ledgerID string) string {
 }
 
 func openIndex(ledgerID string) leader.Index { return leader.Index{Prefix: openKeys + ledgerID + "/"} }
+
+func lateIndex(ledgerID string) leader.Index { return leader.Index{Prefix: lateKeys + ledgerID + "/"} }
 
 func headKey(ledgerID string, number int64) string {
 	return fmt.Sprintf("%s%s/%012d", headKeys, ledgerID, number)

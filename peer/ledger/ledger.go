@@ -92,6 +92,8 @@ type Ledger struct {
 	OpenLines     int64 `json:"open_lines"`
 	MissingLines  int64 `json:"missing_lines"`
 	DisputedLines int64 `json:"disputed_lines"`
+	// Proposals wait for the partner to propose the same amount.
+	Proposals []Proposal `json:"proposals,omitempty"`
 	// StrayLines counts the disputed lines for which the origin had no open line.
 	StrayLines int64     `json:"stray_lines,omitempty"`
 	DisputedAt time.Time `json:"disputed_at,omitzero"`

@@ -75,7 +75,7 @@ func TestLines(t *testing.T) {
 		p.end(runs)
 		var got []string
 		for cursor, more := "", true; more; more = cursor != "" {
-			records, next, err := p.buyer.Lines(t.Context(), storage.Read{}, "tnt_buyer", cursor, 2)
+			records, next, err := p.buyer.Lines(t.Context(), storage.Read{}, "tnt_buyer", ledger.Filter{}, cursor, 2)
 			if cursor = next; err != nil {
 				t.Fatal(err)
 			}

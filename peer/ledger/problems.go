@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// recent is how long disputed and missing lines count as a problem. Nothing resolves them.
+	// recent is how long disputed and missing lines count as a problem.
 	recent = 24 * time.Hour
 	// maxAudited limits the disputed lines that one audit record names.
 	maxAudited = 10
@@ -35,7 +35,7 @@ func ProblemNames() []string {
 
 // Problems returns what is wrong with the ledger at a time.
 func (l *Ledger) Problems(now time.Time) (all []Problem) {
-	if now.Sub(l.DisputedAt) < recent {
+	if l.DisputedLines > 0 && now.Sub(l.DisputedAt) < recent {
 		all = append(all, Problem{"disputed", fmt.Sprintf("has new disputed lines (%d in all)", l.DisputedLines), false})
 	}
 	if l.MissingLines > 0 && now.Sub(l.MissingAt) < recent {

@@ -46,45 +46,71 @@ func (s *Service) Receipts(ctx context.Context, read storage.Read, tenantID, run
 	if !id.Valid(runID) {
 		return nil, nil
 	}
-	records, _, err := s.records(ctx, read, storage.Prefix(entryKey(tenantID, runID, "")), maxPages)
+	records, _, err := s.records(ctx, read, storage.Prefix(entryKey(tenantID, runID, "")), maxPages, Filter{})
 	slices.SortStableFunc(records, func(a, b Record) int { return cmp.Compare(b.Ledger.Role, a.Ledger.Role) })
 	return records, err
 }
 
+// Filter selects lines. A field that is "" selects all.
+type Filter struct {
+	// Organization is the partner.
+	Organization, AgentID string
+	// Month is that in which the run completed.
+	Month receipt.Month
+	State receipt.State
+	Role  Role
+}
+
+func (f Filter) selects(r *Record) bool {
+	own := Filter{r.Ledger.Organization, r.Line.AgentID, receipt.MonthOf(r.Line.CompletedAt), r.State, r.Ledger.Role}
+	return own == Filter{
+		cmp.Or(f.Organization, own.Organization), cmp.Or(f.AgentID, own.AgentID), cmp.Or(f.Month, own.Month),
+		cmp.Or(f.State, own.State), cmp.Or(f.Role, own.Role),
+	}
+}
+
+// maxScanned limits the entries that one call of Lines looks at.
+const maxScanned = 5000
+
 // Lines returns up to limit of a tenant's lines after a cursor, the newest run first; fewer if they
-// are spread over many large pages. next is "" after the last.
+// are spread over many large pages, or if f selects few. next is "" after the last.
 func (s *Service) Lines(
-	ctx context.Context, read storage.Read, tenantID, cursor string, limit int,
+	ctx context.Context, read storage.Read, tenantID string, f Filter, cursor string, limit int,
 ) (records []Record, next string, err error) {
 	prefix := entryKeys + tenantID + "/"
 	keys := storage.Prefix(prefix)
 	if keys.Reverse = true; cursor != "" {
 		keys.To = prefix + strings.Replace(cursor, "~", "/", 1)
 	}
-	records, last, err := s.records(ctx, read, keys, limit)
+	records, last, err := s.records(ctx, read, keys, limit, f)
 	return records, strings.Replace(strings.TrimPrefix(last, prefix), "/", "~", 1), err
 }
 
-// records resolves up to limit entries. last is the key of the last one if others follow.
+// records returns up to limit records that f selects. last is the last key that it has looked at, if
+// others follow.
 func (s *Service) records(
-	ctx context.Context, read storage.Read, keys storage.Range, limit int,
+	ctx context.Context, read storage.Read, keys storage.Range, limit int, f Filter,
 ) (records []Record, last string, err error) {
+	scanned := limit
+	if f != (Filter{}) {
+		scanned = maxScanned
+	}
 	err = s.o.Store.View(ctx, read, func(r storage.Snapshot) error {
 		var found []string
 		err := r.Scan(keys, func(key string, _ []byte) bool {
 			found = append(found, strings.Clone(key))
-			return len(found) <= limit
+			return len(found) <= scanned
 		})
 		v := resolver{s: s, r: r, ledgers: map[string]*Record{}, pages: map[string]*receipt.Page{}}
 		for i, key := range found {
-			if i > 0 && (i == limit || v.lines > maxPages*receipt.MaxLines) {
+			if i > 0 && (i == scanned || len(records) == limit || v.lines > maxPages*receipt.MaxLines) {
 				last = found[i-1]
 				break
 			}
 			record, err := v.resolve(key)
-			if err == nil {
+			if err == nil && f.selects(&record) {
 				records = append(records, record)
-			} else if !fault.Is(err, fault.NotFound) { // its page has expired
+			} else if err != nil && !fault.Is(err, fault.NotFound) { // its page has expired
 				return err
 			}
 		}

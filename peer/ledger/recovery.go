@@ -245,7 +245,11 @@ func evalRecover(tx storage.Tx, l *Ledger, a recoverArgs) error {
 		l.Asked = max(l.Asked, l.Stated)
 	}
 	l.DisputedLines += int64(l.countDisputes(page.Countersignature.Disputes))
-	return errors.Join(l.recoverLines(tx, c, page.Countersignature, known), keepCertificates(tx, l.PeeringID, a.Certificates))
+	return errors.Join(
+		l.recoverLines(tx, c, page.Countersignature, known),
+		l.endDispute(tx, c.Adjustment(), c.Number, page.Countersignature),
+		keepCertificates(tx, l.PeeringID, a.Certificates),
+	)
 }
 
 // recoverLines counts a page's lines as its countersignature says, in place of this side's own.
@@ -264,6 +268,7 @@ func (l *Ledger) recoverLines(tx storage.Tx, c *receipt.Contents, verdict *recei
 		switch {
 		case err != nil:
 			return err
+		case line.IsAdjustment():
 		case known:
 			sums.removeUnsettled(line)
 		case seen[ref], l.Role == Origin && slices.Contains([]string{receipt.ReasonUnknown, receipt.ReasonRepeated}, reason):

@@ -55,7 +55,7 @@ func (p *pair) restore(side **org, saved map[string][]byte) {
 	peerings := registry.NewPeeringCache(o.store, nil)
 	o.Service = ledger.New(ledger.Options{
 		Store: o.store, Commands: commands, ClusterID: "clu_restored", Key: o.key, Peerings: peerings, Links: o,
-		Addresses: func(string) []string { return []string{"peer:8421"} },
+		Addresses: func(string) []string { return []string{"peer:8421"} }, Settlement: o.negotiated,
 	})
 	o.store.Start()
 	p.t.Cleanup(func() {

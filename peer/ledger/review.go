@@ -110,6 +110,7 @@ func (l *Ledger) listMissing(tx storage.Tx, old []ownLine, now time.Time) error 
 	for _, own := range old {
 		ref := l.ref(own.Line)
 		l.leaveOpen(tx, ref, own.OpenMS)
+		l.noteLate(tx, ref, now)
 		own.OpenMS = 0
 		sums.removeUnsettled(own.Line)
 		_ = storage.Attempt(tx, func() error { return own.Purchase.Release(tx) }) // or else it expires

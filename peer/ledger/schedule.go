@@ -38,16 +38,18 @@ type timing struct {
 
 type progress struct {
 	head, countersigned, open int64
+	proposed                  Proposal // the last
 	asked                     receipt.Month
 	state                     State
 }
 
 // waits reports whether the origin expects something from the executor, or has something to tell it.
+// Missing lines don't count: the daily sync fetches one that comes.
 func (l *Ledger) waits() bool {
 	if l.State == Stopped {
 		return !l.StopShared
 	}
-	return l.OpenLines > 0 || l.MissingLines > 0 || l.Head > l.Countersigned || l.Asked > l.Stated || l.Rejected != ""
+	return l.OpenLines > 0 || len(l.Proposals) > 0 || l.Head > l.Countersigned || l.Asked > l.Stated || l.Rejected != ""
 }
 
 // syncPass starts the turn of each ledger that is due. Turns run side by side, so a silent peer
@@ -79,7 +81,11 @@ func (s *Service) syncPass(ctx context.Context) (time.Duration, error) {
 
 // due returns how long it is until the ledger's next turn.
 func (t *timing) due(l *Ledger, calls bool, now time.Time) time.Duration {
-	if p := (progress{l.Head, l.Countersigned, l.OpenLines, l.Asked, l.State}); p != t.progress || t.changedAt.IsZero() {
+	p := progress{head: l.Head, countersigned: l.Countersigned, open: l.OpenLines, asked: l.Asked, state: l.State}
+	if n := len(l.Proposals); n > 0 {
+		p.proposed = l.Proposals[n-1]
+	}
+	if p != t.progress || t.changedAt.IsZero() {
 		t.progress, t.changedAt = p, time.Now()
 		if soon := time.Now().Add(minPause); soon.Before(t.nextSync) {
 			t.nextSync = soon

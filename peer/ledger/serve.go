@@ -21,6 +21,9 @@ func (s *Service) Serve(ctx context.Context, p *registry.Peering, q *SyncRequest
 	if err := q.Validate(); err != nil {
 		return nil, err
 	}
+	if q.Close {
+		return s.serveClose(ctx, p, q.Ledger)
+	}
 	if err := s.takeReturned(ctx, p, q); err != nil {
 		return nil, err
 	}
@@ -104,7 +107,8 @@ func (l *Ledger) diverges(r storage.Reader, number int64, hash receipt.Hash) (bo
 	return err == nil && h.hash() != hash, err
 }
 
-// takeAnswers stores the request's countersignatures, and then writes the statement that it asks for.
+// takeAnswers stores the request's countersignatures, and then writes the adjustment or the
+// statement that it asks for.
 func (s *Service) takeAnswers(ctx context.Context, p *registry.Peering, l *Ledger, q *SyncRequest) error {
 	certs := &receipt.Certificates{Signers: q.Signers}
 	for _, c := range q.Countersignatures {
@@ -123,13 +127,14 @@ func (s *Service) takeAnswers(ctx context.Context, p *registry.Peering, l *Ledge
 			return err
 		}
 	}
-	if q.Statement == nil {
+	err := s.writeAdjustment(ctx, l, q.Adjustments)
+	if err == nil && q.Statement != nil {
+		err = s.writeStatement(ctx, p, q)
+	}
+	if stale(err) {
 		return nil
 	}
-	if err := s.writeStatement(ctx, p, q); !stale(err) {
-		return err
-	}
-	return nil
+	return err
 }
 
 type confirmArgs struct {
@@ -139,6 +144,8 @@ type confirmArgs struct {
 	Sums     []change         `json:"sums,omitempty"`
 	Disputed []disputedLine   `json:"disputed,omitempty"`
 	Void     []voidSale       `json:"void,omitempty"`
+	// Adjustment is the page's line if that is one.
+	Adjustment *receipt.Line `json:"adjustment,omitempty"`
 	// Stated is the ledger's when Sums were computed.
 	Stated receipt.Month `json:"stated,omitempty"`
 }
@@ -184,7 +191,8 @@ func (s *Service) checkAnswer(
 	return &confirmArgs{
 		target: s.target(l), Countersigned: c, Signers: []receipt.Signer{ours, theirs}, Sums: sums.list(),
 		Disputed: describeDisputes(contents, c.Countersignature.Disputes), Stated: l.Stated,
-		Void: voidSalesOf(contents, c.Countersignature),
+		Void:       voidSalesOf(contents, c.Countersignature),
+		Adjustment: contents.Adjustment(),
 	}, nil
 }
 
@@ -206,6 +214,7 @@ func evalConfirm(tx storage.Tx, l *Ledger, a confirmArgs) error {
 		l.setSignatures(tx, a.Countersigned, a.Signers...),
 		l.apply(tx, a.Sums, a.Number),
 		l.noteDisputes(tx, a.Number, l.countDisputes(a.Countersignature.Disputes), a.Disputed, a.Now),
+		l.endDispute(tx, a.Adjustment, a.Number, a.Countersignature),
 		l.updateOverdue(tx, a.Now),
 	)
 }
@@ -230,7 +239,11 @@ func (s *Service) writeStatement(ctx context.Context, p *registry.Peering, q *Sy
 			return err
 		}
 		current := l.State == Open && l.joins(s.o.ClusterID, p) || l.settles() && l.Head > 0
-		if !current || l.Countersigned < l.Head || month <= l.Stated || s.now().Before(statementDue(month)) {
+		due := statementDue(month)
+		if q.Statement.Closing && feature.Settlement.Enabled(r) {
+			due = month.Start()
+		}
+		if !current || l.Countersigned < l.Head || month <= l.Stated || s.now().Before(due) {
 			return nil
 		}
 		first, err := l.unstated(r)

@@ -38,7 +38,7 @@ type Links interface {
 	Do(ctx context.Context, to link.Target, r link.Request) (*http.Response, error)
 }
 
-// Options configure a Service. Now, MaxSleep and Logger are optional.
+// Options configure a Service. Settlement, Now, MaxSleep and Logger are optional.
 type Options struct {
 	Store     storage.Store
 	Commands  *Commands
@@ -48,6 +48,8 @@ type Options struct {
 	Links     Links
 	// Addresses returns the listeners of a peering that are worth a call.
 	Addresses func(peeringID string) []string
+	// Settlement reports whether the feature settlement is negotiated with a peering; nil means never.
+	Settlement func(peeringID string) bool
 	// Now is the ledger's clock; nil means time.Now. It is read at least every MaxSleep.
 	Now      func() time.Time
 	MaxSleep time.Duration
@@ -78,6 +80,9 @@ type Service struct {
 func New(o Options) *Service {
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Settlement == nil {
+		o.Settlement = func(string) bool { return false }
 	}
 	o.MaxSleep = cmp.Or(o.MaxSleep, leader.Idle)
 	s := &Service{o: o, log: cmp.Or(o.Logger, zap.NewNop()), pages: rate.NewLimiter(maxPageRate, 1)}

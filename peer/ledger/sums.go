@@ -52,9 +52,17 @@ func (c changes) removeUnsettled(line *receipt.Line) {
 	c.note(unsettledSums, true, line, receipt.Unsettled)
 }
 
-// settle counts a countersigned line as agreed or disputed.
+// settle counts a countersigned line. An agreed adjustment replaces its disputed line, unless that is
+// in a signed statement already.
 func (c changes) settle(l *Ledger, line *receipt.Line, state receipt.State) {
-	c.note(after(l.Stated, receipt.MonthOf(line.CompletedAt)), false, line, state)
+	if line.IsAdjustment() && state != receipt.Agreed {
+		return
+	}
+	month := receipt.MonthOf(line.CompletedAt)
+	c.note(after(l.Stated, month), false, line, state)
+	if line.IsAdjustment() && (month > l.Stated || line.Adjusts.Page > l.StatedPage) {
+		c.note(after(l.Stated, month), true, line.Original(), receipt.Disputed)
+	}
 }
 
 func (c changes) list() (all []change) {
@@ -79,15 +87,15 @@ func statementDue(month receipt.Month) time.Time { return month.End().Add(24 * t
 // apply changes the ledger's sums. page holds the lines that become agreed or disputed.
 func (l *Ledger) apply(tx storage.Tx, all []change, page int64) error {
 	for _, c := range all {
-		name := sha256.Sum256(fmt.Appendf(nil, "%v", c.Group))
+		name := sha256.Sum256(fmt.Appendf(nil, "{%s %s %s %s %s %v}%s", // stored keys depend on this form
+			c.State, c.Month, c.OriginTenant, c.ExecutorTenant, c.AgentID, c.Terms, c.Basis))
 		key := fmt.Sprintf("%s%x", sumPrefix(l.ID, c.In), name[:16])
 		s := sum{Row: receipt.Row{Group: c.Group}}
 		if _, err := jsonkv.Get(tx, key, &s); err != nil {
 			return err
 		}
 		if c.Remove {
-			s.Runs, s.Amount = s.Runs-c.Runs, max(s.Amount-c.Amount, 0)
-			s.InputTokens, s.OutputTokens = max(s.InputTokens-c.InputTokens, 0), max(s.OutputTokens-c.OutputTokens, 0)
+			s.Remove(c.Total)
 		} else {
 			s.Add(c.Total)
 		}

@@ -54,7 +54,7 @@ func (s *Service) syncOnce(ctx context.Context, l *Ledger) (more bool, err error
 	}
 	progress := l.Head > before.Head || l.Countersigned > before.Countersigned
 	backlog := a.Head > l.Head || l.Head-l.Countersigned > maxPages || q.Statement != nil ||
-		slices.ContainsFunc(a.Pages, full)
+		len(q.Adjustments) > 0 || slices.ContainsFunc(a.Pages, full)
 	if l.State != Stopped && a.Head > l.Head && !progress {
 		return false, peerError{errors.New("it holds back pages")}
 	}
@@ -68,6 +68,9 @@ func (s *Service) request(ctx context.Context, l *Ledger) (*SyncRequest, error) 
 	q := &SyncRequest{Ledger: l.Name, After: l.Head, HeadHash: l.HeadHash}
 	if l.State == Stopped {
 		q.Stopped = l.Reason
+	}
+	for _, p := range l.Proposals {
+		q.Adjustments = append(q.Adjustments, p.Adjustment)
 	}
 	var certs receipt.Certificates
 	var renewed []resignArgs
@@ -117,7 +120,7 @@ func (l *Ledger) statementRequest(r storage.Reader) (*StatementRequest, error) {
 		return nil, err
 	}
 	missing, err := l.missingRows(r, month)
-	return &StatementRequest{month, missing}, err
+	return &StatementRequest{Month: month, Missing: missing}, err
 }
 
 // resignArgs replace a countersignature by a former CA that the executor has not taken yet, and
@@ -132,10 +135,13 @@ func evalResign(tx storage.Tx, l *Ledger, a resignArgs) error {
 	return l.setSignatures(tx, a.Countersigned, a.Signer)
 }
 
-// call sends a request to a node of the executor.
+// call sends a request to a node of the peer.
 func (s *Service) call(ctx context.Context, l *Ledger, q *SyncRequest) (*SyncResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
+	if q.Statement != nil { // only closeMonths asks before the statement is due
+		q.Statement.Closing = s.now().Before(statementDue(q.Statement.Month))
+	}
 	body, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

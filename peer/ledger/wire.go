@@ -45,6 +45,11 @@ type SyncRequest struct {
 	Signers           []receipt.Signer `json:"signers,omitempty"`
 	// Statement asks for the statement of a month.
 	Statement *StatementRequest `json:"statement,omitempty"`
+	// Adjustments are the origin's proposals.
+	Adjustments []receipt.Adjustment `json:"adjustments,omitempty"`
+	// Close is sent the other way, by an executor that is about to revoke the peering. It asks the
+	// origin to have the closing statement signed before it responds.
+	Close bool `json:"close,omitempty"`
 	// Stopped is the reason for which the origin has stopped the ledger.
 	Stopped string `json:"stopped,omitempty"`
 	// Returned are countersigned pages of a ledger that a restore has closed. They take the place of
@@ -65,6 +70,8 @@ type Countersigned struct {
 type StatementRequest struct {
 	Month   receipt.Month `json:"month"`
 	Missing []receipt.Row `json:"missing"`
+	// Closing asks for the statement before it is due, because the peering ends.
+	Closing bool `json:"closing,omitempty"`
 }
 
 // SyncResponse is the executor's response.
@@ -92,6 +99,8 @@ func (q *SyncRequest) Validate() error {
 		return fault.Invalid("countersignatures", "Send at most %d, each with both signatures.", maxPages)
 	case len(q.Returned) > maxPages || slices.Contains(q.Returned, nil) || len(q.Authorities) > receipt.MaxAuthorities:
 		return fault.Invalid("returned", "Return at most %d pages, with at most %d authorities.", maxPages, receipt.MaxAuthorities)
+	case len(q.Adjustments) > maxProposals:
+		return fault.Invalid("adjustments", "Send at most %d adjustments.", maxProposals)
 	case len(q.Signers) > 2*maxPages:
 		return fault.Invalid("signers", "Send at most %d signers.", 2*maxPages)
 	case q.Stopped != "" && !id.Valid(q.Stopped), q.Stopped == closedRestored, q.Stopped == closedRevoked:

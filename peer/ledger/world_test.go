@@ -118,6 +118,14 @@ type org struct {
 
 	mu    sync.Mutex
 	pairs map[string]*pair
+	// settlement says that the feature of that name is negotiated with all peers.
+	settlement bool
+}
+
+func (o *org) negotiated(string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.settlement
 }
 
 func newOrg(t *testing.T, name string) *org {
@@ -131,7 +139,7 @@ func newOrg(t *testing.T, name string) *org {
 	peerings := registry.NewPeeringCache(o.store, nil)
 	o.Service = ledger.New(ledger.Options{
 		Store: o.store, Commands: commands, ClusterID: "clu_" + name, Key: o.key, Peerings: peerings, Links: o,
-		Addresses: func(string) []string { return []string{"peer:8421"} },
+		Addresses: func(string) []string { return []string{"peer:8421"} }, Settlement: o.negotiated,
 	})
 	o.store.Start()
 	t.Cleanup(func() {

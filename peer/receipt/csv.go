@@ -26,6 +26,10 @@ func columns(s Standing, r Row) []column {
 	if service == "" { // the sum of the groups beyond MaxRows
 		account, service = "other", "other"
 	}
+	kind := string(r.State)
+	if r.Basis != "" {
+		kind += ": " + string(r.Basis)
+	}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return []column{
 		{"BilledCost", cost.USD()},
@@ -36,7 +40,7 @@ func columns(s Standing, r Row) []column {
 		{"BillingPeriodStart", s.Month.Start().Format(time.RFC3339)},
 		{"ChargeCategory", "Usage"},
 		{"ChargeClass", class},
-		{"ChargeDescription", fmt.Sprintf("Runs of %s (%s)", service, r.State)},
+		{"ChargeDescription", fmt.Sprintf("Runs of %s (%s)", service, kind)},
 		{"ChargePeriodEnd", r.Month.End().Format(time.RFC3339)},
 		{"ChargePeriodStart", r.Month.Start().Format(time.RFC3339)},
 		{"ContractedCost", cost.USD()},
@@ -66,22 +70,50 @@ func columns(s Standing, r Row) []column {
 
 // CSV returns the rows of statements as CSV (RFC 4180). No cell is a formula.
 func CSV(statements []Standing) []byte {
+	return encodeCSV(columns(Standing{Statement: &Statement{}}, Row{}), func(write func([]column)) {
+		for _, s := range statements {
+			for _, r := range s.Rows {
+				write(columns(s, r))
+			}
+		}
+	})
+}
+
+// ItemsCSV is CSV with one record for each line, and further columns that identify it. items are by ledger.
+func ItemsCSV(statements []Standing, items map[string][]Item) []byte {
+	cells := func(s Standing, i Item) []column {
+		return append(columns(s, i.Row()), []column{
+			{"x_RunId", i.RunID},
+			{"x_Status", i.Status},
+			{"x_CompletedAt", i.CompletedAt.Format(time.RFC3339Nano)},
+			{"x_Dispute", i.Dispute},
+		}...)
+	}
+	return encodeCSV(cells(Standing{Statement: &Statement{}}, Item{Line: &Line{}}), func(write func([]column)) {
+		for _, s := range statements {
+			for _, item := range items[s.Ledger] {
+				write(cells(s, item))
+			}
+		}
+	})
+}
+
+// encodeCSV returns the names of header, and the records that are passed to write.
+func encodeCSV(header []column, records func(write func([]column))) []byte {
 	var out bytes.Buffer
 	w := csv.NewWriter(&out)
 	w.UseCRLF = true
 	var record []string
-	for _, c := range columns(Standing{Statement: &Statement{}}, Row{}) {
+	for _, c := range header {
 		record = append(record, c.name)
 	}
 	_ = w.Write(record) // a buffer doesn't fail
-	for _, s := range statements {
-		for _, r := range s.Rows {
-			for i, c := range columns(s, r) {
-				record[i] = csvtext.Cell(c.value)
-			}
-			_ = w.Write(record)
+	records(func(cells []column) {
+		for i, c := range cells {
+			record[i] = csvtext.Cell(c.value)
 		}
-	}
+		_ = w.Write(record)
+	})
 	w.Flush()
 	return out.Bytes()
 }

@@ -71,6 +71,8 @@ type Line struct {
 	Fee            Fee       `json:"fee,omitempty"`
 	// Capped says that the cap or the run's limit has cut the amount. It is set only with Fee.
 	Capped bool `json:"capped,omitempty"`
+	// Adjusts is the place and the amount of the disputed line that this one replaces.
+	Adjusts Adjustment `json:"adjusts,omitzero"`
 	// Input, Output and Events are hashed with the run's salt; see Content.
 	Input  Hash `json:"input_sha256"`
 	Output Hash `json:"output_sha256"`
@@ -127,6 +129,7 @@ func (l Line) Diff(theirs Line) string {
 		{"amount", l.Amount == theirs.Amount},
 		{"fee", l.Fee == theirs.Fee},
 		{"capped", l.Capped == theirs.Capped},
+		{"adjusts", l.Adjusts == theirs.Adjusts},
 		{"started_at", l.StartedAt.Equal(theirs.StartedAt)},
 		{"completed_at", l.CompletedAt.Equal(theirs.CompletedAt)},
 		{"input_sha256", l.Input == theirs.Input},

@@ -100,7 +100,7 @@ func decodeLines(kind Kind, texts []string) []*Line {
 	}
 	lines := make([]*Line, len(texts))
 	for i, text := range texts {
-		if l, err := DecodeLine(text); err == nil {
+		if l, err := DecodeLine(text); err == nil && (len(texts) == 1 || !l.IsAdjustment()) {
 			lines[i] = &l
 		}
 	}

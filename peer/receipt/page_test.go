@@ -62,7 +62,7 @@ func TestDecodeLine_refuses(t *testing.T) {
 // A member that Diff forgets would be accepted with any value.
 func TestLine_Diff(t *testing.T) {
 	own := line(1, "2025-12")
-	own.Fee, own.Capped = receipt.FeeDue, true
+	own.Fee, own.Capped, own.Adjusts.Page = receipt.FeeDue, true, 1
 	for _, f := range reflect.VisibleFields(reflect.TypeOf(own)) {
 		theirs := own
 		reflect.ValueOf(&theirs).Elem().FieldByIndex(f.Index).SetZero()

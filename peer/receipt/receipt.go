@@ -37,6 +37,8 @@ type Summary struct {
 	Status      string             `json:"status"`
 	State       State              `json:"state"`
 	Dispute     string             `json:"dispute,omitempty"` // the reason
+	// Adjusted says that the cost is what both sides have agreed on after a dispute.
+	Adjusted bool `json:"adjusted,omitempty"`
 }
 
 // Usage is the tokens of a run, and its charge.
@@ -106,6 +108,18 @@ func (p *Page) Receipts(certs *Certificates, positions ...int) ([]Receipt, error
 	return receipts, nil
 }
 
+// Summarize returns the summary of a line of the ledger, without its state.
+func (p Parties) Summarize(l *Line) Summary {
+	cost := negotiation.Amount(l.Amount)
+	return Summary{
+		ReceiptID: p.ReceiptID(l.RunID), RunID: l.RunID, TenantID: l.OriginTenant, AgentID: l.AgentID,
+		Origin: p.Origin.TrustDomain, Executor: p.Executor.TrustDomain,
+		Input: l.Input, Output: l.Output, Events: l.Events,
+		Usage: Usage{l.InputTokens, l.OutputTokens, l.InputTokens + l.OutputTokens, cost}, Cost: cost,
+		StartedAt: l.StartedAt, CompletedAt: l.CompletedAt, Status: l.Status, Adjusted: l.IsAdjustment(),
+	}
+}
+
 // summarize returns the readable members that follow from p. It verifies nothing.
 func (p *Proof) summarize() (Summary, []SignatureSummary, error) {
 	h, err := DecodeHead(p.Head)
@@ -116,14 +130,7 @@ func (p *Proof) summarize() (Summary, []SignatureSummary, error) {
 	if err != nil {
 		return Summary{}, nil, err
 	}
-	cost := negotiation.Amount(l.Amount)
-	s := Summary{
-		ReceiptID: h.ReceiptID(l.RunID), RunID: l.RunID, TenantID: l.OriginTenant, AgentID: l.AgentID,
-		Origin: h.Origin.TrustDomain, Executor: h.Executor.TrustDomain,
-		Input: l.Input, Output: l.Output, Events: l.Events,
-		Usage: Usage{l.InputTokens, l.OutputTokens, l.InputTokens + l.OutputTokens, cost}, Cost: cost,
-		StartedAt: l.StartedAt, CompletedAt: l.CompletedAt, Status: l.Status,
-	}
+	s := h.Summarize(&l)
 	s.State, s.Dispute = p.Countersignature.State(p.Position)
 	signatures := []SignatureSummary{p.describe(p.Signature)}
 	if c := p.Countersignature; c != nil {

@@ -120,6 +120,7 @@ const (
 	ReasonSuperseded = "superseded" // the origin had given the run up
 	ReasonRestored   = "restored"   // a restore has lost the origin's record; the line is Unsettled
 	ReasonVoid       = "void"       // the origin had lost the run; the line is Void
+	ReasonAdjustment = "adjustment" // the origin has not proposed this adjustment
 	ReasonStatement  = "statement"  // the statement's sums are not the origin's
 )
 

@@ -20,7 +20,7 @@ const (
 )
 
 // States returns all states, in the order of a statement's rows.
-func States() []State { return []State{Agreed, Disputed, Missing, Unsettled, Void} }
+func States() []State { return []State{Agreed, Disputed, Void, Missing, Unsettled} }
 
 // Total is the sum of some lines.
 type Total struct {
@@ -39,6 +39,12 @@ func (t *Total) Add(other Total) {
 	t.InputTokens, t.OutputTokens = add(t.InputTokens, other.InputTokens), add(t.OutputTokens, other.OutputTokens)
 }
 
+// Remove takes other out of t.
+func (t *Total) Remove(other Total) {
+	t.Runs, t.Amount = t.Runs-other.Runs, max(t.Amount-other.Amount, 0)
+	t.InputTokens, t.OutputTokens = max(t.InputTokens-other.InputTokens, 0), max(t.OutputTokens-other.OutputTokens, 0)
+}
+
 // Group is what the lines of one row have in common.
 type Group struct {
 	State State `json:"state"`
@@ -47,20 +53,23 @@ type Group struct {
 	OriginTenant   string `json:"origin_tenant"`
 	ExecutorTenant string `json:"executor_tenant"`
 	AgentID        string `json:"agent_id"`
-	Terms          Terms  `json:"terms,omitzero"`
+	// Terms are the prices that were applied. Basis says why they differ from the lines' terms.
+	Terms Terms `json:"terms,omitzero"`
+	Basis Basis `json:"basis,omitempty"`
 }
 
 // Group returns the group of l in a state.
 func (l Line) Group(state State) Group {
-	return Group{state, MonthOf(l.CompletedAt), l.OriginTenant, l.ExecutorTenant, l.AgentID, l.Terms}
+	terms, basis := l.applied()
+	return Group{state, MonthOf(l.CompletedAt), l.OriginTenant, l.ExecutorTenant, l.AgentID, terms, basis}
 }
 
 func (g Group) compare(h Group) int {
 	return cmp.Or(
-		cmp.Compare(g.State, h.State), cmp.Compare(g.Month, h.Month),
+		slices.Index(States(), g.State)-slices.Index(States(), h.State), cmp.Compare(g.Month, h.Month),
 		cmp.Compare(g.OriginTenant, h.OriginTenant), cmp.Compare(g.ExecutorTenant, h.ExecutorTenant),
 		cmp.Compare(g.AgentID, h.AgentID), cmp.Compare(g.Terms.Fee, h.Terms.Fee), cmp.Compare(g.Terms.Input, h.Terms.Input),
-		cmp.Compare(g.Terms.Output, h.Terms.Output), cmp.Compare(g.Terms.Cap, h.Terms.Cap),
+		cmp.Compare(g.Terms.Output, h.Terms.Output), cmp.Compare(g.Terms.Cap, h.Terms.Cap), cmp.Compare(g.Basis, h.Basis),
 	)
 }
 
@@ -73,6 +82,7 @@ type Row struct {
 // Valid reports whether a row, which may come from a peer, is well-formed.
 func (r Row) Valid() bool {
 	return slices.Contains(States(), r.State) && r.Month.Valid() && r.Terms.valid() &&
+		slices.Contains([]Basis{"", BasisWithoutFee, BasisCapped, BasisAdjustment}, r.Basis) &&
 		optionalID(r.OriginTenant) && optionalID(r.ExecutorTenant) && optionalID(r.AgentID) &&
 		r.Runs > 0 && min(r.InputTokens, r.OutputTokens, int64(r.Amount)) >= 0
 }
@@ -85,6 +95,15 @@ func (t Tally) Add(g Group, total Total) {
 	sum := t[g]
 	sum.Add(total)
 	t[g] = sum
+}
+
+// remove takes a total out of its group.
+func (t Tally) remove(g Group, total Total) {
+	sum := t[g]
+	sum.Remove(total)
+	if t[g] = sum; sum.Runs == 0 {
+		delete(t, g)
+	}
 }
 
 // MaxRows limits the rows of a statement that name their tenants, agent and terms.
@@ -124,8 +143,8 @@ type Statement struct {
 	Previous int64 `json:"previous_statement"`
 	// Countersigned is the last page that counts as countersigned. Lines of later ones are unsettled.
 	Countersigned int64 `json:"countersigned"`
-	// Rows are those of Tally.Rows. Agreed and disputed ones follow from the pages. Missing and
-	// unsettled ones may also count lines that only one side has.
+	// Rows are those of Tally.Rows. Agreed, disputed and void ones follow from the pages. Missing
+	// and unsettled ones may also count lines that only one side has.
 	Rows []Row `json:"rows"`
 }
 

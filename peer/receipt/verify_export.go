@@ -151,16 +151,17 @@ func (x *exportCheck) pages(ctx context.Context, s Standing) error {
 			return fmt.Errorf("%s: %w", PageFile(s.Ledger, number), err)
 		}
 		prev = p.Hash()
-		for i, l := range c.Lines {
-			if l != nil && number <= s.Countersigned && s.Covers(number, l) {
-				if state, _ := p.Countersignature.State(i); state != Unsettled {
-					tally.Add(l.Group(state), l.Total())
-				}
+		for _, item := range s.Items(c, p.Countersignature) {
+			if item.State != Unsettled {
+				tally.Add(item.Group(item.State), item.Total())
+			}
+			if item.IsAdjustment() && s.Covers(item.Adjusts.Page, item.Line) {
+				tally.remove(item.Original().Group(Disputed), item.Original().Total())
 			}
 		}
 	}
 	// These rows sort first, so the others have no effect on which of them Rows adds up.
-	signed := slices.DeleteFunc(slices.Clone(s.Rows), func(r Row) bool { return r.State != Agreed && r.State != Disputed })
+	signed := slices.DeleteFunc(slices.Clone(s.Rows), func(r Row) bool { return r.State == Missing || r.State == Unsettled })
 	if !slices.Equal(signed, tally.Rows(s.Month)) {
 		return fmt.Errorf("%s: its agreed and disputed rows are not the sums of its pages", StatementFile(s.Ledger))
 	}

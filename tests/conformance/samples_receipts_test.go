@@ -32,6 +32,15 @@ func receiptSamples() map[string]sample {
 			w.receipted()
 			return request{params: map[string]string{"peering_id": w.peering}, query: "manifest=true"}
 		}),
+		"GET /v1/federation/statements": root(func(w *world) request {
+			w.receipted()
+			return request{}
+		}),
+		// No line is disputed here; tests/federation adjusts one.
+		"PUT /v1/federation/peerings/{peering_id}/adjustments": root(expect(404, func(w *world) request {
+			body := object{"ledger_id": "ldg_1", "page": 1, "position": 0, "amount": "0"}
+			return request{params: map[string]string{"peering_id": w.peering}, body: body}
+		})),
 		"GET /v1/federation/peerings/{peering_id}/pages": root(func(w *world) request {
 			w.receipted()
 			ledger := w.Root.Want(w.t, 200, "GET", "/v1/federation/peerings/"+w.peering+"/statements", nil).Str("statements.0.statement.ledger")

@@ -2337,6 +2337,102 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/federation/statements:
+    get:
+      operationId: statementsListAll
+      summary: List a month's statements with all partners
+      description: One for each ledger that has runs in the month, also of revoked peerings.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: month
+          in: query
+          description: The current month when left out.
+          schema: {$ref: "#/components/schemas/StatementMonth"}
+        - name: format
+          in: query
+          description: "`csv` gives the rows alone, in the columns of FOCUS 1.2."
+          schema: {type: string, enum: [json, csv], default: json}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The statements, by ledger id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StatementsAnswer"}
+              examples:
+                one: {externalValue: examples/statements-list-all.response.json}
+            text/csv:
+              schema: {type: string}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peerings/{peering_id}/adjustments:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    put:
+      operationId: adjustmentsPropose
+      summary: Propose the amount that ends a line's dispute
+      description: >-
+        It replaces this side's earlier proposal for the line. Once the partner has proposed the same, both sign an adjustment line.
+        409 `conflict` if the line isn't disputed or has been adjusted, if the ledger isn't open, or if it has 100 proposals;
+        409 `unsupported_capability` below store version 10, or without the feature `settlement`.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AdjustmentRequest"}
+            examples:
+              one: {externalValue: examples/adjustments-propose.request.json}
+      responses:
+        "200":
+          description: The proposal.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AdjustmentAnswer"}
+              examples:
+                one: {externalValue: examples/adjustments-propose.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/peerings/{peering_id}/pages:
     parameters:
       - {$ref: "#/components/parameters/PeeringId"}
@@ -2395,6 +2491,30 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
       parameters:
+        - name: tenant_id
+          in: query
+          description: The own tenant when left out. Only a platform administrator may name another.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - name: organization
+          in: query
+          description: Only runs with this partner.
+          schema: {type: string}
+        - name: agent_id
+          in: query
+          description: Only runs of this agent.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - name: month
+          in: query
+          description: Only runs that completed in this month.
+          schema: {$ref: "#/components/schemas/StatementMonth"}
+        - name: state
+          in: query
+          description: Only lines in this state.
+          schema: {type: string, enum: [agreed, disputed, void, missing, unsettled]}
+        - name: role
+          in: query
+          description: Only runs that this cluster has sent, or executed.
+          schema: {type: string, enum: [origin, executor]}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
@@ -2419,6 +2539,7 @@ paths:
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
@@ -3260,6 +3381,9 @@ components:
           properties:
             month: {$ref: "#/components/schemas/StatementMonth"}
             missing: {type: array, maxItems: 1001, items: {$ref: "#/components/schemas/StatementRow"}, description: Rows with the state missing.}
+            closing: {type: boolean, description: "The statement is wanted before it is due, because the peering ends."}
+        adjustments: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/Adjustment"}, description: The origin's proposals.}
+        close: {type: boolean, description: "Sent by an executor that is about to revoke the peering, to the origin."}
         stopped: {type: string, description: Why the origin has stopped the ledger.}
         returned: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
         authorities: {$ref: "#/components/schemas/SyncAuthorities"}
@@ -4092,41 +4216,7 @@ components:
       description: A receipt. Its readable members and its signatures repeat what the proof proves.
       required: [receipt, signatures, proof]
       properties:
-        receipt:
-          type: object
-          required:
-            - receipt_id
-            - run_id
-            - tenant_id
-            - origin
-            - executor
-            - agent_id
-            - input_sha256
-            - output_sha256
-            - events_sha256
-            - usage
-            - cost_usd
-            - started_at
-            - completed_at
-            - status
-          properties:
-            receipt_id: {$ref: "../common.yaml#/components/schemas/Id"}
-            run_id: {$ref: "../common.yaml#/components/schemas/Id"}
-            tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
-            origin: {type: string, description: The trust domain that forwarded the run.}
-            executor: {type: string, description: The trust domain that ran it.}
-            agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
-            input_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
-            output_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
-            events_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
-            usage: {$ref: "../common.yaml#/components/schemas/Usage"}
-            cost_usd: {type: number, minimum: 0}
-            started_at: {$ref: "../common.yaml#/components/schemas/Time"}
-            completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
-            status: {type: string, enum: [completed, failed, canceled]}
-            state: {type: string, enum: [agreed, disputed, unsettled, void], description: It is unsettled until the origin has countersigned.}
-            dispute: {type: string, description: Why the origin disputes the line.}
-            prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
+        receipt: {$ref: "#/components/schemas/ReceiptSummary"}
         signatures:
           type: array
           items:
@@ -4138,6 +4228,65 @@ components:
               alg: {type: string}
               sig: {type: string}
         proof: {$ref: "../common.yaml#/components/schemas/ReceiptProof"}
+    ReceiptSummary:
+      type: object
+      required:
+        - receipt_id
+        - run_id
+        - tenant_id
+        - origin
+        - executor
+        - agent_id
+        - input_sha256
+        - output_sha256
+        - events_sha256
+        - usage
+        - cost_usd
+        - started_at
+        - completed_at
+        - status
+      properties:
+        receipt_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        origin: {type: string, description: The trust domain that forwarded the run.}
+        executor: {type: string, description: The trust domain that ran it.}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        input_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        output_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        events_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        cost_usd: {type: number, minimum: 0}
+        started_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        status: {type: string, enum: [completed, failed, canceled]}
+        state: {type: string, enum: [agreed, disputed, unsettled, void, missing], description: It is unsettled until the origin has countersigned. Only a line without a receipt can be missing.}
+        dispute: {type: string, description: Why the origin disputes the line.}
+        adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
+        prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
+    Adjustment:
+      type: object
+      description: The place of a disputed line in its ledger, and the amount that ends the dispute.
+      required: [page, position, amount]
+      properties:
+        page: {type: integer, format: int64}
+        position: {type: integer}
+        amount: {$ref: "#/components/schemas/NanoDollars"}
+    AdjustmentRequest:
+      type: object
+      required: [ledger_id, page, position, amount]
+      properties:
+        ledger_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        page: {type: integer, format: int64, minimum: 1}
+        position: {type: integer, minimum: 0, maximum: 999}
+        amount: {type: string, pattern: "^[0-9]{1,16}$", description: "In nano-dollars, at most 10¹⁵."}
+    AdjustmentAnswer:
+      type: object
+      required: [adjustment, tenant_id, correlation_id]
+      properties:
+        adjustment: {$ref: "#/components/schemas/Adjustment"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     NanoDollars: {type: string, pattern: "^(0|[1-9][0-9]{0,18})$"}
     SignedPage:
       type: object
@@ -4191,6 +4340,7 @@ components:
             per_million_input: {$ref: "#/components/schemas/NanoDollars"}
             per_million_output: {$ref: "#/components/schemas/NanoDollars"}
             cap: {$ref: "#/components/schemas/NanoDollars"}
+        basis: {type: string, enum: [without_fee, capped, adjustment], description: "Why the terms are not the offer's, but the prices that were applied."}
         runs: {type: integer, format: int64, minimum: 1}
         input_tokens: {type: integer, format: int64, minimum: 0}
         output_tokens: {type: integer, format: int64, minimum: 0}
@@ -4235,6 +4385,18 @@ components:
                   void: {$ref: "#/components/schemas/StatementTotal"}
               problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
               statement: {$ref: "#/components/schemas/Statement"}
+              proposals:
+                type: array
+                description: This side's adjustments in the ledger that wait for the partner, of any month.
+                items:
+                  type: object
+                  required: [page, position, amount, run_id, expires_at]
+                  properties:
+                    page: {type: integer, format: int64}
+                    position: {type: integer}
+                    amount: {$ref: "#/components/schemas/NanoDollars"}
+                    run_id: {type: string}
+                    expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
         manifest:
           type: object
           description: The file manifest.json of an export, signed by the node that responds.
@@ -4250,6 +4412,10 @@ components:
       required: [receipts, next_cursor, tenant_id, correlation_id]
       properties:
         receipts: {type: array, items: {$ref: "#/components/schemas/SignedReceipt"}}
+        unsigned_lines:
+          type: array
+          description: This side's own lines that are on no page. They count towards the limit.
+          items: {$ref: "#/components/schemas/ReceiptSummary"}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}

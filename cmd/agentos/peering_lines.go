@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/receipt"
+)
+
+// statementItems returns the lines of statements by ledger. An adjustment replaces its disputed line.
+func statementItems(
+	ctx context.Context, c *conn, found *client.Statements, standings []receipt.Standing,
+) (map[string][]receipt.Item, error) {
+	all := map[string][]receipt.Item{}
+	for i, s := range standings {
+		items := []receipt.Item{}
+		err := eachPage(ctx, c, found.Statements[i].PeeringID, s, func(_ int64, raw json.RawMessage, _ []json.RawMessage) error {
+			var page receipt.Page
+			if err := json.Unmarshal(raw, &page); err != nil {
+				return err
+			}
+			contents, err := page.Open()
+			if err != nil {
+				return err
+			}
+			for _, item := range s.Items(contents, page.Countersignature) {
+				if at := item.Adjusts; item.IsAdjustment() {
+					items = slices.DeleteFunc(items, func(d receipt.Item) bool { return d.Page == at.Page && d.Position == at.Position })
+				}
+				items = append(items, item)
+			}
+			return nil
+		})
+		if all[s.Ledger] = items; err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// itemizedStatements is the output of "peering statement --lines --output json".
+type itemizedStatements struct {
+	*client.Statements
+	Lines []receipt.Item `json:"lines"`
+}
+
+func withItems(found *client.Statements, items map[string][]receipt.Item) itemizedStatements {
+	out := itemizedStatements{found, []receipt.Item{}}
+	for _, s := range found.Statements {
+		out.Lines = append(out.Lines, items[s.Sums.Ledger]...)
+	}
+	return out
+}
+
+func (a *app) itemsTable(items []receipt.Item) *table {
+	t := newTable(a.out, "run", "completed", "tenant", "agent", "status", "state", "tokens", "amount", "terms")
+	t.narrow = narrow{leave: []string{"tenant", "status", "completed", "tokens"}, below: []string{"terms", "agent"}}
+	for _, i := range items {
+		state := receiptState(&client.ReceiptSummary{State: string(i.State), Dispute: i.Dispute})
+		t.row(i.RunID, i.CompletedAt, i.OriginTenant, i.AgentID, i.Status, state, rowTokens(i.Row()), i.Amount, rowPrice(i.Row()))
+	}
+	return t
+}
+
+func (a *app) peeringAdjustCommand() *cobra.Command {
+	var month, dollars string
+	cmd := &cobra.Command{
+		Use: "adjust PEERING RUN --amount USD", Short: "End the dispute about a run with an amount that both sides sign",
+		Long: `Name the amount that you and the partner have agreed on for a disputed run; it may be 0. Once the partner has named the
+same amount, both sides sign an adjustment line, which is owed in place of the disputed one and is final. Until then you can
+name another amount. A proposal expires after 30 days.`,
+		Example: "  agentos peering adjust globex run_01M88EWXW9Q029AP8RK462PMSR --amount 0.10 --month 2026-12",
+		Args:    exactly(2, "one organisation or peering id, and one run id"),
+		PreRunE: needs("amount"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			amount, err := negotiation.ParseAmount(dollars)
+			if err != nil {
+				return usage("--amount is %q: %w", dollars, err)
+			}
+			return a.with(rolePlatformAdmin, func(c *conn) error {
+				return a.adjust(cmd.Context(), c, statementOptions{peering: args[0], month: month}, args[1], amount)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&dollars, "amount", "", "what is owed for the run, in USD")
+	cmd.Flags().StringVar(&month, "month", "", "the month whose statement has the disputed run; the current one when left out")
+	return cmd
+}
+
+func (a *app) adjust(ctx context.Context, c *conn, o statementOptions, runID string, amount negotiation.Amount) error {
+	found, standings, err := getStatements(ctx, c, o)
+	if err != nil {
+		return err
+	}
+	items, err := statementItems(ctx, c, found, standings)
+	if err != nil {
+		return err
+	}
+	for _, i := range withItems(found, items).Lines {
+		if i.RunID != runID || i.State != receipt.Disputed {
+			continue
+		}
+		proposal := client.Adjustment{Page: i.Page, Position: i.Position, AmountNUSD: int64(amount)}
+		if _, err := c.ProposeAdjustment(ctx, o.peering, i.Ledger, proposal); err != nil {
+			return err
+		}
+		a.say("both sides sign it within minutes after the partner has named the same amount")
+		return a.print(c, func(t *table) {
+			t.row("run", i.RunID)
+			t.row("disputed", fmt.Sprintf("%v (%s)", i.Amount, i.Dispute))
+			t.row("proposed", amount)
+		})
+	}
+	err = fmt.Errorf("the statements for %s have no disputed line of %s", plain(found.Month), plain(runID))
+	return &codedError{code: exitNotFound, err: err, hint: "--month chooses another month"}
+}
+
+// reportClosing says how far the last two months with a partner are signed, after a revocation.
+func (a *app) reportClosing(ctx context.Context, c *conn, peering string) error {
+	present, standings, err := getStatements(ctx, c, statementOptions{peering: peering})
+	if err != nil {
+		return err
+	}
+	month := receipt.Month(present.Month)
+	for _, other := range []receipt.Month{receipt.MonthOf(month.Start().AddDate(0, -1, 0)), receipt.MonthOf(month.End())} {
+		_, more, err := getStatements(ctx, c, statementOptions{peering: peering, month: string(other)})
+		if standings = append(standings, more...); err != nil {
+			return err
+		}
+	}
+	for _, s := range standings {
+		if s.State != receipt.Agreed {
+			a.say("warning: the statement for %s of %s stays %s; export it, and compare it with the partner's",
+				s.Month, plain(direction(s)), plain(string(s.State)))
+		} else if s.Month == month {
+			a.say("both sides have signed the closing statement for %s of %s: %v", s.Month, plain(direction(s)),
+				s.Total(receipt.Agreed).Amount)
+		}
+	}
+	return nil
+}
