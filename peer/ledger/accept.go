@@ -180,8 +180,8 @@ func (c *comparison) compareLines(r storage.Reader, runs Runs, l *Ledger, lines 
 		}
 		if own == nil {
 			c.Strays++
-		} else {
-			reason = c.match(l, own, line, i, sums)
+		} else if reason = c.match(l, own, line, i, sums); reason != "" {
+			c.Placed[len(c.Placed)-1].Unbooked = own.unbooked(line)
 		}
 		state := receipt.Agreed
 		if reason = l.afterRestore(reason); reason != "" {
@@ -234,7 +234,7 @@ func findOwn(r storage.Reader, runs Runs, l *Ledger, line *receipt.Line, seen ma
 // match answers an own line by the executor's, and returns the reason to dispute that, or "".
 func (c *comparison) match(l *Ledger, own *entry, line *receipt.Line, position int, sums changes) (reason string) {
 	ref := l.ref(line)
-	c.Placed = append(c.Placed, placement{ref, position, own.OpenMS})
+	c.Placed = append(c.Placed, placement{runRef: ref, Position: position, OpenMS: own.OpenMS})
 	switch {
 	case own.OpenMS != 0:
 		sums.removeUnsettled(own.Line)

@@ -166,9 +166,14 @@ func (l *Ledger) endDispute(tx storage.Tx, line *receipt.Line, page int64, verdi
 	}
 	l.DisputedLines--
 	tx.Set(adjustedKey(l.ID, line.Adjusts), fmt.Append(nil, page))
+	booked := line.Adjusts.Amount
 	e, err := l.entry(tx, l.ref(line))
 	if e != nil && e.Page == line.Adjusts.Page && e.Position == line.Adjusts.Position {
+		booked -= receipt.Nanos(e.Unbooked)
 		err = l.putEntry(tx, l.ref(line), &entry{Page: page})
+	} else if l.Role == Origin { // it had no such run
+		booked = 0
 	}
+	l.rebook(tx, line, booked, line.Amount)
 	return errors.Join(err, l.audit(tx, "ledger.adjust", l.describeAdjustment(line)))
 }

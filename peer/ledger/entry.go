@@ -15,6 +15,8 @@ type entry struct {
 	PeeringID string `json:"peering_id"`
 	Page      int64  `json:"page,omitempty"`
 	Position  int    `json:"position,omitempty"`
+	// Unbooked is how much less than a disputed line's amount the origin's usage holds, in nano-dollars.
+	Unbooked int64 `json:"unbooked,omitempty"`
 
 	Line *receipt.Line `json:"line,omitempty"`
 	// OpenMS is the entry's time in the index of open lines, or 0 if it has left it.
@@ -93,13 +95,15 @@ type placement struct {
 	Position int `json:"position"`
 	// OpenMS is that of the entry, if there was one.
 	OpenMS int64 `json:"open_ms,omitempty"`
+	// Unbooked becomes that of the entry.
+	Unbooked int64 `json:"unbooked,omitempty"`
 }
 
 // place points the entries of runs to the ledger's last page.
 func (l *Ledger) place(tx storage.Tx, placed []placement) error {
 	for _, p := range placed {
 		l.leaveOpen(tx, p.runRef, p.OpenMS)
-		if err := l.putEntry(tx, p.runRef, &entry{Page: l.Head, Position: p.Position}); err != nil {
+		if err := l.putEntry(tx, p.runRef, &entry{Page: l.Head, Position: p.Position, Unbooked: p.Unbooked}); err != nil {
 			return err
 		}
 	}

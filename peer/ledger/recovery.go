@@ -1,11 +1,13 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/receipt"
@@ -227,6 +229,15 @@ func evalRecover(tx storage.Tx, l *Ledger, a recoverArgs) error {
 	if err != nil {
 		return err
 	}
+	for _, line := range c.Lines { // a run's own line says what it has booked, so it has to come first
+		if line == nil || known {
+			continue
+		}
+		ref := l.ref(line)
+		if marked, err := run.HasMarker(tx, ref.TenantID, ref.RunID, l.Role); marked || err != nil {
+			return cmp.Or(err, errStale())
+		}
+	}
 	if !known {
 		var month receipt.Month
 		if c.Statement != nil {
@@ -271,11 +282,13 @@ func (l *Ledger) recoverLines(tx storage.Tx, c *receipt.Contents, verdict *recei
 		case line.IsAdjustment():
 		case known:
 			sums.removeUnsettled(line)
+			l.bookRecovered(tx, &entry{Line: line}, line, state)
 		case seen[ref], l.Role == Origin && slices.Contains([]string{receipt.ReasonUnknown, receipt.ReasonRepeated}, reason):
 		case own == nil:
-			found.Placed = append(found.Placed, placement{runRef: ref, Position: i})
+			found.Placed = append(found.Placed, placement{runRef: ref, Position: i, Unbooked: l.bookRecovered(tx, nil, line, state)})
 		case own.Line != nil:
 			found.match(l, own, line, i, sums)
+			found.Placed[len(found.Placed)-1].Unbooked = l.bookRecovered(tx, own, line, state)
 		}
 		seen[ref] = true
 	}

@@ -43,7 +43,7 @@ func (s *Service) writePages(ctx context.Context, l *Ledger, lines []ownLine) er
 				sums.addUnsettled(own.Line)
 			}
 			groups[own.Line.Group(receipt.Unsettled)] = true
-			a.Placed = append(a.Placed, placement{l.ref(own.Line), len(texts), own.OpenMS})
+			a.Placed = append(a.Placed, placement{runRef: l.ref(own.Line), Position: len(texts), OpenMS: own.OpenMS})
 			text := own.Line.Encode()
 			texts, size, lines = append(texts, text), size+len(text), lines[1:]
 		}

@@ -193,6 +193,7 @@ func TestTwoMonths(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "receipt.json")
 	commandAs(t, m.globex, m.seller.Key, true, "receipts", "get", disputed, "--out", file)
 	mentions(t, finance(t, m.acme, append([]string{"receipts", "verify", file}, expect...)...), "$0.10", "agreed (adjusted)")
+	m.balanced(t)
 
 	ahead := harness.UntilStatement()
 	for _, at := range []*harness.Cluster{m.globex, m.acme} {
@@ -204,4 +205,28 @@ func TestTwoMonths(t *testing.T) {
 	m.buyMixed(t)
 	mentions(t, finance(t, m.globex, "peering", "revoke", "acme", "--yes-really"), "signed the closing statement")
 	m.closed(t, expect, time.Now().Add(ahead).UTC().Format("2006-01"), 3)
+}
+
+// Without it, a restore would forget the runs after its backup, and a budget could be spent twice.
+//
+// Requirements: N7, P8.
+func TestRestore_UsageAndBudgets(t *testing.T) {
+	t.Parallel()
+	m := pricedMarket(t, pairUp(t, 1))
+	restore := func(c, other *harness.Cluster, tenant *harness.Tenant, runs int64) {
+		m.agreed(t, m.buy(t))
+		saved := backUp(t, c)
+		lost := m.buy(t)
+		m.agreed(t, lost)
+		saved.replace(t, c, []*harness.Tenant{tenant})
+		says(t, other, "peering list", "--cluster "+clusterOf(t, c))
+		reattach(t, other, c)
+		m.agreed(t, lost)
+		if got, b := m.balanced(t), m.budget(t); got != runs*20_000_000 || nanoDollars(b.Spent) != got {
+			t.Fatalf("after the restore of %s, %d runs cost %d, and the grant's budget is %+v", c.Organization, runs, got, b)
+		}
+		awaitPeer(t, m.acme, m.globex)
+	}
+	restore(m.globex, m.acme, m.seller, 2)
+	restore(m.acme, m.globex, m.buyer, 4)
 }
