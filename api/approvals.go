@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -83,10 +84,11 @@ func (c *call) checkScheduleApprovals(v *schedule.Schedule) error {
 // tools are unknown here. prefix locates the run request in the body.
 func (c *call) checkRequiredApprovals(prefix, agentID string, toolIDs []string) error {
 	for i, toolID := range toolIDs {
-		_, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, toolID)
-		if fault.Is(err, fault.NotFound) {
+		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, toolID)
+		// A peer must not learn which other tools the tenant has.
+		if fault.Is(err, fault.NotFound) || err == nil && c.peer != nil && t.Kind != tool.KindBuiltin {
 			var possible bool
-			if possible, err = c.mayHaveTool(agentID, toolID); err == nil && !possible {
+			if possible, err = c.mayHaveTool(agentID, cmp.Or(t, &agent.Tool{ID: toolID})); err == nil && !possible {
 				err = fault.Invalid(fmt.Sprintf("%stooling.require_approval[%d]", prefix, i),
 					"There is no tool %.200q to require an approval for; see GET /v1/tools for those there are.", toolID)
 			}
@@ -100,7 +102,7 @@ func (c *call) checkRequiredApprovals(prefix, agentID string, toolIDs []string) 
 
 // mayHaveTool reports whether an agent, or one that it can call, names the tool or isn't certain to
 // run in this cluster.
-func (c *call) mayHaveTool(agentID, toolID string) (bool, error) {
+func (c *call) mayHaveTool(agentID string, wanted *agent.Tool) (bool, error) {
 	seen := map[string]bool{agentID: true}
 	for next := []string{agentID}; len(next) > 0; next = next[1:] {
 		if hosted, err := c.elsewhere(next[0]); err != nil || hosted != nil {
@@ -110,7 +112,7 @@ func (c *call) mayHaveTool(agentID, toolID string) (bool, error) {
 		if fault.Is(err, fault.NotFound) {
 			return true, nil
 		}
-		if err != nil || slices.Contains(a.ToolIDs, toolID) {
+		if err != nil || wanted.In(a.ToolIDs) {
 			return true, err
 		}
 		for _, own := range a.ToolIDs {
@@ -120,6 +122,9 @@ func (c *call) mayHaveTool(agentID, toolID string) (bool, error) {
 			}
 			if err != nil {
 				return false, err
+			}
+			if t.Server == wanted.ID {
+				return true, nil
 			}
 			if child := tool.AgentOf(t); child != "" && !seen[child] {
 				seen[child], next = true, append(next, child)

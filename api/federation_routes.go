@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -25,14 +26,22 @@ func routes(c *call) resource[placement.Route, placement.Route] {
 
 // putRoute stores a route, unless it redacts with a ruleset that doesn't exist.
 func (c *call) putRoute(ctx context.Context, by tenancy.Actor, r placement.Route) (*placement.Route, bool, uint64, error) {
-	if r.Redact != "" {
-		_, _, err := c.s.o.Rulesets.Get(ctx, storage.Read{}, by.Auth.TenantID, r.Redact)
+	check := func(field string, policyID *string) error {
+		if policyID == nil || *policyID == "" {
+			return nil
+		}
+		_, _, err := c.s.o.Rulesets.Get(ctx, storage.Read{}, by.Auth.TenantID, *policyID)
 		if fault.Is(err, fault.NotFound) {
-			err = fault.Invalid("route.redact", "There is no ruleset %.64q; create it, or use %s.", r.Redact, policy.DefaultID)
+			err = fault.Invalid(field, "There is no ruleset %.64q; create it, or use %s.", *policyID, policy.DefaultID)
 		}
-		if err != nil {
-			return nil, false, 0, err
-		}
+		return err
+	}
+	err := check("route.redact", &r.Redact)
+	for i := 0; i < min(len(r.Targets), placement.MaxTargets) && err == nil; i++ {
+		err = check(fmt.Sprintf("route.targets[%d].redact", i), r.Targets[i].Redact)
+	}
+	if err != nil {
+		return nil, false, 0, err
 	}
 	return c.s.o.Routes.Put(ctx, by, r)
 }

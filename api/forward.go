@@ -150,13 +150,15 @@ func (c *call) acceptRun() error {
 			return err
 		}
 	}
-	if o := req.Origin; o != nil && o.CheckApprovals {
-		if err := c.checkRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval); err != nil {
-			return err
+	meta := c.meta()
+	if meta.ExplicitTooling = req.Origin != nil && req.Origin.CheckApprovals; meta.ExplicitTooling {
+		meta.UnknownTool = c.checkRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval)
+		if meta.UnknownTool != nil && !fault.Is(meta.UnknownTool, fault.InvalidRequest) {
+			return meta.UnknownTool
 		}
 	}
 	c.handed = true
-	done, replayed, index, err := c.s.o.Executor.Accept(c.ctx(), c.sender(), req, agentID, create, c.meta())
+	done, replayed, index, err := c.s.o.Executor.Accept(c.ctx(), c.sender(), req, agentID, create, meta)
 	if err != nil {
 		c.handed = !forward.NotTaken(err)
 		return withinRun(err)

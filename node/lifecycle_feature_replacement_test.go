@@ -84,8 +84,8 @@ type runRecord struct {
 
 type replacements struct {
 	records map[runKey]*runRecord
-	// intervened has the runs that were canceled or have asked for an approval, and linked those whose
-	// final event names a replacement.
+	// intervened has the runs that were canceled or have waited for an approval or an agent, and linked
+	// those whose final event names a replacement.
 	intervened, linked map[runKey]bool
 }
 
@@ -104,7 +104,8 @@ func recordRunRecord(w *world, c change) {
 
 func checkReplacement(w *world, r *modelRun, e *journalEvent) {
 	all, key := stateOf[replacements](w), runKey{r.org, r.id}
-	if e.Type == event.CancelRequested || slices.ContainsFunc(e.Payload.Calls, func(c openCall) bool { return c.Needs == "approval" }) {
+	unrepeatable := func(c openCall) bool { return c.Needs == "approval" || c.Needs == "run" }
+	if e.Type == event.CancelRequested || slices.ContainsFunc(e.Payload.Calls, unrepeatable) {
 		put(&all.intervened, key, true)
 	}
 	rec := all.records[key]
@@ -120,7 +121,7 @@ func checkReplacement(w *world, r *modelRun, e *journalEvent) {
 	case lost.underGrant():
 		w.violate("only the first origin replaces", "%v replaces %v", r, lost)
 	case all.intervened[lostKey] || len(lost.answered) > 0:
-		w.violate("no replacement after a cancel, an approval or an answer", "%v replaces %v", r, lost)
+		w.violate("no replacement after a cancel, an approval, an answer or a child", "%v replaces %v", r, lost)
 	case !bytes.Equal(rec.Auth, before.Auth) || !bytes.Equal(rec.Request, before.Request),
 		rec.Options.TimeoutMS > before.Options.TimeoutMS, !below(rec.Options.MaxCostUSD, before.Options.MaxCostUSD):
 		w.violate("a replacement is bound like the lost run", "%v has %s, and %v had %s", r, toJSON(rec), lost, toJSON(before))

@@ -17,8 +17,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// uploadTime is how long an upload may take. It is longer than the time that the API gives a body of the largest size.
-const uploadTime = 15 * time.Minute
+// UploadTime is how long an upload may take. It is longer than the time that the API gives a body of the largest size.
+const UploadTime = 15 * time.Minute
 
 // Commands are the commands that change files.
 type Commands struct {
@@ -138,7 +138,7 @@ func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err err
 			return none, err
 		}
 		u = new(upload)
-		tx.Set(tenancy.DueKey(tenancy.DueFile, tx.Now().Add(uploadTime), a.TenantID, a.FileID), nil)
+		tx.Set(tenancy.DueKey(tenancy.DueFile, tx.Now().Add(UploadTime), a.TenantID, a.FileID), nil)
 	case a.Piece < u.Pieces:
 		return none, nil
 	}

@@ -58,7 +58,7 @@ func (f *stored) period() time.Duration {
 // unusedPeriod returns how long the file stays after its upload.
 func (f *stored) unusedPeriod() time.Duration {
 	if f.KeepMS != 0 {
-		return min(f.period(), uploadTime)
+		return min(f.period(), UploadTime)
 	}
 	return Kept
 }

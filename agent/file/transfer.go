@@ -76,7 +76,7 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, f *Description, token string, d t
 	if err := Discard(tx, t.ID, f.ID); err != nil {
 		return 0, err
 	}
-	u = &upload{Charged: charged(f.Bytes), Size: f.Bytes, SHA256: f.SHA256, Token: token, Due: tx.Now().Add(min(d, uploadTime))}
+	u = &upload{Charged: charged(f.Bytes), Size: f.Bytes, SHA256: f.SHA256, Token: token, Due: tx.Now().Add(min(d, UploadTime))}
 	if err := quota.TakeFileBytes(tx, t, u.Charged); err != nil {
 		return 0, err
 	}

@@ -95,14 +95,14 @@ func (w *worker) plan() (*Plan, error) {
 			p.MaxParallel = work.Request.Options.MaxParallelCalls
 		}
 		p.Contexts = work.ToolContexts
-		p.omitBlocked(work.Auth.PolicyContext)
+		p.omitBlocked(work.Auth.PolicyContext, work.PrivateMemory && tool.SharesMemory(a))
 		p.omitUnsupported()
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		p.Terms = work.Terms
 		if p.Parameters, err = parametersOf(a); err != nil {
 			return err
 		}
-		earlier, err := w.planClient(p)
+		earlier, err := w.planClient(p, defined)
 		if err != nil {
 			return err
 		}

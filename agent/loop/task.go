@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -25,10 +26,14 @@ type taskState struct {
 	cancelUntil time.Time       // a canceled run waits for its tasks until then
 }
 
-// omitBlocked leaves out the outside agents that must not get the run's data.
-func (p *Plan) omitBlocked(policy tenancy.PolicyContext) {
+// omitBlocked leaves out the outside agents that must not get the run's data and, with noMemory, the
+// memory tools.
+func (p *Plan) omitBlocked(policy tenancy.PolicyContext, noMemory bool) {
 	p.Tools = slices.DeleteFunc(p.Tools, func(t agent.Tool) bool {
 		err := tool.CheckPolicy(&t, policy)
+		if noMemory && (t.ID == tool.KVGet || t.ID == tool.KVPut) {
+			err = fault.New(fault.Forbidden, "The agent shares its memory with other runs, and the partner's offer doesn't allow that.")
+		}
 		if err == nil {
 			return false
 		}

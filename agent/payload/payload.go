@@ -171,6 +171,8 @@ type ToolCallRequested struct {
 	TimeoutMS int64           `json:"timeout_ms"`
 	// ChildRunID is the run that the call creates, if the tool is an agent.
 	ChildRunID string `json:"child_run_id,omitempty"`
+	// CallsAgent stands for ChildRunID in a withheld journal.
+	CallsAgent bool `json:"calls_agent,omitempty"`
 	// PriceUSD is reserved for the call of an outside agent that has a price.
 	PriceUSD USD `json:"price_usd,omitempty"`
 }

@@ -237,3 +237,19 @@ func TestConversation_Deadline(t *testing.T) {
 		}
 	})
 }
+
+// A vendor that refuses its own answer as input would otherwise fail every later turn.
+func TestConversation_RefusedAnswer(t *testing.T) {
+	w := mustWorld(t, tenancy.Quotas{})
+	const refusal = `"error":{"code":"invalid_request","message":"Bad input."}`
+	w.mustEnd(t, w.mustLease(t, turnOf("one", run.Reject)), completed("odd"))
+	for failed := range 4 {
+		l := w.first(w.mustCreate(t, turnOf("next", run.Reject)).ID)
+		work, err := w.runs.Load(t.Context(), l)
+		if err != nil || strings.Contains(talk(work.History), "odd") != (failed < 2) || !strings.Contains(talk(work.History), "user one") {
+			t.Fatalf("after %d refusals the worker gets %q: %v", failed, talk(work.History), err)
+		}
+		w.mustEnd(t, l, draft(event.ModelCompleted, `{"status":"error","route":{"backend":"b"},`+refusal+`}`),
+			draft(event.RunFailed, `{"status":"failed",`+refusal+`}`))
+	}
+}

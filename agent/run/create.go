@@ -26,6 +26,12 @@ type Meta struct {
 	Selector *Selector
 	Constraints
 
+	// The following are set only for a partner's run. ExplicitTooling says that its lists of tools
+	// weren't inherited, and UnknownTool is the error for an entry of require_approval that names no
+	// tool. NoResale keeps the run from the offers that the tenant has accepted.
+	ExplicitTooling, NoResale bool
+	UnknownTool               error
+
 	chat *chatKey // set by OpenChat
 }
 

@@ -218,8 +218,9 @@ func findByKey(tx storage.Reader, a *createArgs) (runID string, err error) {
 
 // admissible checks that the agent exists and that the run can be executed here, and returns the complete options.
 func (c *Commands) admissible(r storage.Reader, a *createArgs) (RunOptions, error) {
-	if a.Forwarding != nil { // the agent belongs to the other organisation, and so do its defaults
-		return a.Given.over(a.Options, agent.RunDefaults{}), nil
+	if a.Forwarding != nil { // the executor has its own defaults, but a local agent's limits bind the run anywhere
+		own, err := c.runDefaults(r, a)
+		return a.Given.over(a.Options, agent.RunDefaults{MaxCostUSD: own.MaxCostUSD, MaxTokens: own.MaxTokens}), err
 	}
 	if a.isCheck() {
 		return a.Given.over(a.Options, agent.RunDefaults{}), cmp.Or(feature.PeerChecks.Require(r), regional(r, a.PolicyContext.Region, a.Region))
@@ -239,6 +240,18 @@ func (c *Commands) admissible(r storage.Reader, a *createArgs) (RunOptions, erro
 		return RunOptions{}, err
 	}
 	return a.Given.over(a.Options, defaults), nil
+}
+
+// runDefaults returns the defaults of the run's agent, or none if this cluster doesn't have it.
+func (c *Commands) runDefaults(r storage.Reader, a *createArgs) (none agent.RunDefaults, err error) {
+	own, err := c.agents.Agent(r, a.TenantID, a.AgentID)
+	if fault.Is(err, fault.NotFound) {
+		return none, nil
+	}
+	if err != nil {
+		return none, err
+	}
+	return agent.ParseRunDefaults(own.RunDefaults)
 }
 
 // regional refuses a run that is restricted to a region in which this cluster has no node.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -43,6 +45,46 @@ type inboundFiles struct {
 type expectedFiles struct {
 	TenantID string   `json:"tenant_id"`
 	IDs      []string `json:"file_ids"`
+	// Slot is the key by which the run counts among the uploads of its grant.
+	Slot string `json:"slot,omitempty"`
+}
+
+// maxUploads is how many runs of a grant may send their files at a time.
+const maxUploads = 16
+
+// takeUploadSlot counts a run whose files are about to be sent against the free slots of its grant,
+// so that a partner reserves no more of the host's file quota than its runs could use.
+func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, err error) {
+	g, err := readGrant(tx, in.Create.TenantID, &in.Origin)
+	if err != nil {
+		return "", err
+	}
+	free := int64(maxUploads)
+	if in.MaxRuns != nil {
+		free = min(free, *in.MaxRuns-g.Runs)
+	}
+	key = g.uploads + in.Create.RunID
+	var expired []string
+	err = tx.Scan(storage.Prefix(g.uploads), func(other string, until []byte) bool {
+		if ms, _ := strconv.ParseInt(string(until), 10, 64); ms <= tx.Now().UnixMilli() {
+			expired = append(expired, strings.Clone(other))
+		} else if other != key {
+			free--
+		}
+		return true
+	})
+	if err != nil {
+		return "", err
+	}
+	if free <= 0 {
+		return "", fault.New(fault.RateLimited, "The grant's free slots are taken by runs whose files are being sent.").
+			With("limit", "grant.max_concurrent_runs").After(time.Second)
+	}
+	for _, other := range expired {
+		tx.Delete(other)
+	}
+	tx.Set(key, strconv.AppendInt(nil, tx.Now().Add(d).UnixMilli(), 10))
+	return key, nil
 }
 
 // fileID returns the id that a file of the origin's run has here. Whatever id a partner names, it
@@ -247,7 +289,12 @@ func (in *Inbound) expectFiles(tx storage.Tx) (received []int64, err error) {
 	if k == nil {
 		k = new(knownRun)
 	}
-	k.Expected, k.Brief = &expectedFiles{a.TenantID, a.Files}, true
+	within := time.Duration(min(in.RemainingMS, file.UploadTime.Milliseconds())) * time.Millisecond
+	slot, err := in.takeUploadSlot(tx, within)
+	if err != nil {
+		return nil, err
+	}
+	k.Expected, k.Brief = &expectedFiles{a.TenantID, a.Files, slot}, true
 	if err := k.save(tx, key); err != nil {
 		return nil, err
 	}
@@ -258,7 +305,7 @@ func (in *Inbound) expectFiles(tx storage.Tx) (received []int64, err error) {
 		} else if there != nil { // of an earlier run with this id
 			return nil, errForeignRun()
 		}
-		n, err := file.Reserve(tx, tenant, f, a.EventID, time.Duration(min(in.RemainingMS, time.Hour.Milliseconds()))*time.Millisecond)
+		n, err := file.Reserve(tx, tenant, f, a.EventID, within)
 		if fault.Is(err, fault.QuotaExceeded) {
 			return nil, in.errFileQuota(*tenant.Quotas.Storage.MaxFileBytes)
 		}
@@ -284,6 +331,9 @@ func (in *Inbound) errFileQuota(limit int64) error {
 func (e *expectedFiles) discardExcept(tx storage.Tx, keep *expectedFiles) error {
 	if e == nil {
 		return nil
+	}
+	if e.Slot != "" && (keep == nil || keep.Slot != e.Slot) {
+		tx.Delete(e.Slot)
 	}
 	for _, fileID := range e.IDs {
 		if keep != nil && keep.TenantID == e.TenantID && slices.Contains(keep.IDs, fileID) {

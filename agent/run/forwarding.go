@@ -27,7 +27,7 @@ type Forwarding struct {
 	Targets []Target `json:"targets"` // best first
 	Next    int      `json:"next"`    // index of the target that has the run, or is asked next
 	RouteID string   `json:"route_id"`
-	// Redact is the id of the ruleset that the route redacts with. Redaction is its state at the last offer.
+	// Redact is the id of the ruleset for the targets that name none. Redaction is how the last offer was redacted.
 	Redact    string     `json:"redact,omitempty"`
 	Redaction *Redaction `json:"redaction,omitempty"`
 	// Attempt is the fencing token between the two stores. It is incremented with each offer, and when the origin gives up a

@@ -269,6 +269,8 @@ type giveUpArgs struct {
 	Attempt uint64 `json:"attempt"`
 	EventID string `json:"event_id"`
 	Failure *Error `json:"failure"` // nil means that the peer is lost
+	// Replacement is set for a lost run whose route replaces it.
+	Replacement *replacementPlan `json:"replacement,omitempty"`
 }
 
 // evalGiveUp ends a run whose peer is lost or no longer trustworthy. Whatever that peer reports later does not count. A run that was to be canceled ends
@@ -288,11 +290,11 @@ func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
 			return st.endCanceled(tx, a.EventID)
 		}
 		if f.Lost {
-			return st.endLost(tx, f, a.EventID, f.errLost(st))
+			return st.endLost(tx, f, a.Replacement, a.EventID, f.errLost(st))
 		}
 		why := &fault.Error{Code: fault.Code(a.Failure.Code), Message: a.Failure.Message, Details: a.Failure.Details}
 		if why.Details["peer_lost"] == true {
-			return st.endLost(tx, f, a.EventID, why)
+			return st.endLost(tx, f, a.Replacement, a.EventID, why)
 		}
 		return st.endFailed(tx, a.EventID, why)
 	})

@@ -79,7 +79,7 @@ func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) er
 		return st.endCanceled(tx, eventID)
 	}
 	if f.Lost {
-		return st.endLost(tx, f, eventID, f.errLost(st))
+		return st.endLost(tx, f, &replacementPlan{Obstacle: noTime}, eventID, f.errLost(st))
 	}
 	return st.endFailed(tx, eventID, f.errNotTaken(st))
 }

@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -102,10 +101,13 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 		f.Canceled, f.Ended, f.CompletedAt = st.CancelMS != 0, st.Status.Final(), timeOf(st.CompletedMS)
 		for n := uint64(1); n <= f.Mark && f.Phase != Held; n++ {
 			raw, err := event.Get(r, l.TenantID, l.RunID, n)
+			if err == nil {
+				raw, err = f.forTarget(raw)
+			}
 			if err != nil {
 				return err
 			}
-			f.Prefix = append(f.Prefix, slices.Clone(raw))
+			f.Prefix = append(f.Prefix, raw)
 		}
 		if f.Ended {
 			if f.TenantDeleted, err = tenancy.Deleting(r, l.TenantID); err != nil {
@@ -139,7 +141,7 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 // names). Send nothing before Offer has returned. Retrying with the same offerID is harmless. If the tenant's policy
 // doesn't let the run leave, Offer fails the run instead.
 func (s *Service) Offer(ctx context.Context, l Lease, target int, stackID, offerID string) error {
-	redaction, failed, err := s.screenHeld(ctx, l)
+	redaction, failed, err := s.screenHeld(ctx, l, target)
 	if err != nil || failed {
 		return err
 	}
@@ -168,7 +170,13 @@ func (s *Service) GiveUp(ctx context.Context, l Lease, attempt uint64, failure *
 	if failure != nil {
 		args.Failure = &Error{Code: string(failure.Code), Message: failure.Message, Details: failure.Details}
 	}
-	_, _, err := s.commands.giveUp.Do(ctx, s.store, "", args)
+	var err error
+	if failure == nil || failure.Details["peer_lost"] == true {
+		if args.Replacement, err = s.planReplacement(ctx, l); err != nil {
+			return err
+		}
+	}
+	_, _, err = s.commands.giveUp.Do(ctx, s.store, "", args)
 	return err
 }
 

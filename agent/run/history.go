@@ -47,7 +47,7 @@ func (s *Service) WholeHistory(ctx context.Context, a *Assignment) (h History, e
 
 // history returns the dialogue before st, up to limit bytes, for another organisation.
 func (st *state) history(r storage.Reader, policy tenancy.PolicyContext, limit int) (History, error) {
-	l := historyLoader{r: r, of: st, dialogue: limit, steps: maxSteps, context: new(payload.Context)}
+	l := historyLoader{r: r, of: st, dialogue: limit, steps: maxSteps, context: new(payload.Context), outbound: true}
 	return l.load(policy)
 }
 
@@ -68,7 +68,7 @@ type historyLoader struct {
 	r               storage.Reader
 	of              *state
 	dialogue, steps int // bytes that are left
-	whole           bool
+	whole, outbound bool
 	context         *payload.Context // of the latest model call that was answered; nil until it is found
 	summary         string           // the latest
 	summaryRestored []model.Restored
@@ -80,6 +80,7 @@ type historyLoader struct {
 func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 	var turns []*transcript
 	blocked := false // whether policy has refused a call whose new messages included the end of this run
+	rejected := 0    // how many runs directly after this one a backend has rejected
 	for previous := l.of.Previous; previous != "" && l.needs(l.of.Earlier-1-int64(len(turns))); {
 		one, t, err := l.read(previous)
 		if err != nil && !unreadable(err) {
@@ -87,6 +88,14 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 		}
 		if err != nil || t.dialogue > l.dialogue || !policy.Covers(t.policy) {
 			break
+		}
+		switch {
+		case t.rejected():
+			rejected++
+		case one.Status == Completed && rejected >= 2: // different inputs have failed, so this answer is the likely cause
+			t.messages[len(t.messages)-1], rejected = model.Message{Role: "assistant", Content: refusedNote}, 0
+		case one.Status == Completed:
+			rejected = 0
 		}
 		if blocked = t.blocked() || blocked && one.Status != Completed; blocked {
 			t.replaceUnanswered(model.BlockedNote)
@@ -124,7 +133,7 @@ func (l *historyLoader) read(runID string) (*state, *transcript, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	t := &transcript{maxSteps: l.steps, dialogueOnly: l.steps <= 0}
+	t := &transcript{maxSteps: l.steps, dialogueOnly: l.steps <= 0, outbound: l.outbound}
 	if c := l.context; c != nil && (c.Summarized == nil || l.summary != "" && one.Earlier < c.Summarized.Run) {
 		t.dialogueOnly = t.dialogueOnly || one.Earlier < c.Steps.Run
 		t.shortened = one.Earlier < c.Results.Run

@@ -57,6 +57,10 @@ type Inbound struct {
 	// MayApprove that its grant has calls:approve.
 	LiftsCalls bool `json:"lifts_calls,omitempty"`
 	MayApprove bool `json:"may_approve,omitempty"`
+	// Tooling is set if the request has lists of tools.
+	Tooling *inboundTooling `json:"tooling,omitempty"`
+	// PrivateMemory says that the run's offer doesn't share memory. It is set before Accept is called.
+	PrivateMemory bool `json:"-"`
 	// Receipt is set if the origin gets a receipt.
 	Receipt *received `json:"receipt,omitempty"`
 	// Settlement says that the origin bills the run under that feature.
@@ -89,8 +93,9 @@ type inboundRecord struct {
 	Hash string `json:"hash"`
 	// Terms are those of the offer under which the run was accepted; nil if there was none.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
-	// Withheld is Inbound.Withheld.
-	Withheld bool `json:"withheld,omitempty"`
+	// Withheld and PrivateMemory are those of Inbound.
+	Withheld      bool `json:"withheld,omitempty"`
+	PrivateMemory bool `json:"private_memory,omitempty"`
 	// Superseded says that the run's end here is not its end at the origin.
 	Superseded bool `json:"superseded,omitempty"`
 	// Hops is how many more organisations the run could cross when it arrived.
@@ -191,7 +196,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		return nil, err
 	}
 	a.Create, a.Prefix, a.LiftsCalls = *args, nil, a.Meta.chain().liftsCalls()
-	if a.Meta.Hops != nil {
+	if a.Tooling = a.inboundTooling(); a.Meta.Hops != nil {
 		a.Hops = *a.Meta.Hops
 	}
 	head := event.Head{TenantID: a.Origin.TenantID, AgentID: a.AgentID, RunID: a.RunID}

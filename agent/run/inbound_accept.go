@@ -105,6 +105,9 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if options.TimeoutMS = min(options.TimeoutMS, in.RemainingMS); options.TimeoutMS <= 0 {
 		return fault.New(fault.Timeout, "The run's time is over.")
 	}
+	if err := c.narrow(tx, in, &options); err != nil {
+		return err
+	}
 	limits, err := c.admitLimits(tx, in, &options)
 	if err != nil {
 		return err
@@ -131,7 +134,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	}
 	from := inboundRecord{
 		Origin: in.Origin, Hash: a.Hash, Withheld: in.Withheld, Terms: limits.terms(in.Terms), Hops: in.Hops,
-		Receipt: in.Receipt,
+		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory,
 	}
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.save(tx, st.keys); err != nil {

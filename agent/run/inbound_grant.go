@@ -19,14 +19,16 @@ import (
 // doesn't maintain these lists, so an entry is verified before it keeps another run waiting.
 type grant struct {
 	quota.GrantUsage
-	tenantID          string
-	children, waiting string // key prefixes
+	tenantID                   string
+	children, waiting, uploads string // key prefixes
 }
 
 func readGrant(r storage.Reader, tenantID string, o *Origin) (*grant, error) {
 	usage, err := quota.ReadGrantUsage(r, tenantID, o.PeeringID, o.TenantID)
 	prefix := tenancy.TenantKey(tenantID, "grant-run", o.PeeringID, o.TenantID)
-	return &grant{GrantUsage: usage, tenantID: tenantID, children: prefix + "/child/", waiting: prefix + "/held/"}, err
+	return &grant{
+		GrantUsage: usage, tenantID: tenantID, children: prefix + "/child/", waiting: prefix + "/held/", uploads: prefix + "/upload/0/",
+	}, err
 }
 
 // inboundRoot returns the peer's run that st is, or is below, and its origin. It returns nil for

@@ -55,6 +55,38 @@ func (s *Service) InputMessages(ctx context.Context, a *Assignment) (messages []
 	return messages, err
 }
 
+// stepsAt returns Placing.StepsAt for an input that goes on with the results of the client's tools.
+func (s *Service) stepsAt(ctx context.Context, a *createArgs, in *Input) (peeringID *string, err error) {
+	if !in.HasToolCalls() {
+		return nil, nil
+	}
+	messages := in.ForModel()
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		for _, m := range slices.Backward(messages[TaskOf(messages):]) {
+			runID := runOfCalls(&m)
+			if runID == "" {
+				continue
+			}
+			switch st, err := readState(r, keys{a.TenantID, runID}); {
+			case err != nil && !unreadable(err):
+				return err
+			case err != nil || st.AgentID != a.AgentID || st.Summary.ToolCalls == 0:
+			case !st.Remote.out():
+				peeringID = new("")
+				return nil
+			default:
+				f, err := readForwarding(r, st.keys)
+				if err == nil {
+					peeringID = &f.Target().PeeringID
+				}
+				return err
+			}
+		}
+		return nil
+	})
+	return peeringID, err
+}
+
 // stepReader reads the steps of earlier runs for a run with this agent, origin, user and creator.
 type stepReader struct {
 	r                                 storage.Reader

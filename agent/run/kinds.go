@@ -46,7 +46,7 @@ func declareKinds(reg *storage.Registry) {
 		t+"run-call/{ms}/{run}/{call}",
 		t+"run-key/{hash}", // idempotency keys
 		t+"quota/grant/{peering}/{origin tenant}",
-		t+"grant-run/{peering}/{origin tenant}/{child or held}/{ms}/{run}",
+		t+"grant-run/{peering}/{origin tenant}/{child or held or upload}/{ms}/{run}",
 		t+"tool-offers/{queue}",
 		deadlineKeys+"{ms}/{tenant}/{run}",           // when to check a run
 		waitKeys+"{tenant}/{run}",                    // a forwarded run that no node relays at the moment

@@ -91,6 +91,9 @@ func (o *outboundRules) check(what string, texts []string, documents ...json.Raw
 
 // screenRun returns fault.PolicyBlocked if the rules deny any part of the request for f.
 func (s *Service) screenRun(ctx context.Context, o *outboundRules, f *Forward) error {
+	if err := checkSchema(o.redacting, f.Request.OutputSchema); err != nil && !f.Target().Local {
+		return err
+	}
 	if len(o.blocking) == 0 {
 		return nil
 	}
@@ -170,12 +173,13 @@ func (s *Service) mayOfferAtOnce(ctx context.Context, a *createArgs) bool {
 // Screen fails a held run if the tenant's policy doesn't let it leave, and reports whether it has.
 // Offer does the same; Screen is for a run that can't be offered yet.
 func (s *Service) Screen(ctx context.Context, l Lease) (failed bool, err error) {
-	_, failed, err = s.screenHeld(ctx, l)
+	_, failed, err = s.screenHeld(ctx, l, -1)
 	return failed, err
 }
 
-// screenHeld is Screen. It also returns the redaction to record with the offer, or nil.
-func (s *Service) screenHeld(ctx context.Context, l Lease) (_ *Redaction, failed bool, err error) {
+// screenHeld is Screen for the target with an index, or the current one if that is negative. It also
+// returns the redaction to record with the offer, or nil.
+func (s *Service) screenHeld(ctx context.Context, l Lease, target int) (_ *Redaction, failed bool, err error) {
 	if s.rulesets == nil {
 		return nil, false, nil
 	}
@@ -183,7 +187,10 @@ func (s *Service) screenHeld(ctx context.Context, l Lease) (_ *Redaction, failed
 	if err != nil {
 		return nil, false, err
 	}
-	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.Redact)
+	if target >= 0 {
+		f.Next = target
+	}
+	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.rulesetFor(f.Target()))
 	if err == nil {
 		err = s.screenRun(ctx, o, f)
 	}
@@ -209,7 +216,7 @@ func (s *Service) screenOutcome(ctx context.Context, k keys, needs Needs, r *Res
 	if err != nil || f == nil {
 		return err
 	}
-	o, err := s.outboundRules(ctx, k.tenantID, st.AgentID, f.Redact)
+	o, err := s.outboundRules(ctx, k.tenantID, st.AgentID, f.rulesetFor(f.Target()))
 	if err != nil {
 		return err
 	}

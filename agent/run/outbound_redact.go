@@ -2,13 +2,19 @@ package run
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/tenancy"
@@ -26,6 +32,81 @@ type Redaction struct {
 // nanosecond of the tenant's creation, which other organisations are not told.
 func pseudonymKey(t *tenancy.Tenant) string {
 	return hashOf(t.ID, strconv.FormatInt(t.CreatedAt.UnixNano(), 10))
+}
+
+// rulesetFor returns the id of the ruleset that redacts what is sent to t, or "" for none.
+func (f *Forwarding) rulesetFor(t *Target) string { return *cmp.Or(t.Redact, &f.Redact) }
+
+// redacts reports whether what is sent to any of the targets is redacted.
+func (f *Forwarding) redacts() bool {
+	return slices.ContainsFunc(f.Targets, func(t Target) bool { return f.rulesetFor(&t) != "" })
+}
+
+// checkSchema returns fault.PolicyBlocked if redaction would change which answers fit an output
+// schema. The executor's answer would be paid for, and then be rejected here.
+func checkSchema(rules *policy.Rules, schema json.RawMessage) error {
+	if rules == nil || len(schema) == 0 {
+		return nil
+	}
+	if asserted := withoutAnnotations(schema, false); approval.SameInput(rules.RedactJSON(asserted), asserted) {
+		return nil
+	}
+	return fault.New(fault.PolicyBlocked, "Nothing was sent to the other organisation, because the route would redact names or "+
+		"values in the output schema, so that no answer could fit. Remove them from the schema, or change the redaction.").
+		With("field", "output_schema")
+}
+
+// withoutAnnotations returns a JSON Schema without the keywords that don't affect validation. With
+// named, the members of schema are schemas themselves.
+func withoutAnnotations(schema json.RawMessage, named bool) json.RawMessage {
+	var list []json.RawMessage
+	if json.Unmarshal(schema, &list) == nil && list != nil {
+		for i := range list {
+			list[i] = withoutAnnotations(list[i], false)
+		}
+		stripped, _ := json.Marshal(list) // all of it was decoded
+		return stripped
+	}
+	var members map[string]json.RawMessage
+	if json.Unmarshal(schema, &members) != nil {
+		return schema
+	}
+	for name, value := range members {
+		if named {
+			members[name] = withoutAnnotations(value, false)
+			continue
+		}
+		switch name {
+		case "title", "description", "$comment", "examples", "default":
+			delete(members, name)
+		case "properties", "patternProperties", "$defs", "definitions":
+			members[name] = withoutAnnotations(value, true)
+		case "items", "prefixItems", "additionalProperties", "allOf", "anyOf", "oneOf":
+			members[name] = withoutAnnotations(value, false)
+		}
+	}
+	stripped, _ := json.Marshal(members)
+	return stripped
+}
+
+// forTarget returns an event of the journal as it is sent to the current target, which must not learn
+// who else was asked. The id of a route that uses offers names the first seller.
+func (f *Forwarding) forTarget(raw []byte) ([]byte, error) {
+	v, err := event.ScanOwn(raw)
+	if err != nil || event.Type(v.Type) != event.RunForwarded {
+		return slices.Clone(raw), err
+	}
+	t, p := f.Target(), decodePayload[payload.RunForwarded](&v)
+	switch {
+	case p.Organization != t.Organization && max(p.Hop, 1) == f.hop():
+		p.Organization, p.StackID, p.RouteID = withheldName, withheldName, ""
+	case p.Organization == t.Organization && t.Terms != nil && !strings.Contains(p.RouteID, t.Organization):
+		p.RouteID = ""
+	default:
+		return slices.Clone(raw), nil
+	}
+	body, err := payload.Encode(&p)
+	return bytes.Replace(raw, v.Payload, body, 1), err
 }
 
 // Outbound is the content of a run as it is sent to its executor.

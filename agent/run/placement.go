@@ -28,6 +28,13 @@ type Placing struct {
 	Features []string
 	// Via lists the ids of the clusters that the run has passed through, the first origin first.
 	Via []string
+	// NoResale leaves out the targets whose offers the tenant has accepted.
+	NoResale bool
+	// StepsAt, if set, is the only cluster that may take the run, because it has the steps that the
+	// run continues: a peering's id, or "" for this cluster.
+	StepsAt *string
+	// Lost is set for a replacement, and is the target of the run that it replaces.
+	Lost *Target
 	// Explain asks for the candidates even if there is nothing to choose between.
 	Explain bool
 }
@@ -89,6 +96,8 @@ type Target struct {
 	LostAfterMS int64 `json:"lost_after_ms,omitempty"`
 	// Terms are the terms that the route has accepted for the peer's offer; nil if there are none.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// Redact, if set, replaces the ruleset in Placed and Forwarding for this target; "" is none.
+	Redact *string `json:"redact,omitempty"`
 }
 
 // Placed says where a run goes, and why.
@@ -107,7 +116,7 @@ type Placed struct {
 	RouteID string
 	// MaxHops is the default of this cluster's agent, if it has one and the request has none.
 	MaxHops *int
-	// Redact is the ruleset that the route redacts with, if the run goes to another organisation.
+	// Redact is the ruleset that the route redacts with for the first of Targets.
 	Redact string
 	// Replace says that the route replaces a run whose peer is lost.
 	Replace bool
@@ -145,8 +154,13 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 	}
 	auth := *by
 	auth.PolicyContext = a.PolicyContext
+	stepsAt, err := s.stepsAt(ctx, a, &req.Input)
+	if err != nil {
+		return err
+	}
 	asked := meta.placing(Placing{
 		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
+		NoResale: meta.NoResale, StepsAt: stepsAt,
 	})
 	placed, err := s.placer.Place(ctx, asked, fresh)
 	if err != nil {
@@ -164,7 +178,7 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 	}
 	a.Forwarding.prepareReceipts(s.clusterID)
 	if placed.Replace {
-		a.Forwarding.Failover = new(Failover)
+		a.Forwarding.Failover = &Failover{Restrictions: &restrictions{asked.Selector, asked.Features, stepsAt}}
 	}
 	a.Forwarding.forwardHops(&meta.Constraints, &asked, placed)
 	if err := s.agreeToWait(ctx, a.Forwarding, meta.MultiHopWaiting); err != nil {

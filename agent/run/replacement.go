@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -16,7 +17,7 @@ import (
 )
 
 // If its route says so, a run whose peer is lost is replaced: the command that fails it creates a
-// new run for the remaining targets. The new run's record is a copy, so it has the same Constraints.
+// new run, which is placed anew. The new run's record is a copy, so it has the same Constraints.
 
 const (
 	// maxReplacements limits how often the work of one request is started again.
@@ -31,6 +32,11 @@ type Failover struct {
 	Earlier int `json:"earlier,omitempty"`
 	// Obstacle is set once something has happened that must not happen twice.
 	Obstacle obstacle `json:"obstacle,omitempty"`
+	// Restrictions are those of the first run. Earlier releases don't store them, and a replacement
+	// then goes only to targets that the lost run had.
+	Restrictions *restrictions `json:"restrictions,omitempty"`
+	// Excluded has the keys of the targets that earlier runs have lost, or that refused them for good.
+	Excluded []string `json:"excluded,omitempty"`
 	// ReplacedBy is the id of the run that has replaced this one.
 	ReplacedBy string `json:"replaced_by,omitempty"`
 }
@@ -43,6 +49,7 @@ const (
 	callEnded      obstacle = "call_ended"
 	neededApproval obstacle = "approval"
 	gotAnswer      obstacle = "answer"
+	calledAgent    obstacle = "called_agent"
 	notRepeatable  obstacle = "not_repeatable"
 	replacedTwice  obstacle = "replaced_twice"
 	noTarget       obstacle = "no_target"
@@ -58,6 +65,7 @@ func (o obstacle) Error() string {
 		callEnded:      "the run that called it no longer waits for it",
 		neededApproval: "it has asked for an approval, which may have been given",
 		gotAnswer:      "one of its questions was answered",
+		calledAgent:    "it has called another agent, whose approvals and effects are not known here",
 		notRepeatable:  "the offer is not marked as repeatable",
 		replacedTwice:  "its work has been replaced twice already",
 		noTarget:       "its route has no other target that can take it",
@@ -69,7 +77,7 @@ func (o obstacle) Error() string {
 
 // endLost fails a run whose peer is lost, and replaces it if its route says so and nothing is in
 // the way. The error says which of the two has happened.
-func (st *state) endLost(tx storage.Tx, f *Forwarding, eventID string, why *fault.Error) error {
+func (st *state) endLost(tx storage.Tx, f *Forwarding, plan *replacementPlan, eventID string, why *fault.Error) error {
 	if f.Failover == nil {
 		return st.endFailed(tx, eventID, why)
 	}
@@ -77,7 +85,7 @@ func (st *state) endLost(tx storage.Tx, f *Forwarding, eventID string, why *faul
 		return err
 	}
 	runID := id.Derive(id.Run, eventID, 0)
-	err := storage.Attempt(tx, func() error { return st.replace(tx, f, runID) })
+	err := storage.Attempt(tx, func() error { return st.replace(tx, f, plan, runID) })
 	if unreadable(err) { // the run has to end all the same
 		err = notAdmitted
 	}
@@ -105,7 +113,7 @@ func (st *state) endLost(tx storage.Tx, f *Forwarding, eventID string, why *faul
 
 // replace creates the run that takes the place of st, which is about to fail. The error is an
 // obstacle if there may be none; the caller then has to undo the writes.
-func (st *state) replace(tx storage.Tx, f *Forwarding, runID string) error {
+func (st *state) replace(tx storage.Tx, f *Forwarding, plan *replacementPlan, runID string) error {
 	rec, err := readRecord(tx, st.keys)
 	if err != nil {
 		return err
@@ -115,7 +123,7 @@ func (st *state) replace(tx storage.Tx, f *Forwarding, runID string) error {
 	options := *rec.Options
 	options.TimeoutMS = left.DeadlineMS - tx.Now().UnixMilli()
 	options.MaxWaitMS = min(options.MaxWaitMS, left.hardDeadline()-left.DeadlineMS)
-	next := f.remaining()
+	next := f.remaining(plan)
 	switch {
 	case st.Remote.in() || rec.Origin != "":
 		return notOrigin
@@ -123,6 +131,8 @@ func (st *state) replace(tx storage.Tx, f *Forwarding, runID string) error {
 		return f.Failover.Obstacle
 	case f.Failover.Earlier >= maxReplacements:
 		return replacedTwice
+	case plan != nil && plan.Obstacle != "":
+		return plan.Obstacle
 	case len(next.Targets) == 0:
 		return noTarget
 	case options.TimeoutMS < minReplacementTime.Milliseconds():
@@ -152,21 +162,6 @@ func (st *state) replace(tx storage.Tx, f *Forwarding, runID string) error {
 		return err
 	}
 	return a.write(tx, heir, &options)
-}
-
-// remaining returns the forwarding of a replacement: to the targets after the lost one, and then to
-// those before it that have not refused for good.
-func (f *Forwarding) remaining() *Forwarding {
-	next := &Forwarding{
-		RouteID: f.RouteID, Redact: f.Redact, Given: f.Given, Hops: f.Hops, Subcontracts: f.Subcontracts,
-		Salt: f.nextSalt(), ClusterID: f.ClusterID, Failover: &Failover{Earlier: f.Failover.Earlier + 1},
-	}
-	for n := 1; n < len(f.Targets); n++ {
-		if i := (f.Next + n) % len(f.Targets); !f.Refusals[i].Permanent {
-			next.Targets = append(next.Targets, f.Targets[i])
-		}
-	}
-	return next
 }
 
 // replacementArgs returns the request for the replacement of st, whose record is rec. The idempotency
@@ -340,6 +335,13 @@ func (f *Forwarding) noteObstacle(tx storage.Tx, k keys, t event.Type, body []by
 			if Needs(c.Needs) == NeedsApproval {
 				return f.ruleOutReplacement(tx, k, neededApproval)
 			}
+		}
+		if slices.ContainsFunc(w.Calls, func(c payload.WaitingCall) bool { return Needs(c.Needs) == NeedsRun }) {
+			return f.ruleOutReplacement(tx, k, calledAgent)
+		}
+	case event.ToolCallRequested:
+		if member(body, "child_run_id") != nil || member(body, "calls_agent") != nil {
+			return f.ruleOutReplacement(tx, k, calledAgent)
 		}
 	case event.ToolCallDecided:
 		return f.ruleOutReplacement(tx, k, neededApproval)

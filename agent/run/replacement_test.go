@@ -111,6 +111,10 @@ func TestReplacement_Obstacles(t *testing.T) {
 			f.must(f.relay(draft(event.RunStarted, started+`}`),
 				draft(event.RunWaiting, `{"calls":[{"tool_call_id":"tcall_1","tool_id":"tool.pay","needs":"approval"}]}`)))
 		}},
+		"waits for an agent": {want: "called_agent", before: func(f *failover) {
+			f.must(f.relay(draft(event.RunStarted, started+`}`),
+				draft(event.RunWaiting, `{"calls":[{"tool_call_id":"tcall_1","tool_id":"tool.withheld","needs":"run"}]}`)))
+		}},
 		"disabled tenant": {want: "refused", before: func(f *failover) {
 			by := actor(tenantID)
 			by.Auth.Scopes = append(by.Auth.Scopes, tenancy.PlatformAdmin)

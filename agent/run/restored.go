@@ -31,9 +31,9 @@ func withPlaceholders(text string, restored []model.Restored) string {
 	return strings.NewReplacer(pairs...).Replace(text)
 }
 
-// outboundHistory returns the earlier turns of a conversation as they may leave by f's route.
+// outboundHistory returns the earlier turns of a conversation as they may leave for f's current target.
 func (f *Forwarding) outboundHistory(history []model.Message) []model.Message {
-	if f.Redact == "" {
+	if f.rulesetFor(f.Target()) == "" {
 		return history
 	}
 	history = slices.Clone(history)
@@ -60,7 +60,7 @@ func (s *Service) prepareConcealed(ctx context.Context, by *Assignment, spanID s
 // would pass on to a model or to tool.http.fetch.
 func (s *Service) concealedInput(ctx context.Context, a *createArgs, c *Child) (string, error) {
 	switch {
-	case len(c.Restored) == 0, a.Forwarding != nil && a.Forwarding.Redact == "":
+	case len(c.Restored) == 0, a.Forwarding != nil && !a.Forwarding.redacts():
 		return c.Text, nil
 	case a.Forwarding != nil || s.rulesets == nil:
 		return withPlaceholders(c.Text, c.Restored), nil

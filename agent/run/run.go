@@ -44,6 +44,11 @@ type Tooling struct {
 	RequireApproval []string `json:"require_approval,omitempty"`
 }
 
+// Empty reports whether t leaves the agent's tools as they are.
+func (t *Tooling) Empty() bool {
+	return t.Allowlist == nil && len(t.Denymap)+len(t.RequireApproval) == 0
+}
+
 // RunOptions control how a run is executed. Create fills in the ones that are left out.
 type RunOptions struct {
 	Priority     string `json:"priority"` // low, normal or high

@@ -31,6 +31,7 @@ type transcript struct {
 	shortened    bool // the model gets only stubs of the results
 	dialogueOnly bool // the steps aren't needed, so that of a completed run only the end is read
 	ownOnly      bool // the input doesn't get back the steps of earlier runs
+	outbound     bool // the messages are for another organisation
 
 	messages        []model.Message
 	task            int // the index of the user's last message in the input
@@ -162,7 +163,11 @@ func (t *transcript) fold(v *event.View) error {
 		t.end(text)
 	case *payload.RunFailed:
 		t.failure = &body.Error
-		t.end("(I could not answer: the run failed. " + string(body.Error.Message) + ")")
+		reason := " " + string(body.Error.Message)
+		if t.outbound || t.forwarded { // it may name a provider and its prices, or describe this organisation
+			reason = ""
+		}
+		t.end("(I could not answer: the run failed." + reason + ")")
 	case *payload.RunCanceled:
 		t.end("(I did not answer: the run was canceled.)")
 	}
@@ -236,6 +241,12 @@ func RefusesContent(e *payload.Error) bool {
 }
 
 func (t *transcript) blocked() bool { return t.failure != nil && t.failure.Code == fault.PolicyBlocked }
+
+// rejected reports whether a backend has refused the run's first call as invalid. The cause may be
+// anywhere in the conversation.
+func (t *transcript) rejected() bool {
+	return t.failure != nil && t.failure.Code == fault.InvalidRequest && RefusesContent(t.failure) && t.modelFailed && t.accepted == 0
+}
 
 // replaceRefused replaces what may have made the run fail. If there are files, they are the likely
 // cause, and the texts stay as suspects. Some servers don't refuse a broken file, but fail on it.

@@ -116,7 +116,9 @@ func (w *withholding) toolCall(v *event.View) any {
 	switch event.Type(v.Type) {
 	case event.ToolCallRequested:
 		p := decodePayload[payload.ToolCallRequested](v)
-		return payload.ToolCallRequested{CallID: p.CallID, ToolID: withheldTool, Input: json.RawMessage("{}")}
+		return payload.ToolCallRequested{ // the origin doesn't replace a run that has called an agent
+			CallID: p.CallID, ToolID: withheldTool, Input: json.RawMessage("{}"), CallsAgent: p.CallsAgent || p.ChildRunID != "",
+		}
 	case event.ToolCallDecided:
 		p := decodePayload[payload.ToolCallDecided](v)
 		out := payload.ToolCallDecided{CallID: p.CallID, Decision: p.Decision, By: w.principal(p.By)}

@@ -56,6 +56,8 @@ type Work struct {
 	Terms *negotiation.Terms
 	// Withheld is set for a partner's run whose work the partner may not see, and for the runs below it.
 	Withheld bool
+	// PrivateMemory is set for a partner's run whose offer doesn't share memory, and for the runs below it.
+	PrivateMemory bool
 	// Turns has what vendors want back of the answers in the journal.
 	Turns []Turn
 	// Reserved is the reservation for the model call that is still open in the journal, or nil if there is none.
@@ -180,6 +182,9 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 			w.Terms = in.Terms
 		}
 		if w.Withheld, err = s.withheld(r, st); err != nil {
+			return err
+		}
+		if w.PrivateMemory, err = st.privateMemory(r); err != nil {
 			return err
 		}
 		if err := st.readOutside(r, w); err != nil {

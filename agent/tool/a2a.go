@@ -107,6 +107,11 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		}
 	}
 	task, err := c.send(ctx, m, in.Tool.Idempotent, exchange)
+	refused := !exchange.Delivered && (fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.NotFound))
+	if refused && in.Answer == nil && m.ContextID != "" { // the agent may have forgotten the context
+		m.ContextID, c.state.ContextID = "", ""
+		task, err = c.send(ctx, m, in.Tool.Idempotent, exchange)
+	}
 	if err != nil && !exchange.Delivered && in.Answer == nil {
 		return nil, fmt.Errorf("%w: %w", errUnsent, err)
 	} else if err != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/memory"
@@ -19,6 +20,12 @@ const kvNamespace = "kv"
 
 // RunNamespace returns the namespace with the memory of a run, which ends with the run.
 func RunNamespace(runID string) string { return kvNamespace + ".run." + runID }
+
+// SharesMemory reports whether a partner's runs of a would use the same memory as other runs.
+func SharesMemory(a *agent.Agent) bool {
+	return (a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory) &&
+		(slices.Contains(a.ToolIDs, KVGet) || slices.Contains(a.ToolIDs, KVPut))
+}
 
 // namespace returns the memory namespace of the owner that the agent's definition names. Nothing in it comes from the model.
 // A run from another organisation needs scope for it.

@@ -42,6 +42,20 @@ type RouteTarget struct {
 	Terms  *Terms        `json:"terms,omitempty"`
 	Pinned *OfferDetails `json:"pinned,omitempty"`
 	ToolID string        `json:"tool_id,omitempty"` // the tool that UseOffer keeps up to date
+	// Announced are terms that are accepted too, from their date on.
+	Announced *AnnouncedTerms `json:"announced,omitempty"`
+	// Redact, if set, replaces the route's ruleset for this target; "" is none.
+	Redact *string `json:"redact,omitempty"`
+}
+
+// RedactionFor returns the ruleset that redacts what the route sends to an organisation, or "" for none.
+func (r *Route) RedactionFor(organization string) string {
+	for _, t := range r.Targets {
+		if t.Organization == organization && t.Redact != nil {
+			return *t.Redact
+		}
+	}
+	return r.Redact
 }
 
 // GetRoute returns one route.

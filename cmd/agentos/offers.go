@@ -118,7 +118,7 @@ refused until you use the offer again. Personal data is redacted before it is se
 				}
 				return a.print(c, func(t *table) {
 					entryRows(t, &used.Entry)
-					t.row("redacts by", cmp.Or(used.Route.Redact, "nothing: inputs are sent as they are"))
+					t.row("redacts by", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "nothing: inputs are sent as they are"))
 					if used.Tool != nil {
 						t.row("tool", used.Tool.ID)
 					}
@@ -131,9 +131,9 @@ refused until you use the offer again. Personal data is redacted before it is se
 	flags.BoolVar(&u.NoFiles, "no-files", false, "with --as-tool: don't send the calling run's files")
 	flags.BoolVar(&u.History, "history", false, "with --as-tool: make the calls of one run a conversation")
 	flags.BoolVar(&u.Also, "also", false, "share the runs between the partner and the agent or route that you have under this id")
-	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced")
+	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced, from its date on")
 	flags.StringVar(&u.PolicyID, "policy", "", "ruleset that redacts what is sent; pol_default when left out")
-	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs without redacting them")
+	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
 	return cmd
 }
 

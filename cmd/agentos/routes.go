@@ -42,14 +42,22 @@ weights. Of the routes that match a run, the most specific one applies. Without 
 func routeRows(t *table, v *client.Route) {
 	t.row("route", v.ID)
 	t.row("matches", matches(v.Match))
+	peers := "peers get"
 	for _, target := range v.Targets {
 		t.row("leads to", targets([]client.RouteTarget{target}))
 		if target.Terms != nil {
 			t.row("accepted price", price(*target.Terms))
 		}
+		if a := target.Announced; a != nil {
+			t.row("accepted later", price(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
+		}
+		if target.Redact != nil {
+			t.row("this peer gets", "everything "+redactionExposure(*target.Redact))
+			peers = "other peers get"
+		}
 	}
 	if leavesCluster(v) {
-		t.row("peers get", "input, history, answers and files, "+redactionExposure(v.Redact))
+		t.row(peers, "input, history, answers and files, "+redactionExposure(v.Redact))
 	}
 	t.row("lost after", lostAfter(v.LostAfterMS))
 	t.row("on lost", onLost(v.OnLost))

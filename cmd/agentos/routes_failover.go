@@ -53,6 +53,11 @@ func (a *app) putRoute(cmd *cobra.Command, c *conn, routeID string, v client.Rou
 		return c.PutRoute(cmd.Context(), routeID, v)
 	case !changed("redact"):
 		v.Redact = stored.Redact
+		for i := range v.Targets {
+			if own := stored.RedactionFor(v.Targets[i].Organization); own != v.Redact && v.Targets[i].Organization != "" {
+				v.Targets[i].Redact = &own
+			}
+		}
 	}
 	call := c.call
 	call.IfMatch = c.answer.Header.Get("ETag")
@@ -72,7 +77,7 @@ func keepTerms(v, stored *client.Route) (kept bool) {
 		})
 		if j >= 0 {
 			s := &stored.Targets[j]
-			t.Terms, t.Pinned, t.ToolID, kept = s.Terms, s.Pinned, s.ToolID, true
+			t.Terms, t.Announced, t.Pinned, t.ToolID, kept = s.Terms, s.Announced, s.Pinned, s.ToolID, true
 		}
 	}
 	return kept

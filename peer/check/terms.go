@@ -29,7 +29,7 @@ func (k *check) terms(targets []routeTarget) []Step {
 		if i < 0 {
 			continue
 		}
-		terms, accepted := offers[i].At(time.Now()).Terms, t.target.Terms
+		terms, accepted := offers[i].At(time.Now()).Terms, t.target.TermsAt(time.Now())
 		remedy := fmt.Sprintf("as an administrator of %s: agentos offers use %s/%s",
 			t.route.TenantID, k.peering.Organization, offers[i].AgentID)
 		switch {

@@ -63,6 +63,9 @@ func NotTaken(err error) bool { return errors.As(err, new(notTaken)) }
 // arrives again. See NotTaken for other errors.
 func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID string, create run.Request, meta run.Meta) (_ *Forwarded, replayed bool, index uint64, err error) {
 	a, err := e.arrival(by, req, agentID, create, meta)
+	if err == nil {
+		err = e.checkResale(ctx, &by.Peering, a)
+	}
 	if err != nil {
 		return nil, false, 0, notTaken{err}
 	}

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"context"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
@@ -34,7 +35,7 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *run.Inbound) error {
 	}
 	terms := offer.At(tx.Now()).Terms
 	if !terms.Priced() || accepted != nil && !terms.Exceeds(accepted) {
-		in.Terms = &terms
+		in.Terms, in.PrivateMemory = &terms, !offer.ShareMemory
 		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
 		return nil
 	}
@@ -50,6 +51,20 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *run.Inbound) error {
 	}
 	return fault.New(fault.Conflict, "The agent now costs %s; the route has accepted %s (price_changed)."+remedy,
 		terms.Price(), accepted.Price(), cluster.Organization, agentID).With("reason", priceChanged)
+}
+
+// checkResale keeps a run from the offers that the hosting tenant uses, unless the grant names its
+// agent or that is offered.
+func (e *Executor) checkResale(ctx context.Context, p *registry.Peering, a *run.Arrival) error {
+	grant, ok := p.Export(a.Origin.TenantID)
+	if !ok || grant.Agents != nil {
+		return nil
+	}
+	return e.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		offer, err := registry.GetOffer(r, p.ID, &grant, a.AgentID)
+		a.Meta.NoResale = offer == nil
+		return err
+	})
 }
 
 // resells reports whether the run would go on to an offer that the hosting tenant uses. A grant for

@@ -64,8 +64,8 @@ type Sender struct {
 	// MultiHopWaiting says that the run may also wait beyond its receiver, because every organisation
 	// that it has come through relays such waits.
 	MultiHopWaiting bool `json:"multi_hop_waiting,omitempty"`
-	// CheckApprovals says that tooling.require_approval was written for this run, and not inherited, so
-	// that an entry which names no tool is a mistake.
+	// CheckApprovals says that the lists in tooling were written for this run, and not inherited, so
+	// that an entry which can have no effect is a mistake.
 	CheckApprovals bool `json:"check_approvals,omitempty"`
 	// Journal is the run's events so far, from the first, as {"event":{…}}.
 	Journal []json.RawMessage `json:"journal"`

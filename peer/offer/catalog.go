@@ -97,12 +97,12 @@ func (e *Entry) compare(route *placement.Route) {
 		return
 	}
 	t := &route.Targets[i]
-	e.State, e.RouteID, e.Accepted = InUse, route.ID, t.Terms
+	e.State, e.RouteID, e.Accepted = InUse, route.ID, t.TermsAt(time.Now())
 	switch {
-	case e.Terms.Exceeds(t.Terms):
+	case e.Terms.Exceeds(e.Accepted):
 		e.State = PriceChanged
-	case t.Pinned == nil || t.Pinned.Digest() != e.Digest || e.Terms.Subcontracts && !t.Terms.Subcontracts,
-		t.Terms.Repeatable && !e.Terms.Repeatable:
+	case t.Pinned == nil || t.Pinned.Digest() != e.Digest || e.Terms.Subcontracts && !e.Accepted.Subcontracts,
+		e.Accepted.Repeatable && !e.Terms.Repeatable:
 		e.State = DetailsChanged
 	}
 }
@@ -176,18 +176,29 @@ func (c *Catalog) entries(ctx context.Context, p *registry.Peering, tenantID str
 	for i := range offers {
 		list = append(list, newEntry(p.Organization, &offers[i].OfferSummary, &offers[i].Details, time.Now()))
 	}
+	c.refreshReport(ctx, p, tenantID, list...)
 	return list
+}
+
+// refreshReport polls a seller whose last report calls an offer repeatable that no longer is, so that
+// no run is replaced against what the catalog has shown.
+func (c *Catalog) refreshReport(ctx context.Context, p *registry.Peering, tenantID string, fetched ...Entry) {
+	current := func(*registry.Peer) bool {
+		return !slices.ContainsFunc(c.reported(p, tenantID), func(old Entry) bool {
+			return old.Terms.Repeatable &&
+				slices.ContainsFunc(fetched, func(e Entry) bool { return e.AgentID == old.AgentID && !e.Terms.Repeatable })
+		})
+	}
+	if !current(nil) {
+		ctx, cancel := context.WithTimeout(ctx, listTimeout)
+		defer cancel()
+		_ = c.o.Peers.Refresh(ctx, p.ID, current) // the next poll does the same
+	}
 }
 
 // reported returns the offers to the tenant in the most recent report of the partner's nodes.
 func (c *Catalog) reported(p *registry.Peering, tenantID string) (list []Entry) {
-	var offers []registry.OfferSummary
-	var seen time.Time
-	for _, node := range c.o.Peers.ByName([]string{p.Organization}, nil) {
-		if node.PeeringID == p.ID && node.LastExchangeAt.After(seen) {
-			offers, seen = node.Capabilities.Offers, *node.LastExchangeAt
-		}
-	}
+	offers, seen := placement.ReportedOffers(c.o.Peers.ByName([]string{p.Organization}, nil), p.ID)
 	for i := range offers[:min(len(offers), registry.MaxOffers)] {
 		if validSummary(&offers[i], tenantID) == nil {
 			list = append(list, newEntry(p.Organization, &offers[i], nil, seen))
@@ -205,6 +216,7 @@ func (c *Catalog) Get(ctx context.Context, tenantID, organization, agentID strin
 	var entry Entry
 	if o, err := c.fetchOne(ctx, p, tenantID, agentID); err == nil {
 		entry = newEntry(p.Organization, &o.OfferSummary, &o.Details, time.Now())
+		c.refreshReport(ctx, p, tenantID, entry)
 	} else {
 		stored := c.reported(p, tenantID)
 		i := slices.IndexFunc(stored, func(e Entry) bool { return e.AgentID == agentID })

@@ -71,7 +71,7 @@ func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer
 		plain = plain || offer == nil
 	}
 	added := missingScopes(g, a)
-	shared := sharesMemory(a) || hasMemory(added) && g.Agents == nil
+	shared := tool.SharesMemory(a) || hasMemory(added) && g.Agents == nil
 	switch {
 	case shared || o.ShareMemory:
 	case hasMemory(added):
@@ -115,12 +115,6 @@ func missingScopes(g *registry.Grant, a *agent.Agent) []tenancy.Scope {
 	return slices.DeleteFunc(needed, func(s tenancy.Scope) bool { return slices.Contains(g.Scopes, s) })
 }
 
-// sharesMemory reports whether a partner's runs of a would use the same memory as other runs.
-func sharesMemory(a *agent.Agent) bool {
-	return (a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory) &&
-		(slices.Contains(a.ToolIDs, tool.KVGet) || slices.Contains(a.ToolIDs, tool.KVPut))
-}
-
 func hasMemory(scopes []tenancy.Scope) bool {
 	return slices.Contains(scopes, tenancy.MemoryRead) || slices.Contains(scopes, tenancy.MemoryWrite)
 }
@@ -130,7 +124,7 @@ func hasMemory(scopes []tenancy.Scope) bool {
 func (c *Commands) reachSharedMemory(r storage.Reader, tenantID string, agents []*agent.Agent) (bool, error) {
 	seen := make(map[string]bool) // by tool id
 	for ; len(agents) > 0; agents = agents[1:] {
-		if sharesMemory(agents[0]) {
+		if tool.SharesMemory(agents[0]) {
 			return true, nil
 		}
 		for _, toolID := range agents[0].ToolIDs {

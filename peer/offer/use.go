@@ -149,7 +149,6 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	} else if err == nil {
 		route.Targets = []placement.Target{{Local: true}}
 	}
-	usedBefore := slices.ContainsFunc(route.Targets, func(t placement.Target) bool { return t.Terms != nil })
 	i := targetOf(&route, e.Organization)
 	if i < 0 {
 		if i = len(route.Targets); i > 0 && !u.Also {
@@ -158,16 +157,16 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 		}
 		route.Targets = append(route.Targets, placement.Target{Organization: e.Organization})
 	}
-	terms := e.Terms
-	if u.Announced && e.Announced != nil {
-		terms = terms.Covering(&e.Announced.Terms)
-	}
-	route.Targets[i].Terms, route.Targets[i].Pinned = &terms, e.Details
+	t := &route.Targets[i]
 	switch {
 	case u.NoRedact || u.PolicyID != "":
-		route.Redact = u.PolicyID
-	case !usedBefore: // otherwise the tenant has chosen already
-		route.Redact = cmp.Or(route.Redact, policy.DefaultID)
+		route.SetRedaction(i, u.PolicyID)
+	case t.Terms == nil: // otherwise the tenant has chosen already
+		route.SetRedaction(i, cmp.Or(route.RedactionOf(t), policy.DefaultID))
+	}
+	t.Terms, t.Announced, t.Pinned = new(e.Terms), nil, e.Details
+	if u.Announced {
+		t.Announced = e.Announced
 	}
 	return &route, edition, nil
 }

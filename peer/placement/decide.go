@@ -18,6 +18,7 @@ type Decision struct {
 	// Missing lists what the places lack that the rule leads to, if there is no place for the run.
 	Missing []string
 	agent   bool // the agent exists in this cluster
+	resale  bool // the route uses an offer that Placing.NoResale rules out
 	// noHops says why the run may not cross another organisation, if Missing has "hops".
 	noHops string
 	// cause is a sentence without its full stop that explains Missing, or "".
@@ -59,6 +60,7 @@ func Decide(in *Input) *Decision {
 	made := &Decision{Placed: d.placed(), agent: in.Here.Agent}
 	if !made.found() {
 		made.Missing = []string{}
+		made.resale = in.Asked.NoResale && d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.Terms != nil })
 		for _, o := range d.options {
 			made.Missing = append(made.Missing, o.missing...)
 			made.cause = cmp.Or(made.cause, d.cause(o))
@@ -209,6 +211,11 @@ func (d *decision) placed() *run.Placed {
 		if d.route != nil {
 			o.target.LostAfterMS = d.route.LostAfterMS
 		}
+		if len(p.Targets) == 0 {
+			p.Redact = o.redact
+		} else if !o.local && o.redact != p.Redact {
+			o.target.Redact = &o.redact
+		}
 		if p.Targets = append(p.Targets, o.target); len(p.Targets) == 1 {
 			p.Live = o.idle < 2
 			if o.pinned != nil {
@@ -216,9 +223,7 @@ func (d *decision) placed() *run.Placed {
 			}
 		}
 	}
-	if d.route != nil && len(p.Targets) > 0 {
-		p.Redact, p.Replace = d.route.Redact, d.route.OnLost == OnLostReplace
-	}
+	p.Replace = d.route != nil && d.route.OnLost == OnLostReplace && (len(p.Targets) > 0 || d.in.Asked.Lost != nil)
 	return p
 }
 

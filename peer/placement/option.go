@@ -26,10 +26,11 @@ type option struct {
 	target run.Target
 	pinned *agent.Details // of the offer that the route uses there
 
-	led    bool // the rule leads here
-	idle   int  // 0: has free capacity; 1: accepts runs; 2: responds, but accepts none; 3: doesn't respond
-	second bool // lacks the preferred tier
-	spare  bool // weight 0: takes only runs that no other place can take
+	led    bool   // the rule leads here
+	idle   int    // 0: has free capacity; 1: accepts runs; 2: responds, but accepts none; 3: doesn't respond
+	redact string // the ruleset for what is sent there
+	second bool   // lacks the preferred tier
+	spare  bool   // weight 0: takes only runs that no other place can take
 	score  float64
 	draw   float64
 	tie    float64 // decides between nodes of one name, whose draws are equal
@@ -107,7 +108,7 @@ func (d *decision) weigh(o *option) bool {
 	led := false
 	for i := range d.route.Targets {
 		t := &d.route.Targets[i]
-		if !t.leads(o) || t.StackID != "" && !t.qualified() && d.namesake(o) {
+		if !t.leads(o) || d.in.Asked.NoResale && t.Terms != nil || t.StackID != "" && !t.qualified() && d.namesake(o) {
 			continue
 		}
 		w := t.weight()
@@ -121,8 +122,9 @@ func (d *decision) weigh(o *option) bool {
 			o.spare, o.score, o.named = spare, score, t.StackID != ""
 		}
 		if t.Terms != nil && !o.local {
-			o.target.Terms, o.pinned = t.Terms, t.Pinned
+			o.target.Terms, o.pinned = t.TermsAt(d.in.Now), t.Pinned
 		}
+		o.redact = cmp.Or(o.redact, d.route.RedactionOf(t))
 		led = true
 	}
 	return led

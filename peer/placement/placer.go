@@ -79,7 +79,8 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 	if err != nil {
 		return nil, err
 	}
-	if plainly := !fresh && !a.Explain && a.Selector == nil && a.Auth.PolicyContext.Region == "" && !slices.ContainsFunc(routes, func(r *Route) bool {
+	elsewhere := a.StepsAt != nil && *a.StepsAt != ""
+	if plainly := !fresh && !a.Explain && a.Selector == nil && !elsewhere && a.Auth.PolicyContext.Region == "" && !slices.ContainsFunc(routes, func(r *Route) bool {
 		return r.Match.is(&a, r.Match.ModelTier) // the tier is not known yet, so assume that it matches
 	}); plainly {
 		return p.here, nil
@@ -88,9 +89,11 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 	switch {
 	case err != nil:
 		return nil, err
+	case made.found() && a.Lost != nil:
+		return p.onlyRepeatable(&a, made.Placed)
 	case made.found():
 		return made.Placed, nil
-	case !made.agent && made.RouteID == "" && a.Selector == nil:
+	case made.resale, !made.agent && made.RouteID == "" && a.Selector == nil:
 		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
 	case len(a.Via) > 0 && returns(made.Placed, a.Subcontracted):
 		return nil, made.errLoop(&a)
@@ -148,6 +151,7 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	switch own, _, err := p.o.Agents.GetAgent(ctx, read, a.Auth.TenantID, a.AgentID); {
 	case err == nil:
 		in.Here.Agent, maxHops = true, applyAgentHops(&in.Asked, own)
+		applyAgentLimits(&in.Asked, own)
 		if tier, ok := strings.CutPrefix(own.ModelRef, "tier:"); ok {
 			in.Here.Tier = tier
 		}

@@ -1,6 +1,39 @@
 package placement
 
-import "github.com/nexixai/agentos/internal/fault"
+import (
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+// onlyRepeatable applies the sellers' latest reports to the placement of a replacement.
+func (p *Placer) onlyRepeatable(a *run.Placing, placed *run.Placed) (*run.Placed, error) {
+	unrepeatable := func(t run.Target) bool {
+		offers, _ := ReportedOffers(p.o.Peers.ByName([]string{t.Organization}, nil), t.PeeringID)
+		return slices.ContainsFunc(offers, func(o registry.OfferSummary) bool {
+			return o.TenantID == a.Auth.TenantID && o.AgentID == a.AgentID && !o.At(time.Now()).Terms.Repeatable
+		})
+	}
+	if unrepeatable(*a.Lost) {
+		return nil, run.ErrNotRepeatable
+	}
+	placed.Targets = slices.DeleteFunc(placed.Targets, unrepeatable)
+	return placed, nil
+}
+
+// ReportedOffers returns the offers in the most recent report of a peering's nodes, and its time.
+func ReportedOffers(nodes []registry.Peer, peeringID string) (offers []registry.OfferSummary, seen time.Time) {
+	for i := range nodes {
+		n := &nodes[i]
+		if n.PeeringID == peeringID && n.Capabilities != nil && n.LastExchangeAt != nil && n.LastExchangeAt.After(seen) {
+			offers, seen = n.Capabilities.Offers, *n.LastExchangeAt
+		}
+	}
+	return offers, seen
+}
 
 // validateReplace checks a route whose runs are replaced when their peer is lost.
 func (r *Route) validateReplace() error {
@@ -9,7 +42,7 @@ func (r *Route) validateReplace() error {
 			"a run that is given up at its deadline has no time left for a replacement.")
 	}
 	for i := range r.Targets {
-		if t := &r.Targets[i]; t.Terms != nil && !t.Terms.Repeatable {
+		if t := &r.Targets[i]; t.Terms != nil && !t.Terms.Repeatable || t.Announced != nil && !t.Announced.Terms.Repeatable {
 			return fault.Invalid("route.on_lost", "With on_lost \"replace\" the route %s may have work done twice, and the "+
 				"offer of %s is not marked as repeatable. Its seller marks it with 'agentos offers add … --repeatable'; "+
 				"then accept it again with 'agentos offers use'. Or set on_lost to \"fail\".", r.ID, t.Organization)

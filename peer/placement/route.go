@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -72,6 +73,10 @@ type Target struct {
 	Weight *int `json:"weight"`
 	// Terms are the accepted terms of the organisation's offer; nil if none were accepted.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// Announced are terms that are accepted too, from their date on.
+	Announced *registry.AnnouncedTerms `json:"announced,omitempty"`
+	// Redact, if set, replaces the route's ruleset for this target; "" is none.
+	Redact *string `json:"redact,omitempty"`
 	// Pinned are the offer's details as they were when it was accepted, and ToolID is the tool that has them.
 	Pinned *agent.Details `json:"pinned,omitempty"`
 	ToolID string         `json:"tool_id,omitempty"`
@@ -198,6 +203,8 @@ func (t *Target) validate(at string) error {
 		return fault.Invalid(at+".organization", "An organisation's name must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case *t.Weight < 0 || *t.Weight > MaxWeight:
 		return fault.Invalid(at+".weight", "A weight must be 0 to %d.", MaxWeight)
+	case t.Redact != nil && (t.Local || *t.Redact != "" && !id.Valid(*t.Redact)):
+		return fault.Invalid(at+".redact", "redact is the id of a ruleset, or \"\" for none; a local target has none.")
 	}
 	return t.validateOffer(at)
 }

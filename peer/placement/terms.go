@@ -14,7 +14,9 @@ import (
 )
 
 // usesOffer reports whether t has accepted an offer.
-func (t *Target) usesOffer() bool { return t.Terms != nil || t.Pinned != nil || t.ToolID != "" }
+func (t *Target) usesOffer() bool {
+	return t.Terms != nil || t.Announced != nil || t.Pinned != nil || t.ToolID != ""
+}
 
 // validateOffer checks what t has accepted of an offer. at is its position in the request body.
 func (t *Target) validateOffer(at string) error {
@@ -29,6 +31,9 @@ func (t *Target) validateOffer(at string) error {
 	if err := t.Terms.Validate(); err != nil {
 		return fault.Invalid(at+".terms", "The terms are invalid: %v.", err)
 	}
+	if a := t.Announced; a != nil && (a.From.IsZero() || a.Terms.Validate() != nil) {
+		return fault.Invalid(at+".announced", "announced has valid terms, and the time from which they are accepted.")
+	}
 	if t.Pinned == nil {
 		return nil
 	}
@@ -36,8 +41,11 @@ func (t *Target) validateOffer(at string) error {
 	return t.Pinned.Normalize(at+".pinned", nil)
 }
 
-// checkOffers refuses accepted terms while a member of the cluster would drop them.
+// checkOffers refuses accepted terms and rulesets of targets while a member of the cluster would drop them.
 func (r *Routes) checkOffers(ctx context.Context, route *Route) error {
+	if slices.ContainsFunc(route.Targets, func(t Target) bool { return t.Redact != nil || t.Announced != nil }) {
+		return feature.TargetConsent.Check(ctx, r.store, storage.Read{})
+	}
 	for i := range route.Targets {
 		if route.Targets[i].usesOffer() {
 			return feature.Offers.Check(ctx, r.store, storage.Read{})

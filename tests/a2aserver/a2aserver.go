@@ -9,6 +9,7 @@
 //	work         never ends the task; "stubborn" also refuses to cancel it
 //	forget       returns a task that it then doesn't know
 //	drop         closes the connection, unless it has seen the message's id before
+//	restart TEXT like say, but refuses a message that has a context
 //	refuse       responds with an error that quotes the credentials
 package a2aserver
 
@@ -169,7 +170,9 @@ func (a *Agent) receive(m Message) string {
 		panic(http.ErrAbortHandler)
 	case t.verb == "refuse":
 		return failure(-32602, "No trips for "+m.Authorization)
-	case t.verb == "say" || t.verb == "drop":
+	case t.verb == "restart" && m.ContextID != "":
+		return failure(-32602, "Unknown context")
+	case t.verb == "say" || t.verb == "drop" || t.verb == "restart":
 		return fmt.Sprintf(`"result":{"message":{"messageId":"m","contextId":%q,"role":"ROLE_AGENT","parts":[{"text":%q}]}}`,
 			t.contextID, t.rest)
 	}

@@ -106,6 +106,22 @@ func filesProtocol(t *testing.T, c *couple) {
 	s.put(0, text, 404, "")
 	c.wantNoFiles(t)
 
+	var announced []string // one grant can't reserve all of the host's quota
+	for range 16 {
+		s.runID = newRun()
+		s.forward(409, "files_missing")
+		announced = append(announced, s.runID)
+	}
+	s.forward(409, "files_missing")
+	s.runID = newRun()
+	s.forward(429, "rate_limited")
+	for _, runID := range announced {
+		s.send("POST", "/"+runID+":cancel", nil, 200, "heard")
+	}
+	s.runID = newRun()
+	s.forward(409, "files_missing")
+	s.send("POST", "/"+s.runID+":cancel", nil, 200, "heard")
+
 	s.runID, s.agent = newRun(), "agt_unknown"
 	s.forward(404, "no such agent")
 	s.put(0, text, 404, "")

@@ -163,6 +163,8 @@ func offerPrices(t *testing.T, m *market) {
 	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--announced", "--no-redact"), "announced", "sent as they are")
 	completes("0.03")
 	mentions(t, m.add(t, true, "agt_x", "--per-run", "0.05"), "$0.05")
+	refused("price_changed", "$0.05", "$0.03") // the announced price was accepted only from its date on
+	m.offers(t, true, "use", "globex/agt_x")
 	completes("0.05")
 	mentions(t, m.add(t, true, "agt_x", "--subcontracts"), "$0.05") // changing one thing keeps the price
 
@@ -315,6 +317,10 @@ func offerResale(t *testing.T, m *market) {
 	}
 
 	putAgent(t, m.seller, "agt_x", offeredAgent{Description: "Resold."})
+	commandAs(t, m.globex, m.seller.Key, true, "routes", "put", "rte_initech_agt_x", "--agent", "agt_x", "--to", "initech", "--to", "local=0")
+	if run := m.ask(t, "agt_x", "hi"); run.Str("run.status") != "completed" || len(runsOf(t, supplier.Client)) != 0 {
+		t.Errorf("a grant for all agents doesn't give globex's own agent: %s", run.Body)
+	}
 	for _, journal := range []string{"withheld", "full"} {
 		m.add(t, true, "agt_x", "--keep-grant", "--per-run", "0.03", "--subcontracts", "--journal", journal)
 		m.offers(t, true, "use", "globex/agt_x")

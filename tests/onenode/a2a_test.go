@@ -286,11 +286,13 @@ func TestOutsideAgent_ContextsExportAndDeletion(t *testing.T) {
 	v.run("say f", second)
 	v.Want(t, 204, "DELETE", "/v1/conversations/one", nil)
 	v.run("say g", first)
+	v.run("restart h", first, `"completed"`) // the agent refuses the context
+	v.run("say i", first)
 	var contexts []string
 	for _, m := range v.remote.Messages() {
 		contexts = append(contexts, m.ContextID)
 	}
-	if got := strings.Join(contexts, ","); got != ",context-1,,,,context-3," {
+	if got := strings.Join(contexts, ","); got != ",context-1,,,,context-3,,context-7,,context-9" {
 		t.Errorf("the messages had the contexts %q", got)
 	}
 

@@ -101,7 +101,8 @@ func (q *request) prepareUse(v *entryView) error {
 		if err != nil {
 			return err
 		}
-		v.Use.PolicyID, v.Use.NoRedact = route.Redact, route.Redact == ""
+		v.Use.PolicyID = route.RedactionFor(v.Organization)
+		v.Use.NoRedact = v.Use.PolicyID == ""
 	}
 	return nil
 }

@@ -44,12 +44,30 @@ func routeLine(raw json.RawMessage) (objectLine, bool) {
 	l.Gist = r.Matches() + " → " + strings.Join(places, ", ")
 	switch {
 	case !r.Leaves():
+	case r.Varies():
+		l.Tags = append(l.Tags, "redacts by target")
 	case r.Redact != "":
 		l.Tags = append(l.Tags, "redacts")
 	default:
 		l.Tags = append(l.Tags, "doesn’t redact")
 	}
 	return l, true
+}
+
+// Varies reports whether a target has its own redaction.
+func (r routeCard) Varies() bool {
+	return slices.ContainsFunc(r.Targets, func(t client.RouteTarget) bool { return t.Redact != nil })
+}
+
+// Redaction describes a target's own redaction, or returns "".
+func (routeCard) Redaction(t client.RouteTarget) string {
+	switch {
+	case t.Redact == nil:
+		return ""
+	case *t.Redact == "":
+		return "What is sent there isn’t redacted: personal data leaves as it is."
+	}
+	return "What is sent there is redacted with " + *t.Redact + "."
 }
 
 // Matches says which runs the route applies to.

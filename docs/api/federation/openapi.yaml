@@ -3172,7 +3172,7 @@ components:
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
         multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
-        check_approvals: {description: "`true`: the run is refused if an entry of `tooling.require_approval` names no tool."}
+        check_approvals: {description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
           type: array
@@ -4034,8 +4034,8 @@ components:
             no_files: {type: boolean, default: false, description: The tool doesn't send the calling run's files.}
             history: {type: boolean, default: false, description: The tool's calls in one run are a conversation.}
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
-            announced: {type: boolean, default: false, description: Also accepts the announced terms.}
-            policy_id: {type: string, description: The ruleset that redacts what is sent; `pol_default` for a new route.}
+            announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
+            policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             no_redact: {type: boolean, default: false}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             expect_announced: {$ref: "../common.yaml#/components/schemas/Terms"}
@@ -4081,6 +4081,8 @@ components:
         local: {type: boolean, enum: [true]}
         weight: {type: integer, minimum: 0, maximum: 1000, description: The share of runs that go here. With 0 it takes what no other can.}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        redact: {type: string, description: Replaces the route's ruleset for this target; the empty string is none.}
         pinned: {$ref: "#/components/schemas/OfferDetails"}
         tool_id: {type: string, description: The tool that has the pinned details.}
     Route:

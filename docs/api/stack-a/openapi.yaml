@@ -6218,6 +6218,7 @@ components:
         input: {description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        calls_agent: {type: boolean, description: Stands for `child_run_id` in a withheld journal.}
         price_usd: {type: number, minimum: 0, description: What is reserved for the call of an outside agent.}
     ToolCallCompletedPayload:
       type: object

@@ -1,0 +1,104 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/storage"
+)
+
+// ErrNotRepeatable is a Placer's answer if the offer of Placing.Lost is no longer repeatable.
+var ErrNotRepeatable error = notRepeatable
+
+// restrictions are the parts of a Placing that a run's record doesn't have.
+type restrictions struct {
+	Selector *Selector `json:"selector,omitempty"`
+	Features []string  `json:"features,omitempty"`
+	StepsAt  *string   `json:"steps_at,omitempty"`
+}
+
+// replacementPlan says where the replacement of a lost run may go by the present route and offers,
+// or why there may be none. A command can't ask the Placer, so the run's relay does that before.
+type replacementPlan struct {
+	Next     *Forwarding `json:"next,omitempty"`
+	Obstacle obstacle    `json:"obstacle,omitempty"`
+}
+
+// planReplacement places the replacement of a run that is about to be given up as lost. It returns
+// nil if the run's route didn't replace runs when it was placed.
+func (s *Service) planReplacement(ctx context.Context, l Lease) (*replacementPlan, error) {
+	var a Assignment
+	var f *Forwarding
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		var st *state
+		if st, f, err = readRelayed(r, l); err == nil && f.Failover != nil {
+			a, err = st.assignment(r)
+		}
+		return err
+	})
+	if err == nil && f.Failover == nil {
+		return nil, nil
+	}
+	plan := new(replacementPlan)
+	if err == nil {
+		plan.Next, err = s.placeAgain(ctx, &a, f)
+	}
+	switch o, ok := errors.AsType[obstacle](err); {
+	case ok:
+		plan.Obstacle = o
+	case retry.Transient(err):
+		return nil, err
+	case err != nil: // the run has to end all the same
+		plan.Obstacle = notAdmitted
+	}
+	return plan, nil
+}
+
+// placeAgain returns the forwarding of a new run like a, whose own is f.
+func (s *Service) placeAgain(ctx context.Context, a *Assignment, f *Forwarding) (*Forwarding, error) {
+	asked := Placing{Auth: &a.Auth, AgentID: a.AgentID, Request: &a.Request, Hops: f.Hops + 1, Lost: f.Target()}
+	if r := f.Failover.Restrictions; r != nil {
+		asked.Selector, asked.Features, asked.StepsAt = r.Selector, r.Features, r.StepsAt
+	}
+	placed, err := s.placer.Place(ctx, asked, true)
+	switch {
+	case fault.Is(err, fault.NotFound), fault.Is(err, fault.UnsupportedCapability), err == nil && !placed.Replace:
+		return nil, noTarget
+	case err != nil:
+		return nil, err
+	}
+	next := &Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
+	if placed.Local {
+		next.Targets = []Target{{Local: true, Organization: s.org, StackID: placed.StackID}}
+	}
+	next.prepareReceipts(s.clusterID)
+	return next, s.agreeToWait(ctx, next, false)
+}
+
+// key identifies the target's cluster.
+func (t *Target) key() string { return t.Organization + "/" + t.PeeringID }
+
+// remaining returns the forwarding of a replacement: that of the plan, without the targets that were
+// lost or have refused for good. A relay of an earlier release has no plan, and keeps the targets.
+func (f *Forwarding) remaining(plan *replacementPlan) *Forwarding {
+	next := Forwarding{Targets: f.Targets, RouteID: f.RouteID, Redact: f.Redact, Salt: f.nextSalt(), ClusterID: f.ClusterID}
+	if plan != nil && plan.Next != nil {
+		next = *plan.Next
+	}
+	excluded := slices.Clone(f.Failover.Excluded)
+	for i := range f.Targets {
+		if i == f.Next || f.Refusals[i].Permanent {
+			excluded = append(excluded, f.Targets[i].key())
+		}
+	}
+	next.Targets = slices.DeleteFunc(slices.Clone(next.Targets), func(t Target) bool {
+		former := slices.ContainsFunc(f.Targets, func(u Target) bool { return u.key() == t.key() })
+		return slices.Contains(excluded, t.key()) || !former && f.Failover.Restrictions == nil
+	})
+	next.Given, next.Hops, next.Subcontracts = f.Given, f.Hops, f.Subcontracts
+	next.Failover = &Failover{Earlier: f.Failover.Earlier + 1, Restrictions: f.Failover.Restrictions, Excluded: excluded}
+	return &next
+}
