@@ -23,14 +23,15 @@ func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *RunOptio
 	asked, unasked := &in.Create, in.Create
 	unasked.Given = 0
 	own, err := c.admissible(r, &unasked)
-	lowered := func(option given, value, sellers int64) bool { // a supplier has limits of its own
-		return asked.Given&option != 0 && (asked.Forwarding != nil || value < sellers)
+	binds := func(option given, value, buyers, sellers int64) bool { // a supplier says if its own limit was lower
+		return asked.Given&option != 0 && value >= buyers && (asked.Forwarding != nil || value < sellers)
 	}
+	// The origin's deadline binds too. If both sides have the same default, it is always a little earlier.
+	deadline := options.TimeoutMS >= in.RemainingMS && options.TimeoutMS < own.TimeoutMS/10*9
 	return bill.Buyer{
-		Steps: lowered(givenSteps, int64(options.MaxSteps), int64(own.MaxSteps)),
-		// The origin's deadline binds too. If both sides have the same default, it is always a little earlier.
-		Time:   lowered(givenTimeout, options.TimeoutMS, own.TimeoutMS) || options.TimeoutMS < own.TimeoutMS/10*9,
-		Wait:   lowered(givenWait, options.MaxWaitMS, own.MaxWaitMS),
+		Steps:  binds(givenSteps, int64(options.MaxSteps), int64(asked.Options.MaxSteps), int64(own.MaxSteps)),
+		Time:   deadline || binds(givenTimeout, options.TimeoutMS, min(asked.Options.TimeoutMS, in.RemainingMS), own.TimeoutMS),
+		Wait:   binds(givenWait, options.MaxWaitMS, asked.Options.MaxWaitMS, own.MaxWaitMS),
 		Tokens: ad.counter.Limit[tokens] != unlimited && ad.counter.Source[tokens] == byRequest,
 		Cost:   ad.Sale.Source == byRequest,
 		Schema: member(member(asked.Record, "request"), "output_schema") != nil, Approvals: in.MayApprove,
