@@ -48,6 +48,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
+		w.version10,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -302,6 +303,40 @@ func (w *fixtureWriter) version9() {
 		"headers":{"Authorization":"Bearer not-a-real-key"},"max_data_classification":"internal","per_call_usd":0.02}}}`)
 	w.send(w.admin, "PUT", "/v1/admin/tiers/premium",
 		`{"tier":{"models":["builtin/echo-1"],"canary":{"model":"local/small","percent":10}}}`)
+}
+
+// version10 has lines with and without a fee, a closing statement, and a target with its own redaction
+// and an announced price.
+func (w *fixtureWriter) version10() {
+	umbrella := harness.NewOrganization(w.t, suite.Binary(w.t), &starter, "umbrella")
+	peer := umbrella.AddNode(w.t, "stk_umbrella")
+	partner := umbrella.Admin(w.t, 0)
+	invited := w.send(w.admin, "POST", "/v1/federation/peerings", `{"ttl_seconds":600}`)
+	w.send(partner, "POST", "/v1/federation/peerings", harness.JSON(`{"token":%q}`, invited.Str("token")))
+	peering := "/v1/federation/peerings/" + invited.Str("peering.peering_id")
+	w.send(partner, "POST", "/v1/federation/offers", `{"offer":{"tenant_id":"tnt_demo","agent_id":"agt_billed",
+		"model_ref":"tier:fast","organization":"acme","partner_tenant_id":"tnt_fixture","terms":{"per_run_usd":0.25}}}`)
+	w.send(w.tenant, "POST", "/v1/federation/catalog/umbrella/agt_billed:use", `{"use":{}}`)
+	var month string
+	for _, text := range []string{"hello", "/error dependency_unavailable"} {
+		runID := w.send(w.tenant, "POST", "/v1/agents/agt_billed/runs", harness.Question(text)).Str("run.run_id")
+		receipt := "/v1/runs/" + runID + "/receipt"
+		await(w.t, w.tenant, "GET", receipt, nil, func(a harness.Answer) bool {
+			month = time.Now().UTC().Format("2006-01")
+			return a.At("signatures.1") != nil
+		})
+		w.expect(w.tenant, receipt)
+	}
+	w.put(w.tenant, "/v1/federation/routes/rte_consent", `{"route":{"match":{"labels":{"team":"amber"}},"targets":[
+		{"organization":"umbrella","redact":"","terms":{"per_run_usd":0.25,"cap_usd":1},
+		"announced":{"terms":{"per_run_usd":0.5,"cap_usd":1},"from":"2070-01-01T00:00:00Z"}}]}}`)
+	w.send(w.admin, "DELETE", peering, nil)
+	peer.Stop(w.t)
+	statements := peering + "/statements?month=" + month
+	if a := w.send(w.admin, "GET", statements, nil); a.Str("statements.0.state") != "agreed" {
+		w.t.Fatalf("there is no closing statement: %s", a.Body)
+	}
+	w.expect(w.admin, statements)
 }
 
 func (w *fixtureWriter) recordReads() {
