@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/forward"
@@ -153,7 +154,9 @@ func (c *call) acceptRun() error {
 	meta := c.meta()
 	if meta.ExplicitTooling = req.Origin != nil && req.Origin.CheckApprovals; meta.ExplicitTooling {
 		meta.UnknownTool = c.checkRequiredApprovals("forward.run_request.", agentID, create.Tooling.RequireApproval)
-		if meta.UnknownTool != nil && !fault.Is(meta.UnknownTool, fault.InvalidRequest) {
+		// A leader of an earlier release would accept the run without its approvals.
+		if meta.UnknownTool != nil && (!fault.Is(meta.UnknownTool, fault.InvalidRequest) ||
+			feature.Settlement.Check(c.ctx(), c.s.o.Store, storage.Read{}) != nil) {
 			return meta.UnknownTool
 		}
 	}

@@ -50,7 +50,8 @@ type Buyer struct {
 type Bill struct {
 	Charge
 	// Counted is what the run counts in the buyer's budget at the seller. It includes a fee that is
-	// waived because of a limit of the seller, or the buyer could have any amount of work for free.
+	// waived because of a limit of the seller, and the tokens of a call that was stopped before its
+	// answer. Otherwise the buyer could have any amount of work for free.
 	Counted negotiation.Amount
 }
 
@@ -59,9 +60,13 @@ type Bill struct {
 func Compute(j *Journal, p Price, b Buyer) Bill {
 	cause := j.cause(b)
 	begun := j.begun || j.end == event.RunCompleted
+	counted := Tokens{j.InputTokens, j.OutputTokens}
+	if cause != sellerFault && j.end != event.RunCompleted { // the host pays for a call that was stopped
+		counted = Tokens{max(counted.Input, j.Estimated.Input), max(counted.Output, j.Estimated.Output)}
+	}
 	return Bill{
 		Charge:  p.Charge(j.InputTokens, j.OutputTokens, begun && cause == buyer),
-		Counted: p.Charge(j.InputTokens, j.OutputTokens, begun && cause != sellerFault).Amount,
+		Counted: p.Charge(counted.Input, counted.Output, begun && cause != sellerFault).Amount,
 	}
 }
 

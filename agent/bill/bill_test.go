@@ -114,3 +114,20 @@ func TestPrice_Charge(t *testing.T) {
 		}
 	}
 }
+
+// A buyer that stops each call before its first token would otherwise spend the host's money without limit.
+func TestCompute_StoppedCall(t *testing.T) {
+	price := bill.Price{Terms: negotiation.Terms{Input: 1_000_000, Cap: 1_000_000}, Limit: 1_000_000}
+	for _, byBuyer := range []bool{true, false} {
+		j := bill.Journal{Estimated: bill.Tokens{Input: 500}}
+		j.Add(event.ModelCompleted, []byte(`{"route":{},"error":{"code":"conflict"}}`))
+		j.Add(event.RunCanceled, []byte(`{}`))
+		want := negotiation.Amount(0)
+		if byBuyer {
+			want = 500
+		}
+		if b := bill.Compute(&j, price, bill.Buyer{Cancel: byBuyer}); b.Amount != 0 || b.Counted != want {
+			t.Errorf("canceled by the buyer: %v; %+v, want nothing owed and %d counted", byBuyer, b, want)
+		}
+	}
+}

@@ -8,11 +8,19 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
+// Tokens is a number of input and output tokens.
+type Tokens struct {
+	Input  int64 `json:"input"`
+	Output int64 `json:"output"`
+}
+
 // Journal is what a run's events say about its bill.
 type Journal struct {
 	// InputTokens and OutputTokens are the sums over the journal, which every run keeps anyway. The
 	// journal of a partner's run has only tokens that were reported or received.
 	InputTokens, OutputTokens int64
+	// Estimated are the tokens of the calls whose usage no backend has reported. They are never owed.
+	Estimated Tokens
 
 	started bool
 	begun   bool // a model or a tool was really called

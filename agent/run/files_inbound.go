@@ -55,6 +55,9 @@ const maxUploads = 16
 // takeUploadSlot counts a run whose files are about to be sent against the free slots of its grant,
 // so that a partner reserves no more of the host's file quota than its runs could use.
 func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, err error) {
+	if !feature.TargetConsent.Enabled(tx) { // an earlier leader wouldn't release the slot
+		return "", nil
+	}
 	g, err := readGrant(tx, in.Create.TenantID, &in.Origin)
 	if err != nil {
 		return "", err

@@ -36,6 +36,8 @@ type Forward struct {
 	// GrantClosed is set while the grant that a waiting run came by is withdrawn, suspended or full.
 	// Its outcomes are kept until the grant has room for it.
 	GrantClosed bool
+	// ExplicitTooling says that the run's lists of tools were written for it, here or at its origin.
+	ExplicitTooling bool
 	// Outcomes are those that people here have given to calls at the executor and that its journal doesn't have yet.
 	Outcomes []Call
 	// Last is the journal's last sequence number, and LastID the id of that event.
@@ -96,6 +98,13 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 			if f.Outcomes, err = st.unsentOutcomes(r); err != nil {
 				return err
 			}
+		}
+		if f.ExplicitTooling = !f.Request.Tooling.Empty() && !f.Child; f.ExplicitTooling && f.Origin != "" {
+			in, err := findRecord[inboundRecord](r, st.origin())
+			if err != nil {
+				return err
+			}
+			f.ExplicitTooling = in != nil && !in.InheritedTooling && f.Target().Settlement
 		}
 		f.GrantClosed = f.Origin != "" && st.Slotless
 		f.Canceled, f.Ended, f.CompletedAt = st.CancelMS != 0, st.Status.Final(), timeOf(st.CompletedMS)

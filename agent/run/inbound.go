@@ -96,6 +96,8 @@ type inboundRecord struct {
 	// Withheld and PrivateMemory are those of Inbound.
 	Withheld      bool `json:"withheld,omitempty"`
 	PrivateMemory bool `json:"private_memory,omitempty"`
+	// InheritedTooling says that the origin didn't write the lists of tools for this run.
+	InheritedTooling bool `json:"inherited_tooling,omitempty"`
 	// Superseded says that the run's end here is not its end at the origin.
 	Superseded bool `json:"superseded,omitempty"`
 	// Hops is how many more organisations the run could cross when it arrived.

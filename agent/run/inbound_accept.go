@@ -136,6 +136,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		Origin: in.Origin, Hash: a.Hash, Withheld: in.Withheld, Terms: limits.terms(in.Terms), Hops: in.Hops,
 		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory,
 	}
+	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.save(tx, st.keys); err != nil {
 		return err

@@ -46,7 +46,7 @@ func (c *Commands) narrow(r storage.Reader, in *Inbound, o *RunOptions) error {
 	o.lowerTo(own, in.Terms != nil)
 	switch t := in.Tooling; {
 	case t == nil:
-	case in.Withheld:
+	case in.Withheld && (t.Explicit || in.Settlement): // an earlier origin doesn't always say which lists it needs
 		return in.Create.restrictTooling(t.Explicit)
 	case t.UnknownTool != nil:
 		return &fault.Error{Code: fault.Code(t.UnknownTool.Code), Message: t.UnknownTool.Message, Details: t.UnknownTool.Details}

@@ -84,6 +84,11 @@ func (st *state) settleCall(tx storage.Tx, settlements ...quota.Settlement) erro
 			continue
 		}
 		a, err := st.readAccount(tx)
+		if err == nil && a.Sale != nil && a.Grant != nil && s.Usage != nil && s.Usage.Estimated {
+			a.Sale.Estimated.Input += s.Usage.InputTokens
+			a.Sale.Estimated.Output += s.Usage.OutputTokens
+			err = st.saveAccount(tx, a)
+		}
 		if err != nil || a.Held == (amount{}) {
 			return err
 		}

@@ -23,6 +23,8 @@ type sale struct {
 	Buyer string `json:"buyer"`
 	// Causes says which of the run's limits are the buyer's.
 	Causes bill.Buyer `json:"causes,omitzero"`
+	// Estimated is bill.Journal.Estimated.
+	Estimated bill.Tokens `json:"estimated,omitzero"`
 	// Settlement says that the run is billed under that feature. FeeDue is then set when it ends.
 	Settlement bool `json:"settlement,omitempty"`
 	FeeDue     bool `json:"fee_due,omitempty"`

@@ -40,7 +40,7 @@ func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *RunOptio
 
 // computeBill returns the bill of a priced run that has ended. A damaged journal owes no fee.
 func (st *state) computeBill(r storage.Reader, s *sale) (bill.Bill, error) {
-	j, from := bill.Journal{InputTokens: st.InputTokens, OutputTokens: st.OutputTokens}, uint64(1)
+	j, from := bill.Journal{InputTokens: st.InputTokens, OutputTokens: st.OutputTokens, Estimated: s.Estimated}, uint64(1)
 	if st.Status == Completed {
 		from = st.Sequence
 	}

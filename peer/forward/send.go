@@ -161,7 +161,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			ReceiptSalt:     salt,
 			Settlement:      it.Target().Settlement,
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
-			CheckApprovals:  !it.Request.Tooling.Empty() && !it.Child && it.Origin == "",
+			CheckApprovals:  it.ExplicitTooling,
 		},
 	}})
 }

@@ -181,7 +181,7 @@ func (c *comparison) compareLines(r storage.Reader, runs Runs, l *Ledger, lines 
 		if own == nil {
 			c.Strays++
 		} else if reason = c.match(l, own, line, i, sums); reason != "" {
-			c.Placed[len(c.Placed)-1].Unbooked = own.unbooked(line)
+			c.Placed[len(c.Placed)-1].Unbooked = new(own.unbooked(line))
 		}
 		state := receipt.Agreed
 		if reason = l.afterRestore(reason); reason != "" {

@@ -169,7 +169,11 @@ func (l *Ledger) endDispute(tx storage.Tx, line *receipt.Line, page int64, verdi
 	booked := line.Adjusts.Amount
 	e, err := l.entry(tx, l.ref(line))
 	if e != nil && e.Page == line.Adjusts.Page && e.Position == line.Adjusts.Position {
-		booked -= receipt.Nanos(e.Unbooked)
+		if e.Unbooked != nil {
+			booked -= receipt.Nanos(*e.Unbooked)
+		} else if l.Role == Origin { // what usage holds is unknown, so it stays as it is
+			booked = line.Amount
+		}
 		err = l.putEntry(tx, l.ref(line), &entry{Page: page})
 	} else if l.Role == Origin { // it had no such run
 		booked = 0

@@ -16,7 +16,8 @@ type entry struct {
 	Page      int64  `json:"page,omitempty"`
 	Position  int    `json:"position,omitempty"`
 	// Unbooked is how much less than a disputed line's amount the origin's usage holds, in nano-dollars.
-	Unbooked int64 `json:"unbooked,omitempty"`
+	// It is nil if an earlier release has placed the line.
+	Unbooked *int64 `json:"unbooked,omitempty"`
 
 	Line *receipt.Line `json:"line,omitempty"`
 	// OpenMS is the entry's time in the index of open lines, or 0 if it has left it.
@@ -96,7 +97,7 @@ type placement struct {
 	// OpenMS is that of the entry, if there was one.
 	OpenMS int64 `json:"open_ms,omitempty"`
 	// Unbooked becomes that of the entry.
-	Unbooked int64 `json:"unbooked,omitempty"`
+	Unbooked *int64 `json:"unbooked,omitempty"`
 }
 
 // place points the entries of runs to the ledger's last page.

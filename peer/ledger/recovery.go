@@ -285,10 +285,10 @@ func (l *Ledger) recoverLines(tx storage.Tx, c *receipt.Contents, verdict *recei
 			l.bookRecovered(tx, &entry{Line: line}, line, state)
 		case seen[ref], l.Role == Origin && slices.Contains([]string{receipt.ReasonUnknown, receipt.ReasonRepeated}, reason):
 		case own == nil:
-			found.Placed = append(found.Placed, placement{runRef: ref, Position: i, Unbooked: l.bookRecovered(tx, nil, line, state)})
+			found.Placed = append(found.Placed, placement{runRef: ref, Position: i, Unbooked: new(l.bookRecovered(tx, nil, line, state))})
 		case own.Line != nil:
 			found.match(l, own, line, i, sums)
-			found.Placed[len(found.Placed)-1].Unbooked = l.bookRecovered(tx, own, line, state)
+			found.Placed[len(found.Placed)-1].Unbooked = new(l.bookRecovered(tx, own, line, state))
 		}
 		seen[ref] = true
 	}

@@ -235,6 +235,7 @@ func (s *Service) SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle
 func (s *Service) SetState(ctx context.Context, by tenancy.Actor, peeringID string, state registry.PeeringState) (p *registry.Peering, replayed bool, index uint64, err error) {
 	if state == registry.PeeringRevoked && s.o.BeforeRevoke != nil {
 		s.o.BeforeRevoke(ctx, peeringID)
+		ctx = context.WithoutCancel(ctx) // its waiting runs have ended and its month is closed, so it has to end too
 	}
 	c := registry.PeeringStateChange{ID: id.New(id.Command), PeeringID: peeringID, State: state, By: by.ForPlatform(), Request: registry.NewRequest(by, peeringID, state)}
 	done, index, err := s.o.Commands.SetState.Do(ctx, s.o.Store, id.New(id.Command), c)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -31,6 +32,9 @@ func SettleRun(tx storage.Tx, tenantID, reservationID string, u *Usage, ended ti
 	}
 	if ended.Before(h.made.Add(-maxSkew)) || ended.After(tx.Now().Add(maxSkew)) {
 		ended = tx.Now()
+	}
+	if reserved && !feature.Settlement.Enabled(tx) { // an earlier leader corrects the day of the reservation
+		ended = h.made
 	}
 	count := func(s *spend) { s.add(u) }
 	if reserved {
