@@ -2540,7 +2540,6 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
-        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
