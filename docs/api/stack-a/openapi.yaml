@@ -5204,6 +5204,7 @@ components:
       enum: [queued, running, completed, failed, canceled]
     Priority:
       type: string
+      description: "Queued runs with a higher priority start first. Default: `normal`."
       enum: [low, normal, high]
     ToolId:
       type: string
@@ -6410,17 +6411,17 @@ components:
     # Agents.
     RunDefaults:
       type: object
-      description: Run options of runs that leave them out.
+      description: "Defaults for the `run_options` that a run request leaves out."
       properties:
         priority: {$ref: "#/components/schemas/Priority"}
-        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000}
-        max_steps: {type: integer, minimum: 1, maximum: 1000}
-        stream_events: {type: boolean}
-        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000}
-        max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
-        max_hops: {type: integer, minimum: 0, maximum: 3}
-        max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
-        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
+        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. Then it fails with `timeout`. Default: `180000`."}
+        max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. Then it fails with `step_limit`. Default: `30`."}
+        stream_events: {type: boolean, description: "With `false`, the journal has no `model.delta` events. Default: `true`."}
+        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How much time a run may add to `timeout_ms` while it waits for calls, such as approvals and answers. It doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
+        max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one at a time. Default: `1`."}
+        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations a run and its child runs may cross. Setting it allows a partner's agent to subcontract within this limit. Without it a run may cross three, but a partner's agent may subcontract only if the accepted offer says so."}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs, in US dollars. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: "Limit on the input and output tokens of a run and its child runs. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
     AgentPut:
       type: object
       required: [agent]
@@ -6428,51 +6429,52 @@ components:
         agent:
           type: object
           properties:
-            name: {type: string, maxLength: 256, description: The id when it is left out.}
-            description: {type: string, maxLength: 4096}
-            version: {type: string, maxLength: 256}
+            name: {type: string, maxLength: 256, description: "The display name. Default: the agent's id."}
+            description: {type: string, maxLength: 4096, description: "What the agent does. Its A2A card and its offers show this text."}
+            version: {type: string, maxLength: 256, description: "A version label of your choice. It is independent of the agent's revisions."}
             status:
               type: string
               enum: [active, inactive, deprecated]
               default: active
-              description: An inactive agent takes no runs; a deprecated one does.
+              description: "An `inactive` agent accepts no runs. A `deprecated` agent still does."
             model_ref:
               type: string
               maxLength: 256
               pattern: '^\S*$'
               default: tier:fast
-              description: "`tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`."
-            instructions: {type: string, maxLength: 65536}
+              description: "The model that the agent uses: `tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`."
+            instructions: {type: string, maxLength: 65536, description: "The system prompt of each model call."}
             tool_ids:
               type: array
+              description: "The tools that the agent may call, such as `tool.echo`. The id of an MCP server stands for all its tools."
               nullable: true
               maxItems: 128
               uniqueItems: true
               items: {$ref: "#/components/schemas/ToolId"}
             run_defaults: {$ref: "#/components/schemas/RunDefaults"}
-            policy_id: {type: string, nullable: true, pattern: "^[A-Za-z0-9._-]{0,128}$", description: The ruleset of its runs; the tenant's default when it is left out.}
+            policy_id: {type: string, nullable: true, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The ruleset that applies to the agent's runs. Default: the tenant's default ruleset."}
             input_schema:
               type: object
               nullable: true
               additionalProperties: true
-              description: JSON Schema that the inputs of its runs have to fit, at most 64 KiB.
-            only_tool: {type: string, description: "The tool that each run calls once with its input, without asking a model."}
+              description: "A JSON Schema of at most 64 KiB. A run is refused unless its input text is JSON that matches, or matches when wrapped as `{\"text\": …}`."
+            only_tool: {type: string, description: "A tool that each run calls once with its input, without a model. The call's output or error ends the run. `tool_ids` must be left out or name only this tool."}
             output_schema:
               type: object
               nullable: true
               additionalProperties: true
-              description: JSON Schema that the answers of its runs have to fit, at most 64 KiB.
-            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: The temperature of its model calls; the model's default when it is left out.}
-            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: How long its model thinks; the model's default when it is left out.}
-            timezone: {type: string, description: "An IANA time zone, such as Europe/Berlin. If it is set, the model is told the date in this zone."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
-            summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
+              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. A run's own `output_schema` takes precedence."
+            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. A model that rejects it is called without it. Default: the model's."}
+            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. A model that rejects it is called without it. Default: the model's."}
+            timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share the memory of `tool.kv.get` and `tool.kv.put`. `run`: none, and it is deleted when the run ends. `user`: runs with the same `context.user_id`, which is then required. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: all runs."}
+            summarize_context: {type: boolean, description: "When the history no longer fits the model's context window, the model summarises the part that is trimmed. Each summary counts as a step. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
               type: string
               enum: [none, tenant, public]
               default: none
-              description: Who sees its card for the Agent2Agent protocol. Messages need a credential of the tenant in any case.
+              description: "Who can read the agent's Agent2Agent (A2A) card. With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
     Agent:
       type: object
       required:
@@ -6662,17 +6664,17 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp, a2a], description: "A node that is part of another program may know further kinds."}
-            description: {type: string, maxLength: 4096}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a], description: "`http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
+            description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server have their own descriptions."}
             input_schema:
               type: object
               nullable: true
-              description: A JSON Schema of what the tool takes, at most 64 KiB. Any object when it is left out.
+              description: "A JSON Schema of at most 64 KiB that each call's input must match. Default: any object; `{text}` for `agent` and `a2a`."
               additionalProperties: true
-            idempotent: {type: boolean, default: false, description: "The tool keeps `Idempotency-Key`, so that a call may be made again."}
-            approval: {type: string, enum: [never, always], default: never, description: Whether each call waits for an approval.}
-            separate_approver: {description: "`true`, beside `approval: always`: the requester of a call may not approve it."}
-            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: How long a call waits for its outcome at most.}
+            idempotent: {type: boolean, default: false, description: "Repeating a call is safe, for example because the tool honours `Idempotency-Key`. Only then is a call with an unknown outcome retried."}
+            approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
+            separate_approver: {description: "With `approval: always`: the principal that created the run may not approve its calls. Type: boolean. Default: `false`."}
+            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
             config: {$ref: "#/components/schemas/ToolConfig"}
     ToolQueue:
       type: string
@@ -6680,30 +6682,30 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. Of kind `a2a`: an outside agent, by its `url`. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
+      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required."
       properties:
-        queue: {description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
-        agent_id: {description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
-        files: {description: "Of kind `agent`: `true` gives the agent the files of the calling run and its conversation."}
-        history: {description: "Of kind `agent`: `true` makes the tool's calls in one run the turns of one conversation."}
-        organization: {description: "Of kind `agent`: the only organisation that may execute the agent."}
-        output_schema: {description: "Of kind `agent`: the JSON Schema that the agent's answer has to fit. It may have 64 KiB beside the rest."}
-        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "Absolute, http or https, without user and password."}
-        signing_secret: {type: string, description: "What the calls are signed with. It is shown as `********`."}
+        queue: {description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`. Type: string."}
+        agent_id: {description: "For `agent`: the agent to call. A route may forward its runs to another organisation. Type: string."}
+        files: {description: "For `agent`: the child run gets the files of the calling run and its conversation. Type: boolean. Default: `false`."}
+        history: {description: "For `agent`: the tool's calls within one run form one conversation. Type: boolean. Default: `false`."}
+        organization: {description: "For `agent`: the only organisation that may execute the child run. Type: string."}
+        output_schema: {description: "For `agent`: a JSON Schema that the child run's answer must match. It may have 64 KiB in addition to the rest of `config`. Type: object."}
+        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
+        signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
-          description: Sent with each call. Their values are shown as `********`, since any may be a credential.
+          description: "For a tool with a `url`: HTTP headers to send with each request. Responses show their values as `********`."
           additionalProperties: {type: string}
-        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take, with `worker` from the fetch on; 0 is 30 s. With a `url`, at most 10 minutes count."}
+        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. With a `url` it is capped at 10 minutes. With a `queue` it counts from the worker's fetch. For `a2a` it limits sending a message, not the task. Default: `30000`."}
         oauth:
-          description: "Of kind `mcp` with a `url`: an object with `grant` (`authorization_code`, the default, or `client_credentials`), `client_id`, `client_secret` or `private_key` (shown as `********`), `scopes` and `issuer`, all optional. Other kinds ignore it."
-        max_data_classification: {description: "Of kind `a2a`, where it is required: the highest class of runs that have the tool; `public`, `internal`, `confidential` or `restricted`."}
-        region: {description: "Of kind `a2a`: where the agent keeps data. Runs that are bound to any other region lack the tool."}
-        allowed_hosts: {description: "Of kind `a2a`: a list of other hosts that the card may name, each as `host` or `host:port`."}
-        card_key: {description: "Of kind `a2a`: public keys, in PEM or as a JWK or JWK set, of which one must have signed the card."}
-        per_call_usd: {description: "Of kind `a2a`: the amount that each call counts against limits and budgets."}
+          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. Type: object."
+        max_data_classification: {description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`. Type: string."}
+        region: {description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one. Type: string."}
+        allowed_hosts: {description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too. Type: list of strings."}
+        card_key: {description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card. Type: string."}
+        per_call_usd: {description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets. Type: number."}
         tools:
-          description: "Of kind `mcp`: an object with the server's names of tools; each has `idempotent` and `approval` where they differ from those of the server. Other kinds ignore it."
+          description: "For `mcp`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`. Type: object."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -7194,7 +7196,7 @@ components:
       minimum: 1000
       maximum: 3155760000000
       nullable: true
-      description: How long runs are kept after they have ended. That of an agent wins over that of its tenant; without either, they are kept for ever.
+      description: "How long runs are kept after they end. An agent's value overrides its tenant's. If neither is set, runs are kept forever."
     ModelTier:
       type: string
       enum: [fast, balanced, premium]

@@ -2134,12 +2134,13 @@ components:
       enum: [email, phone, card, iban, ssn, ip, secret]
     Exception:
       type: object
-      description: What is left alone although a rule finds it. Either `text` or `pattern`.
+      description: "A match to leave unchanged. Set either `text` or `pattern`."
       properties:
-        text: {type: string, minLength: 1, maxLength: 512, description: Equals what was found.}
-        pattern: {type: string, minLength: 1, maxLength: 1024, description: "In RE2's syntax. It matches the whole of what was found."}
+        text: {type: string, minLength: 1, maxLength: 512, description: "A text that equals the match."}
+        pattern: {type: string, minLength: 1, maxLength: 1024, description: "A regular expression (RE2) that covers the whole match."}
     Expression:
       type: object
+      description: "A pattern with a name. The name appears in redaction marks and in the reasons of decisions."
       required: [name, pattern]
       properties:
         name: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -2147,16 +2148,15 @@ components:
           type: string
           minLength: 1
           maxLength: 1024
-          description: >-
-            In RE2's syntax. It may not match an empty text, and its longest match is at most 512 bytes (`\d{4,16}`, not `\d+`).
-        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Of what is sent to a model, of what it answers, or of both."}
+          description: "A regular expression (RE2). It must not match the empty string, and its longest match is at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
+        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Whether the rule applies to the model's input (`in`), its output (`out`) or `both`."}
     Limits:
       type: object
       nullable: true
-      description: Tokens of one chat; left out or 0 is no limit.
+      description: "Token limits of one model call. 0 means no limit."
       properties:
-        max_input_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "More is 403 `policy_blocked`."}
-        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "Bounds the answer."}
+        max_input_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "A call with more input tokens is refused with `policy_blocked`. A run trims its history to fit. Default: no limit."}
+        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "The maximum length of the answer. Default: no limit."}
     RulesetRequest:
       type: object
       required: [ruleset]
@@ -2164,47 +2164,47 @@ components:
         ruleset:
           type: object
           properties:
-            policy_id: {type: string, nullable: true, description: "Left out, or the id in the path."}
-            tenant_id: {type: string, nullable: true, description: "Left out, or the credential's own: 403 otherwise."}
+            policy_id: {type: string, nullable: true, description: "If it is sent, it must equal the id in the path."}
+            tenant_id: {type: string, nullable: true, description: "If it is sent, it must be the caller's tenant; otherwise the response is 403."}
             redact:
               type: array
               nullable: true
               maxItems: 7
-              description: What is replaced by `[REDACTED:<type>]`, in both directions.
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
               nullable: true
               maxItems: 32
-              description: What else is replaced, by `[REDACTED:custom:<name>]`. With `deny` 32 at most.
+              description: "Your own patterns to replace with `[REDACTED:custom:<name>]`. `custom` and `deny` together have at most 32."
               items: {$ref: "#/components/schemas/Expression"}
             deny:
               type: array
               nullable: true
               maxItems: 32
-              description: What blocks the call.
+              description: "Patterns that block a model call, with `policy_blocked` and the reason `deny:<name>`."
               items: {$ref: "#/components/schemas/Expression"}
             allow:
               type: array
               nullable: true
               maxItems: 256
-              description: What is left alone, such as an organisation's own addresses.
+              description: "Exceptions: matches to leave unchanged, such as your organisation's own addresses."
               items: {$ref: "#/components/schemas/Exception"}
             reversible:
               type: boolean
               nullable: true
               default: false
-              description: Models get stable placeholders, which are restored in answers and in the arguments of tool calls.
+              description: "The model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls."
             report_only:
               type: boolean
               nullable: true
               default: false
-              description: Nothing is changed or blocked; the reasons say what would have been.
+              description: "Nothing is redacted or blocked. The decision's reasons report what the rules found."
             files:
               type: string
               nullable: true
               enum: [allow, refuse]
-              description: Whether models may get images and PDFs, in which no rule can read. Left out, they are refused if `deny` has rules for what models get.
+              description: "Whether models may receive images and PDFs, which rules can't inspect. Default: `refuse` if a `deny` rule applies to input, else `allow`."
             limits: {$ref: "#/components/schemas/Limits"}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
