@@ -78,7 +78,7 @@ func (p *providers) offer(t *testing.T, seller string, flags ...string) string {
 	return runCLI(t, platform, append([]string{"offers", "add", worker, "--tenant", p.sellers[seller].ID, "--to", "acme/" + p.buyer.ID}, flags...)...)
 }
 
-// subscribe follows docs/forwarding.md, after a first try with an offer that isn't repeatable.
+// subscribe follows docs/how-to/routes.md, after a first try with an offer that isn't repeatable.
 func (p *providers) subscribe(t *testing.T) {
 	const route = "rte_globex_" + worker
 	buy := func(command string) string { return runCLI(t, p.buyer, strings.Fields(command)...) }

@@ -54,14 +54,14 @@ func finance(t *testing.T, at *harness.Cluster, args ...string) string {
 	return commandAs(t, at, at.AdminKey(t), true, args...)
 }
 
-// recompute runs the script of docs/settling.md on the CSV that "peering statement" writes.
+// recompute runs the script of docs/how-to/settle.md on the CSV that "peering statement" writes.
 func recompute(t *testing.T, at *harness.Cluster, args ...string) string {
 	t.Helper()
 	root, err := harness.Root()
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc, err := os.ReadFile(filepath.Join(root, "docs", "settling.md"))
+	doc, err := os.ReadFile(filepath.Join(root, "docs", "how-to", "settle.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -88,7 +88,7 @@ func bring(t *testing.T, from, to *org, name string) {
 	}
 }
 
-// TestPairing_ByCommandLine pairs two organisations with commands only, as described in docs/federating.md. Their
+// TestPairing_ByCommandLine pairs two organisations with commands only, as described in docs/how-to/pair.md. Their
 // machines share a network but no files. Invalid invitations must be refused, and recorded once in each audit log concerned.
 //
 // Requirements: P1.

@@ -23,7 +23,7 @@ type settlement struct {
 	expect []string // the flags with the fingerprints of the pairing day
 }
 
-// TestSettling follows docs/settling.md from a priced run to a verified statement, across a CA
+// TestSettling follows docs/how-to/settle.md from a priced run to a verified statement, across a CA
 // rotation. The steps build on each other.
 //
 // Requirements: P8.

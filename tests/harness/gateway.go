@@ -33,7 +33,7 @@ type Daemon struct {
 func (s *Site) URL() string { return "https://" + s.Domain }
 
 // Nginx starts nginx as an ingress that terminates TLS at port 443. Like the other ingresses, it has
-// the configuration in docs/networks.md, and needs the site's nodes to have been started.
+// the configuration in docs/how-to/networks.md, and needs the site's nodes to have been started.
 func (s *Site) Nginx(tb testing.TB) *Daemon {
 	tb.Helper()
 	return s.nginx(tb, s.documented(tb, "nginx", "proxy_pass"))
@@ -90,7 +90,7 @@ func (s *Site) Proxy(tb testing.TB) *Daemon {
 	return s.daemon(tb, "3128", "tinyproxy", config, "-d", "-c")
 }
 
-// documented returns the block of docs/networks.md in a language that contains marker, with this
+// documented returns the block of docs/how-to/networks.md in a language that contains marker, with this
 // site's name and certificate, and without the lines of nodes that it doesn't have.
 func (s *Site) documented(tb testing.TB, language, marker string) string {
 	tb.Helper()
@@ -98,7 +98,7 @@ func (s *Site) documented(tb testing.TB, language, marker string) string {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "networks.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "how-to", "networks.md"))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func (s *Site) documented(tb testing.TB, language, marker string) string {
 		adapt := strings.NewReplacer("agents.acme.example", s.Domain, "/etc/ssl/private/agents.pem", s.pemFile)
 		return adapt.Replace(strings.Join(lines, ""))
 	}
-	tb.Fatalf("docs/networks.md has no %s block with %q", language, marker)
+	tb.Fatalf("docs/how-to/networks.md has no %s block with %q", language, marker)
 	return ""
 }
 
