@@ -3,6 +3,7 @@ package desk_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,9 @@ import (
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
+
+// readmeCommand matches a command after its prompt, with its here-document if it has one.
+var readmeCommand = regexp.MustCompile(`(?m)^\$ (.*<<'END'\n(?s:.*?)\nEND$|.*)`)
 
 // TestReadme runs every command of the README as it is written, in a copy of the working tree and a
 // network namespace of its own. Only "make test" is a dry run, because this test is part of it. The
@@ -43,16 +47,21 @@ func TestReadme(t *testing.T) {
 		shell(dir, "mkdir bin && cp '"+suite.Binary(t)+"' bin/agentos")
 	}
 	edit := strings.NewReplacer("make test", "make -n test", "make ", form.Pick("make -o build ", "make "))
-	forwarded := 0
-	for line := range strings.Lines(string(readme)) {
-		if command, ok := strings.CutPrefix(line, "$ "); ok {
-			out := shell(dir, edit.Replace(command))
-			if strings.Contains(out, "run.forwarded") && strings.Contains(out, "run.completed") {
-				forwarded++
-			}
+	forwarded, calledTool := 0, false
+	for _, command := range readmeCommand.FindAllStringSubmatch(string(readme), -1) {
+		out := shell(dir, edit.Replace(command[1]))
+		if !strings.Contains(out, "run.completed") {
+			continue
 		}
+		if strings.Contains(out, "run.forwarded") {
+			forwarded++
+		}
+		calledTool = calledTool || strings.Contains(out, "tool.kv.put ok")
 	}
 	if forwarded != 2 {
 		t.Errorf("%d runs were forwarded and completed, want 2", forwarded)
+	}
+	if !calledTool {
+		t.Error("the agent that the README defines completed no run with a call of its tool")
 	}
 }
