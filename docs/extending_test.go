@@ -8,17 +8,24 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "quote the examples in docs/extending.md anew")
+var update = flag.Bool("update", false, "quote the examples in the manual anew")
 
 // most is the number of lines that an example must stay below, including empty lines and comments.
 const most = 100
 
-// docs/extending.md must quote exactly the code that passes the conformance suites, and each example must stay short. To
+// The manual must quote exactly the code that passes the conformance suites, and each example must stay short. To
 // update the quotes: go test ./docs -update
 //
 // Requirements: V3.
 func TestExtending_Quotes(t *testing.T) {
-	const name = "extending.md"
+	if quoted := checkQuotes(t, "how-to/extend.md") + checkQuotes(t, "reference/extensions.md"); quoted != 4 {
+		t.Errorf("%d examples are quoted, want a program, a tool, a backend and an engine", quoted)
+	}
+}
+
+// checkQuotes compares the quotes of a page with the examples, or updates them, and returns their number.
+func checkQuotes(t *testing.T, name string) int {
+	t.Helper()
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -37,11 +44,8 @@ func TestExtending_Quotes(t *testing.T) {
 		}
 		return "<!-- " + file + " -->\n```go\n" + string(code) + "```\n"
 	})
-	if quoted != 4 {
-		t.Errorf("%d examples are quoted, want a program, a tool, a backend and an engine", quoted)
-	}
 	if want == string(text) {
-		return
+		return quoted
 	}
 	if !*update {
 		t.Fatalf("docs/%s quotes another code than docs/examples holds: go test ./docs -update", name)
@@ -49,4 +53,5 @@ func TestExtending_Quotes(t *testing.T) {
 	if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	return quoted
 }

@@ -55,7 +55,7 @@ func codingModel(conversation []vendors.Message, tools []string) vendors.Reply {
 	return vendors.Reply{Text: "Done."}
 }
 
-// codingSite is a tenant with the ruleset of docs/clients.md, and two kinds of backend that play codingModel.
+// codingSite is a tenant with the ruleset of docs/how-to/sdks.md, and two kinds of backend that play codingModel.
 type codingSite struct {
 	tenant  *harness.Tenant
 	servers []*vendors.Server
@@ -68,7 +68,7 @@ func newCodingSite(t *testing.T) *codingSite {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guide, err := os.ReadFile(filepath.Join(root, "docs", "clients.md"))
+	guide, err := os.ReadFile(filepath.Join(root, "docs", "how-to", "sdks.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func newCodingSite(t *testing.T) *codingSite {
 		s.setups = append(s.setups, string(m[1]))
 	}
 	if len(s.setups) != 3 {
-		t.Fatalf("docs/clients.md has %d set-ups for coding programs, want 3", len(s.setups))
+		t.Fatalf("docs/how-to/sdks.md has %d set-ups for coding programs, want 3", len(s.setups))
 	}
 	for _, service := range []string{"anthropic", "deepseek"} {
 		server := vendors.Start(t, service)
@@ -134,7 +134,7 @@ func (s *codingSite) eachModel(t *testing.T, name string, work func(t *testing.T
 	}
 }
 
-// TestCoding_Programs runs Codex and opencode as docs/clients.md sets them up, in `make coding-clients`.
+// TestCoding_Programs runs Codex and opencode as docs/how-to/sdks.md sets them up, in `make coding-clients`.
 //
 // Requirements: B1, B4.
 func TestCoding_Programs(t *testing.T) {

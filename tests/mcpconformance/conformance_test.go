@@ -25,7 +25,7 @@ const (
 	envInstalled = "AGENTOS_TEST_MCP_SUITE"
 
 	scenarios, minPassed = 26, 22
-	// unsupported is the scenario that has to fail; docs/agents.md gives the reason.
+	// unsupported is the scenario that has to fail; docs/reference/runs.md gives the reason.
 	unsupported = "auth/cross-app-access-complete-flow"
 )
 

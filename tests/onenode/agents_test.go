@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,38 +16,43 @@ import (
 	"github.com/nexixai/agentos/tests/ports"
 )
 
-// TestAgents_Document runs every code block of docs/agents.md unchanged, in one shell and a deployment of its own, and checks what it prints.
+// TestAgents_Document runs every code block of the first tutorial, and of the guides that continue it, in one shell. It changes only
+// their ports, and checks what they print.
 func TestAgents_Document(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "bash", "curl", "jq", "python3")
-	d := harness.Up(t, suite.Binary(t))
+	d := harness.NewDeployment(t, suite.Binary(t)) // the tutorial starts it
+	d.StateDir = filepath.Join(d.Dir, ".agentos")
 	server := mcpserver.Start(t, mcpserver.Sessions, mcpserver.Tool{Name: "echo", Call: func(_ http.ResponseWriter, _ *http.Request, c mcpserver.Call) any {
 		var in struct{ Message string }
 		_ = json.Unmarshal(c.Arguments, &in)
 		return mcpserver.Text("Echo: " + in.Message)
 	}})
-	dir := t.TempDir()
-	if err := os.Symlink(d.StateDir, filepath.Join(dir, ".agentos")); err != nil {
-		t.Fatal(err)
-	}
 	const cut = "=== the next block ==="
 	shop, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	script := "set -euo pipefail\ntrap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n" // also if a block fails
-	found := blocks(t, "agents.md")
+	found := blocks(t, "tutorials/first-agent.md")
+	for _, guide := range []string{"tools", "change-an-agent", "conversations", "approvals", "structured-output", "webhooks", "schedules"} {
+		more := blocks(t, "how-to/"+guide+".md")
+		if len(more) == 0 {
+			t.Errorf("docs/how-to/%s.md has no commands: the search is broken", guide)
+		}
+		found = slices.Insert(found, len(found)-1, more...) // the tutorial's last block stops everything
+	}
 	for _, b := range found {
 		if b.language != "sh" {
-			t.Errorf("docs/agents.md:%d: nothing runs a block of %s", b.line, b.language)
+			t.Errorf("docs/%s:%d: nothing runs a block of %s", b.document, b.line, b.language)
 		}
-		script += strings.NewReplacer("http://localhost:8420", d.Node().APIURL, "http://localhost:3001", server.URL, "3002", strconv.Itoa(shop)).Replace(b.code) + "echo; echo '" + cut + "'\n"
+		script += strings.NewReplacer("http://localhost:3001", server.URL, "3002", strconv.Itoa(shop)).Replace(b.code) + "echo; echo '" + cut + "'\n"
 	}
-	if err := os.Symlink(suite.Binary(t), filepath.Join(dir, "agentos")); err != nil {
+	if err := os.Symlink(suite.Binary(t), filepath.Join(d.Dir, "agentos")); err != nil {
 		t.Fatal(err)
 	}
-	path := "PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH")
-	out := harness.Command(t, 5*time.Minute, dir, []string{path}, "bash", "-c", script)
+	env := []string{"PATH=" + d.Dir + string(os.PathListSeparator) + os.Getenv("PATH"), "AGENTOS_BASE_PORT=" + strconv.Itoa(d.BasePort)}
+	out := harness.Command(t, 5*time.Minute, d.Dir, env, "bash", "-c", script)
 	parts := strings.Split(out.Stdout, cut)
 	if out.Code != 0 || len(parts) != len(found)+1 {
 		t.Fatalf("exit code %d in block %d\n%s\n%s", out.Code, len(parts), out.Stdout, out.Stderr)

@@ -23,7 +23,7 @@ type block struct {
 }
 
 // blocks extracts the code blocks of a document. It fails the test if one has no expected output, because nobody would
-// notice if that block failed.
+// notice if that block failed. Blocks of plain text show output, and are left out.
 func blocks(t *testing.T, name string) (found []block) {
 	t.Helper()
 	root, err := harness.Root()
@@ -36,6 +36,9 @@ func blocks(t *testing.T, name string) (found []block) {
 	}
 	for _, m := range regexp.MustCompile("(?ms)^(?:<!-- prints: ([^\n]*) -->\n)?```([a-z]+)\n(.*?)^```$").FindAllSubmatchIndex(text, -1) {
 		b := block{document: name, language: string(text[m[4]:m[5]]), code: string(text[m[6]:m[7]]), line: 1 + strings.Count(string(text[:m[0]]), "\n")}
+		if b.language == "text" {
+			continue
+		}
 		if m[2] >= 0 {
 			b.prints = strings.Fields(string(text[m[2]:m[3]]))
 		} else if b.language != "bash" { // those only write settings
@@ -60,16 +63,16 @@ func printed(t *testing.T, b block, out string) {
 	}
 }
 
-// TestIntegrating_Document runs every code block of docs/integrating.md unchanged and checks its output. The commands run
-// in one shell, in a directory with a deployment; the programs run with the environment that the commands set.
+// TestIntegrating_Document runs every code block of docs/how-to/call-the-api.md unchanged and checks its output. The
+// commands run in one shell, in a directory with a deployment; the programs run with the environment that the commands set.
 //
 // Requirements: V3, B1, Q2.
-func TestIntegrating_Document(t *testing.T) { runDocument(t, "integrating.md", 5, 2) }
+func TestIntegrating_Document(t *testing.T) { runDocument(t, "how-to/call-the-api.md", 5, 2) }
 
-// TestClients_Document does the same for docs/clients.md.
+// TestClients_Document does the same for docs/how-to/sdks.md.
 //
 // Requirements: B1, Q2.
-func TestClients_Document(t *testing.T) { runDocument(t, "clients.md", 3, 1) }
+func TestClients_Document(t *testing.T) { runDocument(t, "how-to/sdks.md", 3, 1) }
 
 // runDocument runs the commands and Go programs of a document, which must have at least so many of each.
 func runDocument(t *testing.T, document string, leastCommands, leastPrograms int) {
@@ -124,7 +127,7 @@ func runDocument(t *testing.T, document string, leastCommands, leastPrograms int
 	}
 }
 
-// TestClients_JavaScript runs the JavaScript of docs/clients.md with the published npm packages (install them with `npm ci
+// TestClients_JavaScript runs the JavaScript of docs/how-to/sdks.md with the published npm packages (install them with `npm ci
 // --prefix tests/js`).
 //
 // Requirements: B1, Q2.
@@ -138,7 +141,7 @@ func TestClients_JavaScript(t *testing.T) {
 	harness.NeedsFile(t, filepath.Join(modules, "openai", "package.json"))
 	d := suite.Shared(t)
 	found := 0
-	for _, b := range blocks(t, "clients.md") {
+	for _, b := range blocks(t, "how-to/sdks.md") {
 		if b.language != "js" {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// examples compiles the released examples of docs/extending.md (a kind of tool, a model backend and a store engine) against today's
+// examples compiles the released examples in docs/examples (a kind of tool, a model backend and a store engine) against today's
 // packages, and runs their tests with today's conformance suites.
 func examples(t *testing.T, r release) {
 	root, err := harness.Root()

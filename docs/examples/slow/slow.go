@@ -1,5 +1,5 @@
 // Package slow is an example of a store engine that wraps another one: it passes every call on and reports the slow ones.
-// docs/extending.md quotes it.
+// docs/reference/extensions.md quotes it.
 package slow
 
 import (
