@@ -1,0 +1,44 @@
+package conformance_test
+
+import (
+	"testing"
+
+	"github.com/nexixai/agentos/tests/conformance"
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// TestManual_WordBudget keeps the pages that a newcomer reads short.
+func TestManual_WordBudget(t *testing.T) { report(t, conformance.WordBudget(mustTree(t), 25_000)) }
+
+// TestManual_NamesReleases keeps commit hashes, which mean nothing to a reader, out of the documents.
+func TestManual_NamesReleases(t *testing.T) {
+	report(t, conformance.ReleaseCommits(mustTree(t), harness.Releases()))
+}
+
+// TestManual_ListsEveryPage fails for a page that readers can't find from the index.
+func TestManual_ListsEveryPage(t *testing.T) { report(t, conformance.Unlisted(mustTree(t))) }
+
+// TestManual_ChecksNameThePlace shows that each of these checks can fail.
+func TestManual_ChecksNameThePlace(t *testing.T) {
+	const index, tutorial, guide, releases = "docs/README.md", "docs/tutorials/a.md", "docs/how-to/b.md", "docs/stability.md"
+	tree := conformance.Tree{Root: t.TempDir()}.
+		Put("README.md", "One two.\n").
+		Put(tutorial, "Three four.\n").
+		Put(guide, "Five\nsix.\n").
+		Put(releases, "Preview 1 is abcdef12.\n").
+		Put("peer/DESIGN.md", "Trust.\n").
+		Put(index, "[a](tutorials/a.md) [b](how-to/b.md) [releases](stability.md#releases) [peer](../peer/DESIGN.md)\n")
+	check := func(_ testing.TB, tree conformance.Tree) []string {
+		found := append(conformance.WordBudget(tree, 6), conformance.Unlisted(tree)...)
+		return append(found, conformance.ReleaseCommits(tree, []string{"abcdef12"})...)
+	}
+	seen(t, tree, check, []broken{
+		{"long README", "README.md", "One", "One more", []string{"7 words", "README.md: 3"}},
+		{"long tutorial", tutorial, "Three", "Three more", []string{"7 words", tutorial + ": 3"}},
+		{"long guide", guide, "Five", "Five more", []string{"7 words", guide + ": 3"}},
+		{"commit", guide, "six", "abcdef1", []string{guide + ":2", "abcdef12"}},
+		{"release without a name", releases, "abcdef12", "gone", []string{releases, "abcdef12"}},
+		{"unlisted page", index, "[b](how-to/b.md)", "", []string{index, guide}},
+		{"unlisted design note", index, "[peer](../peer/DESIGN.md)", "", []string{index, "peer/DESIGN.md"}},
+	})
+}
