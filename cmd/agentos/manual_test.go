@@ -16,9 +16,13 @@ var consoleBlock = regexp.MustCompile("(?ms)^```console\n(.*?)^```")
 //
 // Requirements: O1.
 func TestCommands_inManual(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
+	var pages []string
+	for _, dir := range []string{"docs", "docs/tutorials", "docs/how-to", "docs/reference"} {
+		found, err := filepath.Glob("../../" + dir + "/*.md")
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no pages in %s: %v", dir, err)
+		}
+		pages = append(pages, found...)
 	}
 	checked := 0
 	for _, page := range append(pages, "../../README.md") {
