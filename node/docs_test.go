@@ -107,7 +107,7 @@ A node in prod that lacks one of these does not start, and says which by name.
 | metrics | none | HTTP | /metrics, for a Prometheus on another machine |
 
 ` + "`agentos up`" + ` gives each node five ports in a row from ` + "`--base-port`" + ` (default 8420); the next node's ports are ten higher.
-[operating.md](operating.md) describes how to set up a cluster on separate machines.
+[Install a production cluster](how-to/install.md) describes how to set up a cluster on separate machines.
 
 ## Memory
 

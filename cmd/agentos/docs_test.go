@@ -85,7 +85,7 @@ for them; long names and texts go below their row. Elsewhere, as in pipes, a tab
 A command that calls a node finds it, and a key with the necessary role, in the ` + "`access.json`" + ` that ` + "`agentos up`" + ` wrote to
 the state directory. ` + "`--api-url`" + `, ` + "`--key-file`" + ` and ` + "`--ca-file`" + ` name any other node, key and CA. Without a flag, the
 environment applies (AGENTOS_API_URL, AGENTOS_KEY_FILE, AGENTOS_CA_FILE), then the file ` + "`.agentos.env`" + ` beside the state directory.
-A [context](administration.md#contexts) stores all of them under a name.
+A [context](how-to/tenants.md#save-a-context) stores all of them under a name.
 Keys are read from files only, so that they appear neither in a process list nor in a shell's history.
 
 A request that is safe to repeat is retried if the node is down or busy for a moment (Retry-After). A run is created with an

@@ -1,4 +1,4 @@
-# Three nodes on one machine, each started by the same command. docs/operating.md says how to make the directory keys, and how to create the cluster.
+# Three nodes on one machine, each started by the same command. docs/how-to/install.md says how to make the directory keys, and how to create the cluster.
 name: agentos
 x-node: &node
   image: agentos:1.02.0-dev

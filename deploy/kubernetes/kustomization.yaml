@@ -1,4 +1,4 @@
-# A cluster of three nodes: kubectl apply -k deploy/kubernetes. docs/operating.md says how to make the secret agentos-keys first, and the directory
+# A cluster of three nodes: kubectl apply -k deploy/kubernetes. docs/how-to/kubernetes.md says how to make the secret agentos-keys first, and the directory
 # init creates the cluster.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

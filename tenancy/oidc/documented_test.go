@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/oidc"
 )
 
-// documented finds the issuers in docs/signing-in.md.
+// documented finds the issuers in the manual.
 var documented = regexp.MustCompile("(?s)```yaml\n# ([a-z]+)\\.yaml\n(.*?)```")
 
 // placeholder is what the documents have in place of a certificate.
@@ -21,9 +21,13 @@ var placeholder = regexp.MustCompile(`(?s)ca_certificate: \|\n.*?END CERTIFICATE
 
 // Each issuer in the documents lets in a token as that provider makes it, and none without the claim that counts. No request is made.
 func TestDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/signing-in.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, name := range []string{"how-to/sign-in.md", "reference/issuers.md"} {
+		page, err := os.ReadFile("../../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	samples := map[string]struct{ principal, role, claims, without string }{
 		"keycloak": {
@@ -65,6 +69,6 @@ func TestDocumented(t *testing.T) {
 		}
 	}
 	for name := range samples {
-		t.Errorf("docs/signing-in.md has no issuer %s", name)
+		t.Errorf("the manual has no issuer %s", name)
 	}
 }

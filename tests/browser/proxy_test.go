@@ -19,11 +19,11 @@ import (
 // frontDoor is where nginx listens. The test has a network namespace of its own.
 const frontDoor = "127.0.0.1:8080"
 
-// startNginx starts nginx with its default buffers and the configuration in docs/operating.md,
-// without TLS.
+// startNginx starts nginx with its default buffers and the configuration in
+// docs/how-to/reverse-proxy.md, without TLS.
 func startNginx(t *testing.T, nodes []harness.AccessNode) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/operating.md")
+	page, err := os.ReadFile("../../docs/how-to/reverse-proxy.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,7 +108,7 @@ func (k controlPlane) awaitNodes() {
 }
 
 // TestKubernetes_APIServer applies all manifests to a real API server with its controllers, and runs the
-// commands of the operating guide there. A schema can't show what that refuses: immutable fields, pods
+// commands of docs/how-to/kubernetes.md there. A schema can't show what that refuses: immutable fields, pods
 // that aren't restricted enough, and mistakes in a kustomization. Only the long form runs it.
 //
 // Requirements: N7, O8.
@@ -133,8 +133,10 @@ func TestKubernetes_APIServer(t *testing.T) {
 	k.run(`cd deploy/kubernetes && sed -i 's/# \(- .*backups\)/\1/' kustomization.yaml restore/kustomization.yaml && ` +
 		`sed -i 's/newTag: .*/newTag: next/' image/kustomization.yaml && sed -i 's/--federation-advertise=$/&acme.example:8421/' nodes.yaml`)
 
-	_, guide, _ := strings.Cut(string(must(os.ReadFile("../../docs/operating.md"))), "\n### Kubernetes\n")
-	guide, _, _ = strings.Cut(guide, "\n## ")
+	_, guide, found := strings.Cut(string(must(os.ReadFile("../../docs/how-to/kubernetes.md"))), "\n## Everyday tasks\n")
+	if !found {
+		t.Fatal("the guide lacks the section that follows the installation")
+	}
 	needsKubelet := regexp.MustCompile(`^kubectl (attach|logs|wait job) `)
 	for _, block := range strings.Split(guide, "```console\n")[1:] {
 		block, _, _ = strings.Cut(block, "```")
