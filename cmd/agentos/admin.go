@@ -39,9 +39,9 @@ func (a *app) adminRecoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover --data-dir DIR",
 		Short: "Issue a platform administrator's key after the last one was lost",
-		Long: `Issue a platform administrator's key after the last one was lost or stolen. The node keeps running. The audit log of the platform
-records an emergency (platform.recover). The other keys of platform administrators stay valid unless you add --revoke-others.
-If the node belongs to a deployment of agentos up whose own key isn't valid any more, the new one replaces it there.`,
+		Long: `Issue a platform administrator's key after the last one was lost or stolen. The node keeps running, and
+the platform's audit log records platform.recover. Other platform administrators' keys stay valid unless you add
+--revoke-others. In a deployment of "agentos up" whose stored key is no longer valid, the new key replaces it.`,
 		Example: "  agentos admin recover --data-dir data --out admin.key\n  agentos admin recover --data-dir data --out admin.key --revoke-others",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -104,9 +104,9 @@ func (a *app) adminStatusCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "status --data-dir DIR",
-		Short: "Show whether a node can take work, and what it lacks",
-		Long: `Show whether a node can take work, and what it lacks. The exit code is 0 if it can, and 7 if not, which suits the health check
-of a container.`,
+		Short: "Show whether a node is ready, and if not, why",
+		Long: `Show whether a node is ready, and if not, why. The exit code is 0 if it is ready and 7 if not, so it can
+serve as a container's health check.`,
 		Example: "  agentos admin status --data-dir data",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -27,8 +27,9 @@ func (a *app) agentsCommand() *cobra.Command {
 		agents.get(a, &cobra.Command{Use: "get AGENT", Short: "Show one agent", Example: "  agentos agents get agt_sample_echo_v1"}, (*client.Client).GetAgent),
 		agents.put(a, &cobra.Command{
 			Use: "put AGENT --file FILE", Short: "Create or replace an agent",
-			Long: `Create or replace an agent, from a JSON or YAML file with its members (name, description, model_ref, tool_ids, …),
-bare or under "agent", as "agents get --output json" prints it. A member that agents don't have is refused.`,
+			Long: `Create or replace an agent, from a JSON or YAML file with its fields (name, description, model_ref,
+tool_ids, …). They stand at the top level or under "agent", as "agents get --output json" prints them. Unknown fields
+are rejected.`,
 			Example: `  agentos agents put agt_mine --file agent.yaml
   echo '{"name":"Mine","model_ref":"tier:fast","instructions":"Be brief."}' | agentos agents put agt_mine --file -`,
 		}, func(v *client.Agent) { v.ID, v.TenantID = "", "" }, (*client.Client).PutAgent),

@@ -28,9 +28,9 @@ func (a *app) agentsConnectCommand() *cobra.Command {
 	o := connectFlags{tool: client.Tool{Kind: agent.KindA2A}}
 	cmd := &cobra.Command{
 		Use:   "connect AGENT --a2a URL --max-class CLASS",
-		Short: "Connect an outside agent that speaks the Agent2Agent protocol",
-		Long: `Connect an outside agent that speaks the Agent2Agent protocol (A2A). This makes a tool, which other agents can
-call, and an agent that only calls this tool: agt_travel gets tool.travel.
+		Short: "Connect an external agent that speaks the Agent2Agent protocol",
+		Long: `Connect an external agent that speaks the Agent2Agent protocol (A2A). This creates a tool, which other
+agents can call, and an agent that only calls this tool: agt_travel gets tool.travel.
 
 The node reads the agent's card and pins it. If the card changes, calls fail until "agentos tools refresh".
 
@@ -48,17 +48,17 @@ keeps what "agentos agents put" has set.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.config.URL, "a2a", "", "the agent's base `URL`, or that of its card")
-	f.StringVar(&o.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE a line; their values are never shown")
+	f.StringVar(&o.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
 	f.StringVar(&o.config.MaxDataClassification, "max-class", "",
 		"the highest `CLASS` of data that the agent may get: public, internal, confidential or restricted")
 	f.StringVar(&o.config.Region, "region", "", "where the agent keeps data; runs that are bound to another region can't call it")
-	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "what each call counts against limits and budgets, in `USD`")
+	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
 	f.StringVar(&o.keyFile, "card-key", "", "`FILE` with the public key (PEM or JWK) that must have signed the card")
 	f.StringSliceVar(&o.config.AllowedHosts, "allow-host", nil, "another `HOST[:PORT]` that the card may name; it gets the headers too")
 	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")
-	f.StringVar(&o.tool.Description, "description", "", "what models are told of it; by default, what the card says")
-	f.StringVar(&o.tool.Approval, "approval", "", "always: each call needs a person's approval; never: none does")
-	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent recognises a repeated message, so one may be sent again")
+	f.StringVar(&o.tool.Description, "description", "", "description for models; by default the card's")
+	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
+	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
 	return cmd
 }
 

@@ -52,6 +52,6 @@ func (a *app) agentRevertCommand(agents resource[client.Agent]) *cobra.Command {
 			return agents.show(a, c, v)
 		}),
 	}
-	cmd.Flags().Int64Var(&to, "to", 0, "the revision; without it, the one before the current")
+	cmd.Flags().Int64Var(&to, "to", 0, "revision to restore; the previous one when left out")
 	return cmd
 }

@@ -96,7 +96,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 	flags.StringVarP(&a.output, "output", "o", "table", "output format: table or json")
 	flags.StringVar(&a.stateDir, "state-dir", a.getenv("AGENTOS_STATE_DIR", ".agentos"), "directory of the deployment (AGENTOS_STATE_DIR)")
 	flags.StringVar(&a.org, "org", "", "organisation of the deployment to call; the first when left out")
-	flags.StringVar(&a.as, "as", "", "role whose key to use: tenant_user, tenant_admin or platform_admin; the one that the command needs when left out")
+	flags.StringVar(&a.as, "as", "", "role whose key to use: tenant_user, tenant_admin or platform_admin; by default the role that the command needs")
 	flags.StringVar(&a.tenant, "tenant", "", "tenant to act in, to which the key must belong; the key's own, or the deployment's default tenant, when left out")
 	flags.StringVar(&a.apiURL, "api-url", "", "URL of the node to call, instead of the deployment's (AGENTOS_API_URL)")
 	flags.StringVar(&a.keyFile, "key-file", "", "file that holds the API key to use (AGENTOS_KEY_FILE)")

@@ -19,7 +19,7 @@ import (
 func (a *app) auditCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
-			Use: "audit", Short: "Read the audit chain, and verify that it is unchanged",
+			Use: "audit", Short: "Read and verify the audit log",
 			Example: "  agentos audit list --action run.create\n  agentos audit verify",
 		},
 		a.auditListCommand(), a.auditVerifyCommand(), a.auditRetentionCommand(),
@@ -137,12 +137,15 @@ func (a *app) auditVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Verify that no audit record was edited, removed, added or moved",
-		Long: `Verify an audit chain from its first record to its last. With --file the records come from a file that "audit list --all
---lines" (or --output json) wrote, and no node is called; records that were cut off at the end can then only be
-seen by comparing the number of records. Otherwise the chains of all tenants are read from the node, or that of --tenant.
+		Long: `Verify the hash chain of an audit log from its first record to its last. By default the command reads
+the logs of all tenants from the node, or only that of --tenant.
 
-Where the oldest records were deleted because of their age, a record signed by a node stands for them. Whose nodes those are is told by
-the fingerprint of their CA: for a file, compare it with the one that you know, or give that as --ca-fingerprint.`,
+With --file it reads a file written by "audit list --all --lines" (or --output json), and calls no node. To detect
+records missing at the end of a file, compare the number of records.
+
+If retention has deleted the oldest records, a record signed by a node takes their place. The fingerprint of the node's
+CA identifies the signing organisation. For a file, compare it with the one that you know, or pass that as
+--ca-fingerprint.`,
 		Example: "  agentos audit verify\n  agentos audit verify --file audit.jsonl",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -160,7 +163,7 @@ the fingerprint of their CA: for a file, compare it with the one that you know, 
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "file of records; - reads standard input")
-	cmd.Flags().StringVar(&ca, "ca-fingerprint", "", "SHA-256 of the CA certificate whose nodes may sign for deleted records; without it, the node's own, and for a file any")
+	cmd.Flags().StringVar(&ca, "ca-fingerprint", "", "SHA-256 of the CA certificate whose nodes may sign for deleted records; by default the node's CA, or any CA with --file")
 	return cmd
 }
 

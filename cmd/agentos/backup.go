@@ -17,8 +17,9 @@ func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup --out FILE",
 		Short: "Back up a cluster to a file",
-		Long: `Copy the whole store of a cluster, of all its tenants, into a file (mode 0600), while it runs. The file appears only
-when it is complete; a pipe gets the data as it is copied. To restore it, you also need the cluster's seal key, which it doesn't contain.`,
+		Long: `Copy a running cluster's whole store, with all tenants, into a file (mode 0600). The file appears only
+when it is complete; a pipe gets the data as it is copied. To restore it, you also need the cluster's seal key, which it
+doesn't contain.`,
 		Example: "  agentos backup --out acme.backup\n  agentos backup --out globex.backup --org globex",
 		Args:    none,
 		PreRunE: needs("out"),
@@ -68,17 +69,18 @@ func (a *app) restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore --from FILE --data-dir DIR",
 		Short: "Create a new cluster from a backup",
-		Long: `Create the first node of a new cluster from a backup, in an empty data directory: with the organisation, the CA, the
-tenants, keys, agents and runs of the old one, under a new cluster id and store epoch, by which peers see that history was
-rewound. Then start it with "agentos node run", and let further nodes join, by the join secret in its settings or those of the
-backup. The old cluster must not run any more. Paired organisations refuse the new cluster until they confirm it; the
-command prints what to send them.
+		Long: `Create the first node of a new cluster from a backup, in an empty data directory. It keeps the
+organisation, CA, tenants, keys, agents and runs of the old cluster. It gets a new cluster id and store epoch, from
+which peers detect the restore. The old cluster must be stopped.
 
-The directory only becomes a node's once the restore is complete. A refused restore leaves nothing behind; what an
-interrupted one leaves can't be started, and the next attempt starts from the beginning.
+Then start the node with "agentos node run". Further nodes join with the join secret in its settings, or with one from
+the backup. Peers refuse the new cluster until they confirm it; the command prints what to send them.
 
-Tenants that were deleted after the backup was made are deleted again when the node starts, before it serves anybody. Beside scheduled
-backups lies the list of them. For other backups, name it with --deletions.`,
+A node can start on the directory only after the restore is complete. A refused restore leaves nothing behind. After an
+interrupted one, the next attempt starts over.
+
+Tenants that were deleted after the backup was made are deleted again when the node starts, before it serves requests.
+Scheduled backups have the list of deleted tenants next to them. For other backups, pass it with --deletions.`,
 		Example: "  agentos restore --from acme.backup --data-dir data --seal-key-file seal.key --stack-id stk_acme_node_01\n" +
 			"  agentos restore --from /mnt/backups --config /etc/agentos/node.yaml",
 		Args:    none,
@@ -171,10 +173,10 @@ func (a *app) clusterRecoverCommand() *cobra.Command {
 	var sure bool
 	cmd := &cobra.Command{
 		Use:   "recover --data-dir DIR --yes-really",
-		Short: "Restart a cluster from one node when most voters are lost for good",
-		Long: `Make the node in a data directory the only member of its cluster, when more than half of the voters are lost for good.
-The node must not run. What only the lost nodes had acknowledged is lost with them; they must never be started again
-on their old data, but can join again with empty data directories.`,
+		Short: "Recover a cluster from one node after permanent loss of quorum",
+		Long: `Make the node in a data directory the only member of its cluster. Use this when more than half of the
+voters are permanently lost. The node must be stopped. Writes that only the lost nodes had acknowledged are lost. Never
+start those nodes on their old data again; they can rejoin with empty data directories.`,
 		Example: "  agentos cluster recover --data-dir data --yes-really && agentos node run --data-dir data",
 		Args:    none,
 		PreRunE: needs("data-dir"),

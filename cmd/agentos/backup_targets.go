@@ -36,8 +36,8 @@ func (a *app) backupTargetsCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
 			Use: "targets", Short: "Manage scheduled backups",
-			Long: `Manage scheduled backups to a directory or to a bucket of S3. The leader writes them, and reads each one
-again before it counts.`,
+			Long: `Manage scheduled backups to a directory or an S3 bucket. The leader writes each backup, and reads it
+back to verify it.`,
 			Example: "  agentos backup targets put nightly --dir /mnt/backups --at 02:30\n  agentos backup targets list",
 		},
 		list.command(a, &cobra.Command{Use: "list", Short: "List backup targets, with their last backups", Example: "  agentos backup targets list"}),
@@ -58,9 +58,10 @@ func (a *app) backupTargetsPutCommand(targets *resource[client.BackupTarget]) *c
 	var keepLast int
 	cmd := &cobra.Command{
 		Use: "put TARGET", Short: "Create a backup target, or replace it",
-		Long: `Create a backup target, or replace it. A new place gets its first backup at once, and a warning if that fails.
+		Long: `Create a backup target, or replace it. A new destination gets its first backup at once; the command
+warns if that fails.
 
-A directory has to exist on every node that may lead, and be the same one, such as a network mount. The secret key of S3 is
+A directory must be shared by all nodes that can become leader, for example as a network mount. The S3 secret key is
 stored encrypted; leave --s3-secret-file out to keep it.`,
 		Example: `  agentos backup targets put nightly --dir /mnt/backups --at 02:30 --keep-last 30
   agentos backup targets put offsite --s3-endpoint https://s3.example.com --s3-bucket backups --s3-access-key AKIA... --s3-secret-file s3.secret`,
@@ -91,7 +92,7 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 	flags.StringVar(&s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT]")
 	flags.StringVar(&s3.Region, "s3-region", "", "region of the bucket; taken from the endpoint or the server when left out")
 	flags.StringVar(&s3.Bucket, "s3-bucket", "", "bucket, which has to exist")
-	flags.StringVar(&s3.Prefix, "s3-prefix", "", "what the names of the backups begin with, such as acme/")
+	flags.StringVar(&s3.Prefix, "s3-prefix", "", "prefix of the backups' names, such as acme/")
 	flags.StringVar(&s3.AccessKeyID, "s3-access-key", "", "ID of the access key")
 	secrets.flags(flags, &s3.Credentials)
 	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption: AES256 or aws:kms; the bucket's default when left out")
@@ -99,7 +100,7 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 	flags.Var(newSecondsFlag(&every, 24*time.Hour), "every", "interval, from 1m to 744h")
 	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
 	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
-	flags.IntVar(&t.KeepDays, "keep-days", 0, "for how many days to keep them")
+	flags.IntVar(&t.KeepDays, "keep-days", 0, "how many days to keep backups")
 	return cmd
 }
 

@@ -88,11 +88,13 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 	var from backupSource
 	cmd := &cobra.Command{
 		Use:   "verify BACKUP --seal-key-file FILE",
-		Short: "Open a backup, check everything in it, and say what it holds",
-		Long: `Open a backup with the cluster's seal key, check everything in it, and say from when it is and what it holds. BACKUP is a file, a
-directory, or s3://BUCKET/NAME; a directory, and a NAME that ends in a slash, stand for the newest backup there. The backup is
-restored into a temporary directory (TMPDIR), which needs as much space as the backup takes. Tenants that were deleted since are named if the
-list of them, which the cluster writes beside its scheduled backups, is there; a restore deletes them again.`,
+		Short: "Verify a backup and show its contents",
+		Long: `Verify a backup with the cluster's seal key, and show its date and contents. BACKUP is a file, a
+directory or s3://BUCKET/NAME. A directory, or a NAME that ends in a slash, selects the newest backup there. The backup
+is restored into a temporary directory (TMPDIR), which needs as much space as the backup.
+
+The cluster writes a list of deleted tenants next to its scheduled backups. If the list is there, the command names the
+tenants that were deleted after the backup. A restore deletes them again.`,
 		Example: `  agentos backup verify acme.backup --seal-key-file seal.key
   agentos backup verify s3://backups/acme/ --s3-endpoint https://s3.example.com --s3-access-key AKIA... --s3-secret-file s3.secret --seal-key-file seal.key`,
 		Args: exactly(1, "one backup"),

@@ -14,8 +14,8 @@ import (
 type budgetFlags struct{ budget, maxRunCost string }
 
 func (f *budgetFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.budget, "budget", "", "most that its runs may cost, in USD per minute, hour, day or month, such as 500/month")
-	flags.StringVar(&f.maxRunCost, "max-run-cost", "", "most that one run may cost, in USD; with --budget, a hundredth of it when left out")
+	flags.StringVar(&f.budget, "budget", "", "budget for the partner's runs, in USD per minute, hour, day or month, such as 500/month")
+	flags.StringVar(&f.maxRunCost, "max-run-cost", "", "maximum cost of one run, in USD; by default a hundredth of --budget, if that is set")
 }
 
 // apply sets the limits that were given in g.

@@ -51,12 +51,12 @@ func (a *app) callsCommand() *cobra.Command {
 	list.Flags().StringVar(&f.AgentID, "agent", "", "only calls of this agent's runs")
 	return group(
 		&cobra.Command{
-			Use: "calls", Short: "See which tool calls wait, approve or deny them, and answer questions",
+			Use: "calls", Short: "List, approve, deny and answer waiting tool calls",
 			Example: "  agentos calls list\n  agentos calls approve run_01J...",
 		},
 		list,
-		a.decideCommand("approve", "Let a tool call be made that needs an approval"),
-		a.decideCommand("deny", "Refuse a tool call; its run goes on and is told the reason"),
+		a.decideCommand("approve", "Approve a tool call"),
+		a.decideCommand("deny", "Deny a tool call. The run continues and receives the reason"),
 		a.answerCommand(),
 	)
 }
@@ -94,7 +94,7 @@ func (a *app) decideCommand(decision, short string) *cobra.Command {
 			return a.printCall(c, v)
 		}),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why; the model reads it")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for the decision; the model receives it")
 	if decision == "approve" {
 		cmd.Flags().StringVar(&input, "input", "", "make the call with this JSON instead of the model's input; - for standard input")
 		cmd.Example += "\n  agentos calls approve run_01J... --input '{\"order\": 4711, \"amount\": 50}'"
@@ -106,8 +106,7 @@ func (a *app) answerCommand() *cobra.Command {
 	var raw bool
 	cmd := &cobra.Command{
 		Use: "answer RUN [CALL] ANSWER", Short: "Answer the question of a run",
-		Long: `Answer the question that a run asks with tool.ask. The answer is a text or, with --json, any JSON; a question with a
-schema wants JSON that fits it.
+		Long: `Answer the question that a run asks with tool.ask. The answer is text or, with --json, any JSON. If the question has a schema, the answer must match it.
 
 ` + callIDHelp,
 		Example: "  agentos calls answer run_01J... 'Order 4711'\n  agentos calls answer run_01J... tcall_01J... --json '{\"order\": 4711}'",

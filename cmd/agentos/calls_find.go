@@ -12,9 +12,9 @@ import (
 )
 
 // callIDHelp explains when the commands that resolve a call need its id.
-const callIDHelp = `CALL can be left out if only one such call waits in the run and the runs below
-it, and none has waited there before. A later call may have replaced the one
-that you saw, so the command then shows it and asks for its id.`
+const callIDHelp = `CALL can be left out if exactly one such call is waiting in the run and its child runs, and it is the
+first. Otherwise the command shows what is waiting and asks for an id, because a later call may have replaced the one
+that you saw.`
 
 // optionalCall accepts n arguments, or one more: the id of the call.
 func optionalCall(n int, what string) cobra.PositionalArgs {

@@ -29,27 +29,29 @@ func (a *app) clusterCommand() *cobra.Command {
 		a.clusterTransferCommand(), a.clusterDrainCommand(), a.clusterRemoveCommand(), a.clusterRecoverCommand(),
 		a.clusterChange(&cobra.Command{
 			Use:   "rotate-gossip-key",
-			Short: "Replace the key of the members' gossip without interrupting it",
-			Long: `Replace the key of the members' gossip: all members receive the new key, then all use it, then all delete the old one. A
-member that is down receives it when it is back. An interrupted rotation is continued.`,
+			Short: "Rotate the gossip encryption key without interruption",
+			Long: `Rotate the gossip encryption key: all members receive the new key, then all use it, then all delete the
+old one. A member that is down receives it when it is back. An interrupted rotation is resumed.`,
 			Example: "  agentos cluster rotate-gossip-key",
 		}, "rotated the gossip key of", (*client.Client).RotateGossipKey),
 		a.clusterRotateCACommand(),
 		a.clusterChange(&cobra.Command{
 			Use:   "retire-ca",
-			Short: "Retire the former CA now, without waiting for members and peers",
-			Long: `End the trust in the CA that "cluster rotate-ca" has replaced, without waiting for members and peers that have not followed.
-Use it if the former CA's key has leaked. Members that were away get a new certificate when they return. Compare the new
-fingerprint with your peers over another channel: until a peer has followed, the leaked key still opens the way to it.`,
+			Short: "Retire the old CA now, without waiting for members and peers",
+			Long: `Stop trusting the CA that "cluster rotate-ca" replaced, without waiting for members and peers to switch
+to the new one. Use this if the old CA's key has leaked. Members that are down get a new certificate when they return.
+Compare the new fingerprint with your peers over another channel: a peer accepts the leaked key until it has switched.`,
 			Example: "  agentos cluster retire-ca",
 		}, "no former CA is trusted any more by", (*client.Client).RetireCA),
 		a.clusterChange(&cobra.Command{
 			Use:   "finalize",
-			Short: "Finalise an upgrade; members can't return to the earlier release after that",
-			Long: `Raise the version of the cluster's store to what the upgraded members support. New features that need it can be used
-from then on, and no member can return to its earlier release. It is refused while a member still runs that release,
-even one that is down. If nobody finalises an upgrade, the cluster does so a day after its last member's
-(--finalize-after of its nodes). agentos cluster status shows when.`,
+			Short: "Finalise an upgrade, after which members can't be rolled back",
+			Long: `Raise the cluster's store version to the one that the upgraded members support. This enables the
+features that need it, and no member can be rolled back afterwards. The command is refused until every member is
+upgraded, including members that are down.
+
+By default the cluster finalises an upgrade by itself a day after the last member was upgraded (node setting
+--finalize-after). "agentos cluster status" shows when.`,
 			Example: "  agentos cluster finalize",
 		}, "finalised the upgrade of", (*client.Client).FinalizeUpgrade),
 	)
@@ -73,9 +75,9 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the leader, the voters and how far each member has applied the log",
-		Long: `Show the leader, the voters, how far each member has applied the log, and whether the members can return to their earlier
-release, as the called node sees it. This works without a leader. The exit code is 7 while there is none. With --data-dir,
-it reaches the node through its data directory, and needs neither a key nor a certificate.`,
+		Long: `Show the leader, the voters, how far each member has applied the log, and whether an upgrade can still
+be rolled back, as the called node sees it. This works without a leader. The exit code is 7 while there is none. With
+--data-dir, it reaches the node through its data directory, and needs neither a key nor a certificate.`,
 		Example: "  agentos cluster status\n  agentos cluster status --data-dir data\n  agentos cluster status --org globex --output json",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {

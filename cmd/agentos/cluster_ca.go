@@ -14,13 +14,13 @@ func (a *app) clusterRotateCACommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rotate-ca",
 		Short: "Replace the CA that signs the nodes' certificates, without interruption",
-		Long: `Replace the CA that signs the certificates of the organisation's nodes, before it expires or because its key has leaked. All
-members get new certificates, and paired organisations follow by themselves. The former CA is trusted until all have
-followed, at most 90 days; "cluster status" says who is missing, and "cluster retire-ca" doesn't wait for them. While the
-former one is trusted, another call changes nothing.
+		Long: `Replace the CA that signs the certificates of the organisation's nodes, before it expires or because its
+key has leaked. All members get new certificates, and peers switch to the new CA automatically. The old CA stays trusted
+until all have switched, for at most 90 days; during that time another rotation has no effect. "cluster status" shows
+who has not switched, and "cluster retire-ca" stops waiting for them.
 
-It is refused if a paired organisation hasn't said that it can follow: its release may be too old, or it was never reached.
-With --force, it refuses this cluster's nodes until it has been upgraded.`,
+The command is refused if a peer hasn't announced support for CA rotation: its release may be too old, or it was never
+reached. --force rotates anyway; that peer then refuses this cluster's nodes until it is upgraded.`,
 		Example: "  agentos cluster rotate-ca\n  agentos cluster status",
 		Args:    none,
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
@@ -46,7 +46,7 @@ With --force, it refuses this cluster's nodes until it has been upgraded.`,
 			})
 		}),
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "go on although paired organisations can't follow")
+	cmd.Flags().BoolVar(&force, "force", false, "rotate even if a peer doesn't support CA rotation")
 	return cmd
 }
 

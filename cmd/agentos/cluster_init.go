@@ -25,9 +25,9 @@ func (a *app) clusterInitCommand() *cobra.Command {
 	var secretFile, out string
 	cmd := &cobra.Command{
 		Use:   "init --join HOST:PORT,... --join-secret-file FILE",
-		Short: "Create a cluster from nodes that wait for one",
-		Long: `Create a cluster from nodes that wait for one, and print its first key, which is a platform administrator's.
-Start all nodes with the same --join and --join-secret-file first, and give both here too. One node creates the cluster and the
+		Short: "Create a cluster from uninitialised nodes",
+		Long: `Create a cluster from uninitialised nodes, and print the first platform administrator's key. Start all
+nodes with the same --join and --join-secret-file first, and give both here too. One node creates the cluster and the
 others join it. Nothing happens if any of them belongs to a cluster already, or can't be reached.
 
 It can run anywhere in the nodes' network. If its response was lost, run it again: it then prints the same key.`,
@@ -72,7 +72,7 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 	}
 	cmd.Flags().StringSliceVar(&join, "join", nil, "cluster addresses of all nodes (AGENTOS_JOIN)")
 	cmd.Flags().StringVar(&secretFile, "join-secret-file", "", "file that holds the nodes' join secret (AGENTOS_JOIN_SECRET_FILE)")
-	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses of nodes that are gone for good and need not answer")
+	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses of permanently lost nodes, which need not respond")
 	cmd.Flags().StringVar(&out, "out", "", "write the first key to this new file (mode 0600) instead of printing it")
 	return cmd
 }

@@ -57,7 +57,8 @@ func (a *app) clusterTransferCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "transfer [NODE]",
 		Short:   "Transfer leadership to another voter",
-		Long:    `Transfer leadership to the voter NODE, or to the one with the most recent log, and wait until it leads.`,
+		Long:    `Transfer leadership to the voter NODE, or to the one with the most recent log, and wait until it is the
+leader.`,
 		Example: "  agentos cluster transfer\n  agentos cluster transfer stk_acme_node_02",
 		Args:    atMost(1, "one node"),
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
@@ -96,8 +97,8 @@ func (a *app) clusterDrainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Drain a node, or undrain it",
-		Long: `Give a node no new runs: it is no longer ready, finishes the runs that it executes, and gives up its vote and its
-leadership when other members can take them over. --undo lets it take runs again.`,
+		Long: `Drain a node. It accepts no new runs, reports that it is not ready, and finishes its current runs. It
+gives up its vote and its leadership when other members can take them over. --undo lets it accept runs again.`,
 		Example: "  agentos cluster drain stk_acme_node_03\n  agentos cluster drain stk_acme_node_03 --undo",
 		Args:    exactly(1, "one node"),
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
@@ -132,10 +133,10 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 	var sure bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE --yes-really",
-		Short: "Remove a node from the cluster for good",
-		Long: `Remove a node from the cluster for good, whether it responds or not, and wait until the log records that. No listener
-accepts its certificate any more, other members continue its runs, and its process ends if it is running. The machine can
-join again, with an empty data directory and a token.`,
+		Short: "Permanently remove a node from the cluster",
+		Long: `Permanently remove a node from the cluster, whether it responds or not, and wait until the removal is
+committed. No listener accepts its certificate any more, other members continue its runs, and its process ends if it is
+running. The machine can join again, with an empty data directory and a token.`,
 		Example: "  agentos cluster remove stk_acme_node_03 --yes-really",
 		Args:    exactly(1, "one node"),
 		PreRunE: func(_ *cobra.Command, args []string) error {

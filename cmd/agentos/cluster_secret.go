@@ -14,12 +14,12 @@ import (
 func (a *app) clusterSecretCommand() *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "secret",
-		Short: "Manage join secrets, with which named nodes join as often as they need to",
-		Long: `Manage the join secrets. A join secret lets the nodes that it names join, as often as they need to, until it is revoked.
-Every node is started with it, at each start, so that one whose data directory was lost joins again by itself.`,
+		Short: "Manage join secrets, which let named nodes join and rejoin",
+		Long: `Manage join secrets. A join secret lets the nodes that it names join and rejoin until it is revoked.
+Start every node with it each time, so that a node that has lost its data directory rejoins automatically.`,
 		Example: "  agentos cluster secret create --nodes stk_a,stk_b,stk_c --offline --out join.secret\n  agentos cluster secret list",
 	}, a.clusterSecretCreateCommand(), &cobra.Command{
-		Use: "list", Short: "List the join secrets, without their texts", Example: "  agentos cluster secret list", Args: none,
+		Use: "list", Short: "List the join secrets, without their values", Example: "  agentos cluster secret list", Args: none,
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
 			all, err := c.JoinSecrets().Page(cmd.Context(), "", 0)
 			if err != nil {
@@ -103,8 +103,8 @@ func (a *app) clusterTokenCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create",
 		Short: "Create a join token",
-		Long: `Create a token that lets a node join this cluster. It contains the fingerprint of the cluster's CA, so that the new node
-can't join a false one. It is shown once: treat it like a password.`,
+		Long: `Create a token that lets a node join this cluster. It contains the fingerprint of the cluster's CA, so
+that the new node can authenticate the cluster. It is shown once: treat it like a password.`,
 		Example: "  agentos cluster token create\n  agentos cluster token create --ttl 24h --uses 5 --out join.token",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -12,7 +12,7 @@ import (
 func (a *app) contextsCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
-			Use: "contexts", Aliases: []string{"context"}, Short: "Name the clusters that you work with",
+			Use: "contexts", Aliases: []string{"context"}, Short: "Manage contexts: named cluster URLs and keys",
 			Long: `A context stores a cluster's URLs and the paths of your keys under a name. Select one with
 --context or AGENTOS_CONTEXT, or make it the current one. The current context applies unless
 --api-url, --state-dir, --org or their environment variables select something else.`,
@@ -150,7 +150,7 @@ func (a *app) contextsUseCommand() *cobra.Command {
 			return a.done("using", args[0])
 		},
 	}
-	cmd.Flags().BoolVar(&unset, "none", false, "have no current context: commands call the deployment of agentos up")
+	cmd.Flags().BoolVar(&unset, "none", false, "unset the current context, so that commands call the deployment of agentos up")
 	return cmd
 }
 

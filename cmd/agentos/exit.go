@@ -42,13 +42,13 @@ var exitCodes = []struct {
 	code    int
 	meaning string
 }{
-	{exitOK, "done"},
+	{exitOK, "success"},
 	{exitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
-	{exitUsage, "used wrongly: a flag, an argument, a setting or the request itself is not acceptable"},
-	{exitNotFound, "what was named does not exist, or there is no deployment in the state directory"},
-	{exitForbidden, "refused: the key is not valid, or may not do this, or policy forbids it"},
-	{exitConflict, "it conflicts with what is there: already final, already exists, another body under the same idempotency key, or a store of a higher version than the binary supports"},
-	{exitLimit, "over a rate, a quota or a budget"},
+	{exitUsage, "usage error: an invalid flag, argument, setting or request"},
+	{exitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
+	{exitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
+	{exitConflict, "conflict: already final, already exists, a different body under the same idempotency key, or a store of a higher version than the binary supports"},
+	{exitLimit, "a rate limit, quota or budget is exceeded"},
 	{exitUnreachable, "the node, or something it needs, could not be reached in time"},
 	{exitRunFailed, "the run that was watched ended `failed` or `canceled`"},
 	{exitCut, "the event stream ended before the run's final event was seen"},

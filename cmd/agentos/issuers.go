@@ -20,8 +20,9 @@ func (a *app) issuersCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
 			Use: "issuers", Short: "Manage identity providers (OpenID Connect)",
-			Long: `Let people and programs in with tokens of your own identity provider (OpenID Connect), such as Keycloak, Entra ID or a Kubernetes
-cluster. An issuer's rules say which tokens get which tenant and roles; a token that fits none gets nothing.`,
+			Long: `Authenticate people and programs with tokens from your own identity provider (OpenID Connect), such as
+Keycloak, Entra ID or a Kubernetes cluster. An issuer's rules map tokens to a tenant and roles. A token that matches no
+rule gets no access.`,
 			Example: "  agentos issuers put keycloak --file keycloak.yaml\n  agentos issuers explain --token-file token.txt",
 		},
 		list.command(a, &cobra.Command{Use: "list", Short: "List the issuers", Example: "  agentos issuers list"}),
@@ -31,7 +32,7 @@ cluster. An issuer's rules say which tokens get which tenant and roles; a token 
 			Example: "  agentos issuers put keycloak --file keycloak.yaml\n  agentos issuers get keycloak --output json | agentos issuers put keycloak --file -",
 		}, func(i *client.Issuer) { i.ID = "" }, (*client.Client).PutIssuer),
 		issuers.delete(a, &cobra.Command{
-			Use: "delete ISSUER", Short: "Delete an issuer; none of its tokens counts any more", Example: "  agentos issuers delete keycloak",
+			Use: "delete ISSUER", Short: "Delete an issuer; its tokens are no longer accepted", Example: "  agentos issuers delete keycloak",
 		}, (*client.Client).DeleteIssuer),
 		a.issuersExplainCommand(),
 	)
@@ -57,9 +58,9 @@ func (a *app) issuersExplainCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "explain --token-file FILE",
-		Short: "Say what a token may do, and which rule decides it",
-		Long: `Say what a token may do, and which rule decides it, or why it isn't accepted. The node judges the token like that of
-a request; it does nothing else with it.`,
+		Short: "Show a token's permissions and the rule that grants them",
+		Long: `Show a token's permissions and the rule that grants them, or why the token is rejected. The node
+validates the token as it would for a request, and does nothing else with it.`,
 		Example: "  agentos issuers explain --token-file token.txt\n  kubectl create token ci --audience agentos | agentos issuers explain --token-file -",
 		Args:    none,
 		PreRunE: needs("token-file"),

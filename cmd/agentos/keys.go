@@ -67,7 +67,7 @@ func (a *app) keysIssueCommand() *cobra.Command {
 			return a.newSecret(file, func(c *conn) (*client.Key, error) { return c.IssueKey(cmd.Context(), a.keysTenant(), k) })
 		},
 	}
-	cmd.Flags().StringVar(&k.PrincipalID, "principal", "", "whose key it is, such as svc_ci or usr_ann")
+	cmd.Flags().StringVar(&k.PrincipalID, "principal", "", "principal that owns the key, such as svc_ci or usr_ann")
 	cmd.Flags().StringVar(&k.PrincipalType, "type", "", "user or service; service when left out")
 	cmd.Flags().StringArrayVar(&k.Roles, "role", nil, "tenant_user, tenant_service, tenant_worker, tenant_admin or platform_admin; may be repeated")
 	cmd.Flags().StringArrayVar(&k.Scopes, "scope", nil, "narrow the role to these scopes; may be repeated")

@@ -17,7 +17,7 @@ type limitFlags struct {
 }
 
 func (f *limitFlags) add(flags *pflag.FlagSet) {
-	flags.Func("max-cost", "most that the run and all runs below it may cost, in `USD`", func(text string) error {
+	flags.Func("max-cost", "maximum cost of the run and its child runs, in `USD`", func(text string) error {
 		amount, ok := parseDollars(text)
 		if !ok {
 			return errors.New("it is not an amount in USD, such as 0.50" + amountForm)
@@ -25,7 +25,7 @@ func (f *limitFlags) add(flags *pflag.FlagSet) {
 		f.maxCostUSD = &amount
 		return nil
 	})
-	flags.Func("max-tokens", "highest `number` of tokens, input and output, that the run and all runs below it may use", func(text string) error {
+	flags.Func("max-tokens", "maximum `number` of input and output tokens of the run and its child runs", func(text string) error {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < 0 {
 			return errors.New("it is not a whole number of 0 or more")

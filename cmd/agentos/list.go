@@ -21,7 +21,7 @@ type page struct {
 
 func (p *page) flags(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&p.limit, "limit", client.DefaultLimit, "how many to show, 1 to 500")
-	cmd.Flags().BoolVar(&p.all, "all", false, "show all, page by page")
+	cmd.Flags().BoolVar(&p.all, "all", false, "fetch all pages")
 	cmd.Flags().StringVar(&p.cursor, "cursor", "", "continue after an earlier list, from its next_cursor")
 }
 

@@ -26,8 +26,9 @@ func (a *app) loginCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "login [ISSUER]",
 		Short: "Sign in with your identity provider; later commands need no key",
-		Long: `Sign in with your identity provider, in a browser on this machine. Later commands for the same node then act in your name, until
-"agentos logout" or until the provider ends the session. --key-file and --as still choose a key.`,
+		Long: `Sign in with your identity provider, in a browser on this machine. Later commands for the same node then
+act in your name, until "agentos logout" or until the identity provider ends the session. --key-file and --as still
+choose a key.`,
 		Example: "  agentos login --api-url https://agentos.example.com\n  agentos login keycloak --device",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -69,9 +70,9 @@ func (a *app) loginCommand() *cobra.Command {
 			return a.whoami(cmd)
 		},
 	}
-	cmd.Flags().BoolVar(&device, "device", false, "sign in on another device, where you type a code; some providers don't allow it")
+	cmd.Flags().BoolVar(&device, "device", false, "sign in on another device, where you type a code; some identity providers don't allow it")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
-	cmd.Flags().StringVar(&secretFile, "client-secret-file", "", "file with the client secret, for providers that want one of programs too, such as Google")
+	cmd.Flags().StringVar(&secretFile, "client-secret-file", "", "file with the client secret, for identity providers that require one, such as Google")
 	return cmd
 }
 

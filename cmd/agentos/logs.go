@@ -48,7 +48,7 @@ func (a *app) logsCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVarP(&last, "lines", "n", 100, "how many lines to print from the end of the log")
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "continue with new lines")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines")
 	return cmd
 }
 

@@ -85,7 +85,7 @@ output once it is complete.`,
 	}
 	cmd.Flags().StringVar(&req.Model, "model", "tier:fast", "tier:fast, tier:balanced, tier:premium, or a model's id")
 	cmd.Flags().StringVar(&text, "text", "", "the message; - reads standard input")
-	cmd.Flags().StringVar(&system, "system", "", "instructions to send before it")
+	cmd.Flags().StringVar(&system, "system", "", "system prompt")
 	cmd.Flags().IntVar(&req.MaxTokens, "max-tokens", 0, "maximum number of tokens in the answer")
 	return cmd
 }

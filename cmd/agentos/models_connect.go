@@ -33,7 +33,7 @@ func (a *app) backendCommands() []*cobra.Command {
 	}
 	return []*cobra.Command{
 		a.modelsConnectCommand(),
-		list.command(a, &cobra.Command{Use: "backends", Short: "List the model backends, and whether they answer", Example: "  agentos models backends"}),
+		list.command(a, &cobra.Command{Use: "backends", Short: "List the model backends and their health", Example: "  agentos models backends"}),
 		backends.get(a, &cobra.Command{
 			Use: "show NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models show local",
 		}, (*client.Client).GetBackend),
@@ -50,14 +50,10 @@ func (a *app) modelsConnectCommand() *cobra.Command {
 	var credentials credentialFlags
 	cmd := &cobra.Command{
 		Use:   "connect NAME",
-		Short: "Connect a model server, or change how it is reached",
-		Long: `Connect a model server, or change how it is reached. All nodes use it at once. The server has to list its models
-first; nothing is stored if it doesn't respond. The tenant that the key belongs to may use it from then on, or those of
---tenant.
+		Short: "Connect a model server, or change its settings",
+		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models, or the tenants that --tenant names.
 
-NAME becomes the first part of the models' names. If it is that of a service, --kind can be left out, and most services know
-their URL. --key-file names the file with the key of the model server; this command takes the key of the node from
-AGENTOS_KEY_FILE, or from the deployment. Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
+NAME becomes the prefix of the models' names. If NAME is one of the kinds below, --kind can be left out, and most kinds have a default URL. Here --key-file is the model server's API key; the key for the node comes from AGENTOS_KEY_FILE or from the deployment. Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 		Example: `  agentos models connect openai --key-file openai.key
   agentos models connect local --kind vllm --url http://127.0.0.1:8000/v1
   agentos models connect work --kind azure --url https://NAME.openai.azure.com/openai/v1 --key-file azure.key`,
@@ -107,13 +103,13 @@ AGENTOS_KEY_FILE, or from the deployment. Kinds: ` + strings.Join(backend.Kinds(
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&b.Kind, "kind", "", "the service, or the software of the server")
+	f.StringVar(&b.Kind, "kind", "", "model provider or server software")
 	f.StringVar(&b.URL, "url", "", "the server's base URL, which usually ends in /v1")
 	f.StringVar(&keyFile, "key-file", "", "file that holds the key of the model server; it is sent to the node and encrypted there; - reads standard input")
 	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
-	f.StringVar(&b.Region, "region", "", "region of the service, where it has some")
+	f.StringVar(&b.Region, "region", "", "region of the model provider, if it has regions")
 	credentials.define(cmd)
-	fileFlag(cmd, &file, "JSON or YAML file with members of the backend, such as model_settings")
+	fileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
 	return cmd
 }
 
@@ -193,8 +189,9 @@ func (a *app) modelsTestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "test NAME",
 		Short: "Check that a model of a backend answers",
-		Long: `Let a model of a backend answer with one word. This shows what a list of models doesn't: that the key is valid for
-calls, that the account has credit, and that the model works. It costs a few tokens, which no tenant pays.`,
+		Long: `Ask a backend's model for a one-word answer. Unlike listing the models, this checks that the API key is
+valid for calls, that the account has credit, and that the model works. It costs a few tokens, which are charged to no
+tenant.`,
 		Example: "  agentos models test local\n  agentos models test openai --model gpt-4o",
 		Args:    exactly(1, "one backend's name"),
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
@@ -216,6 +213,6 @@ calls, that the account has credit, and that the model works. It costs a few tok
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&model, "model", "", "the model to call; the first that can chat when left out")
+	cmd.Flags().StringVar(&model, "model", "", "the model to call; the first chat model when left out")
 	return cmd
 }

@@ -16,7 +16,7 @@ type credentialFlags struct{ keyCommand, headerFile, caFile string }
 func (c *credentialFlags) define(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&c.keyCommand, "key-command", "", "instead of --key-file: name of a command in the nodes' --model-key-commands-file")
-	f.StringVar(&c.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE a line; their values are never shown")
+	f.StringVar(&c.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
 	f.StringVar(&c.caFile, "server-ca-file", "", "certificates of the private CA of the model server, PEM")
 }
 

@@ -70,10 +70,10 @@ tier without it removes it.`,
 			}, "tier", "models", "chosen by")
 		}),
 	}
-	cmd.Flags().BoolVar(&automatic, "automatic", false, "let the node choose again")
+	cmd.Flags().BoolVar(&automatic, "automatic", false, "return to automatic model selection")
 	cmd.Flags().StringVar(&canary.Model, "canary", "", "model to try first for a share of the chat calls")
 	cmd.Flags().IntVar(&canary.Percent, "percent", 0, "the canary's share, 1 to 100")
-	cmd.Flags().StringVar(&canary.By, "by", "", "what the share is of: tenant or agent; by default as in the present canary, or tenant")
+	cmd.Flags().StringVar(&canary.By, "by", "", "split the canary's share by tenant or agent; by default as the current canary does, or by tenant")
 	return cmd
 }
 

@@ -18,9 +18,9 @@ func (a *app) nodeRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run a node until it receives a signal to stop",
-		Long: `Run a node in the foreground until SIGTERM or SIGINT; it then refuses new runs, lets requests and streams end,
-and exits. A second signal ends it at once; everything it has acknowledged is kept either way. SIGHUP reads certificates and the
-log level again.`,
+		Long: `Run a node in the foreground until SIGTERM or SIGINT; it then refuses new runs, lets requests and
+streams finish, and exits. A second signal ends it at once; everything it has acknowledged is kept either way. SIGHUP
+reloads certificates and the log level.`,
 		Example: `  agentos node run --join a:8422,b:8422,c:8422 --join-secret-file join.secret --stack-id stk_a --data-dir data
   agentos node run --init --data-dir data
   agentos node run --data-dir data --openai-base-url https://api.openai.com/v1 --openai-key-file key`,

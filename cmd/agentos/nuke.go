@@ -14,11 +14,13 @@ func (a *app) nukeCommand() *cobra.Command {
 	var really, hard bool
 	cmd := &cobra.Command{
 		Use:   "nuke",
-		Short: "End every process of the deployment; with --hard remove its data too",
-		Long: `End every process of the deployment and verify that it is gone. The nodes' data stays, and "agentos up" continues
-with it, unless --hard is given: then the state directory is removed. Reports are kept, and so is the file
-with your settings (.agentos.env), to which the base port is added if it isn't the default. If there is no deployment, it says so, and the exit code is 0.
-If its plan.json is damaged, the processes are ended all the same, and nothing is removed.`,
+		Short: "Stop all processes of the deployment; --hard also removes its data",
+		Long: `Stop all processes of the deployment, and verify that they have exited. The nodes' data stays for the
+next "agentos up", unless --hard removes the state directory. Reports and your settings file (.agentos.env) are always
+kept; a base port other than the default is added to that file.
+
+If there is no deployment, the command says so and exits with 0. If plan.json is damaged, the processes are still
+stopped, and nothing is removed.`,
 		Example: "  agentos nuke --yes-really\n  agentos nuke --yes-really --hard",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -38,7 +40,7 @@ func (a *app) downCommand() *cobra.Command {
 	var d deployment
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "Stop the nodes of the deployment, and keep everything",
+		Short: "Stop the deployment's nodes, and keep their data",
 		Long: `Stop the nodes that "agentos up" has started. Their data, keys and settings stay, unfinished runs too, and "agentos up"
 continues with them. If there is no deployment, it says so, and the exit code is 0.`,
 		Example: "  agentos down",

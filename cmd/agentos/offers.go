@@ -101,7 +101,7 @@ func (a *app) offersShowCommand() *cobra.Command {
 func (a *app) offersUseCommand() *cobra.Command {
 	var u client.OfferUse
 	cmd := &cobra.Command{
-		Use: "use ORGANISATION/AGENT", Short: "Accept a partner's offer, so that runs of its agent go there",
+		Use: "use ORGANISATION/AGENT", Short: "Accept a partner's offer, and route its agent's runs to the partner",
 		Long: `Accept a partner's offer: write a route with its current price, and pin its description and schemas. A higher price is
 refused until you use the offer again. Personal data is redacted before it is sent, unless you pass --no-redact.`,
 		Example: "  agentos offers use globex/agt_summarizer\n  agentos offers use globex/agt_summarizer --as-tool tool.summarize",
@@ -130,7 +130,7 @@ refused until you use the offer again. Personal data is redacted before it is se
 	flags.StringVar(&u.AsTool, "as-tool", "", "also create a tool with this id, with which your agents call the offered one")
 	flags.BoolVar(&u.NoFiles, "no-files", false, "with --as-tool: don't send the calling run's files")
 	flags.BoolVar(&u.History, "history", false, "with --as-tool: make the calls of one run a conversation")
-	flags.BoolVar(&u.Also, "also", false, "share the runs between the partner and the agent or route that you have under this id")
+	flags.BoolVar(&u.Also, "also", false, "split the runs between the partner and your existing agent or route with this id")
 	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced, from its date on")
 	flags.StringVar(&u.PolicyID, "policy", "", "ruleset that redacts what is sent; pol_default when left out")
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")

@@ -33,11 +33,10 @@ func (a *app) offersAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
 		Short: "Offer an agent, a tool or a model to a partner",
-		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant that tenant what
-it needs to run it. Other grants stay as they are.
---tool and --model create an agent that stands for the tool or the model; AGENT then names it.
-Without a price the offer is free. Adding an offer again changes it: a price is replaced as a whole, and everything that
-you leave out stays.`,
+		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
+that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
+tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
+replaced as a whole, and everything that you leave out stays.`,
 		Example: `  agentos offers add agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
   agentos offers add --tool tool.crm.find --tenant tnt_partner --to acme/tnt_sales
   agentos offers add --model tier:fast --tenant tnt_partner --to acme/tnt_sales --per-million-in 3 --per-million-out 15`,
@@ -71,11 +70,11 @@ you leave out stays.`,
 	flags.StringVar(&f.perRun, "per-run", "", "price of a run, in USD")
 	flags.StringVar(&f.perIn, "per-million-in", "", "price of a million input tokens, in USD")
 	flags.StringVar(&f.perOut, "per-million-out", "", "price of a million output tokens, in USD")
-	flags.StringVar(&f.limit, "cap", "", "most that one run is charged, in USD; when left out, --per-run, plus 1 if tokens have a price")
+	flags.StringVar(&f.limit, "cap", "", "maximum charge for one run, in USD; by default --per-run, plus 1 if tokens have a price")
 	flags.StringVar(&f.from, "from", "", "announce the terms for this date or RFC 3339 time, and keep the current ones until then")
-	flags.BoolVar(&f.subcontracts, "subcontracts", false, "say that you may pass work on to other organisations")
-	flags.BoolVar(&f.repeatable, "repeatable", false, "say that doing a run's work twice does no harm, so that a buyer may replace lost runs")
-	flags.StringVar(&f.offer.Journal, "journal", "", "what the partner sees of your work: withheld (the default) or full")
+	flags.BoolVar(&f.subcontracts, "subcontracts", false, "declare that you may subcontract work to other organisations")
+	flags.BoolVar(&f.repeatable, "repeatable", false, "declare that runs are safe to repeat, so that a buyer may replace lost runs")
+	flags.StringVar(&f.offer.Journal, "journal", "", "how much of a run's journal the buyer sees: withheld (the default) or full")
 	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false, "confirm that the partner's runs may use memory that other runs use")
 	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
@@ -249,9 +248,9 @@ func findOffers(ctx context.Context, c *conn, tenantID, agentID, to string) (fou
 func (a *app) offersRemoveCommand() *cobra.Command {
 	var to, toolID, modelRef string
 	cmd := &cobra.Command{
-		Use: "remove (AGENT | --tool TOOL | --model MODEL)", Short: "Withdraw an offer, and take its agent out of the partner's grant",
-		Long: `Withdraw an offer, named by its agent or by its id, and take the agent out of the partner's grant. Runs that are being
-executed keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
+		Use: "remove (AGENT | --tool TOOL | --model MODEL)", Short: "Withdraw an offer, and remove its agent from the partner's grant",
+		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the partner's grant. Runs
+in progress keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
 		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(slices.DeleteFunc(append([]string{toolID, modelRef}, args...), func(s string) bool { return s == "" })) != 1 {

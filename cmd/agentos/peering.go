@@ -82,7 +82,7 @@ PEERING is the other organisation's name, or the peering's id.`,
 		list.command(a, &cobra.Command{Use: "list", Short: "List peerings, open invitations and requests", Example: "  agentos peering list"}),
 		a.peeringReattachCommand(),
 		a.peeringCall(&cobra.Command{
-			Use: "show PEERING", Short: "Show one peering: fingerprints, and what each may do", Example: "  agentos peering show globex",
+			Use: "show PEERING", Short: "Show one peering: fingerprints, and each side's grants", Example: "  agentos peering show globex",
 		}, (*client.Client).GetPeering),
 		a.peeringCall(&cobra.Command{
 			Use: "suspend PEERING", Short: "Suspend a peering: nothing is sent either way until it is resumed", Example: "  agentos peering suspend globex",
@@ -210,7 +210,7 @@ cluster invites it in turn, through the introducer.`,
 	cmd.Flags().StringVar(&ownURL, "own-url", "", "with --request: URL of this cluster's ingress, for a sender that can't be reached")
 	cmd.Flags().StringVar(&file, "token-file", "", "file that holds the invitation; - for standard input")
 	cmd.Flags().StringVar(&url, "url", "", "URL of the inviter's ingress, to use instead of the addresses in the invitation")
-	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "accept only if this is the fingerprint of the inviter's CA; colons and case do not count")
+	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "accept only if this is the fingerprint of the inviter's CA; colons and case are ignored")
 	return cmd
 }
 
@@ -318,9 +318,9 @@ func (a *app) peeringAddressesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "addresses PEERING HOST:PORT|URL...",
 		Short: "Set the addresses of the other organisation's nodes",
-		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, one of a load balancer in
-front of them, or the URL of its ingress. Use it when the organisation has moved and can't report that itself. Whoever responds
-there must show a certificate of that organisation, as always.`,
+		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, one of a load
+balancer in front of them, or the URL of its ingress. Use it when the organisation has moved and can't report that
+itself. The nodes at these addresses must still present a certificate of that organisation.`,
 		Example: "  agentos peering addresses globex federation.globex.example:8421",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -342,9 +342,10 @@ func (a *app) peeringRevokeCommand() *cobra.Command {
 	var sure bool
 	cmd := a.effect(&cobra.Command{
 		Use:   "revoke PEERING --yes-really",
-		Short: "End a peering for good, or withdraw an invitation",
-		Long: `End a peering for good: its open connections are closed within 5 s at every node, and nothing is sent either way any more.
-The record stays. To work with that organisation again, both sides revoke the old peering and pair again.
+		Short: "Permanently end a peering, or withdraw an invitation",
+		Long: `Permanently end a peering: its open connections are closed within 5 s at every node, and nothing is sent
+either way any more. The record stays. To work with that organisation again, both sides revoke the old peering and pair
+again.
 
 Both sides first sign a closing statement of their runs, which takes up to 10 s. That needs an active peering and a partner
 that responds; otherwise the sums stay provisional. Let open runs end first: their lines can't be signed afterwards.`,

@@ -27,12 +27,13 @@ func (a *app) peeringExportsCommand() *cobra.Command {
 	var f grantFlags
 	cmd := &cobra.Command{
 		Use:   "exports PEERING",
-		Short: "Set what the other organisation may do here",
-		Long: `Set what the other organisation may do here: as each tenant that --tenant names, what --scopes and the other flags allow.
-This replaces all earlier grants and says which, unless you give --add or --remove. With --add, an existing grant
-changes only in the settings that you name. A replacement that would widen a grant with offers is refused.
-A tenant of theirs acts as one of ours: THEIRS=OURS, or one name
-when both have the same name. Grants that differ from each other come from a file, {"exports": [grant, …]}.`,
+		Short: "Set the grants of the other organisation",
+		Long: `Set the grants of the other organisation. Each --tenant THEIRS=OURS lets one of their tenants act as one
+of yours, within --scopes and the other flags. One name is enough if both tenants have the same id. To set grants with
+different settings at once, use --file with {"exports": [grant, …]}.
+
+Without --add or --remove, the command replaces all existing grants and lists them. It refuses a replacement that would
+widen a grant with offers. With --add, an existing grant changes only in the settings that you name.`,
 		Example: "  agentos peering exports globex --add --tenant tnt_demo\n" +
 			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
 			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --budget 500/month\n" +
@@ -57,17 +58,17 @@ when both have the same name. Grants that differ from each other come from a fil
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.tenants, "tenant", nil, "their tenant and the one of ours that it acts as, THEIRS=OURS; may be repeated")
-	flags.StringSliceVar(&f.scopes, "scopes", fleet.GrantScopes(), "what it may do")
-	flags.StringSliceVar(&f.agents, "agents", nil, "agents that may be run, and no others; every one when left out")
-	flags.Int64Var(&f.maxRuns, "max-runs", 0, "most runs at once; only the tenant's own limit when left out")
+	flags.StringSliceVar(&f.scopes, "scopes", fleet.GrantScopes(), "scopes to grant")
+	flags.StringSliceVar(&f.agents, "agents", nil, "agents that they may run; all when left out")
+	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs; only the tenant's own limit when left out")
 	f.cost.add(flags)
-	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification that may come: public, internal, confidential or restricted")
+	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification to accept: public, internal, confidential or restricted")
 	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
 	flags.StringVar(&f.file, "file", "", "take the grants from this JSON or YAML file; - for standard input")
 	flags.BoolVar(&f.add, "add", false, "keep the grants of their other tenants, and change only the named settings of an existing grant")
 	flags.StringArrayVar(&f.remove, "remove", nil, "remove only the grant of this tenant of theirs; may be repeated")
 	flags.StringSliceVar(&f.addScopes, "add-scope", nil, "add this scope to the grant of each --tenant, and change nothing else")
-	flags.BoolVar(&f.none, "none", false, "grant nothing any more")
+	flags.BoolVar(&f.none, "none", false, "remove all grants")
 	return cmd
 }
 

@@ -19,9 +19,9 @@ func (a *app) peeringIntroduceCommand() *cobra.Command {
 	cmd := a.peeringCall(&cobra.Command{
 		Use:   "introduce PEERING (--me | --others) [--withdraw]",
 		Short: "Allow introductions through a partner, or to it",
-		Long: `With --me, the partner gets this organisation's card and may pass it on to its own partners, who can then request a
-peering. The card has your names, fingerprint and addresses, and the titles of offers that were added with --listed.
-With --others, the partner gets the cards of your other partners, as far as they have allowed it with --me.`,
+		Long: `With --me, the partner gets this organisation's card and may pass it on to its own partners, who can
+then request a peering. The card has your names, fingerprint and addresses, and the titles of offers that were added
+with --listed. With --others, the partner gets the cards of your other partners, if they have allowed it with --me.`,
 		Example: "  agentos peering introduce acme --me\n  agentos peering introduce globex --others\n" +
 			"  agentos peering introduce acme --me --withdraw",
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
@@ -39,8 +39,8 @@ With --others, the partner gets the cards of your other partners, as far as they
 	}, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
 		return c.Introduce(ctx, name, change)
 	})
-	cmd.Flags().BoolVar(&me, "me", false, "the partner may tell its partners of this organisation")
-	cmd.Flags().BoolVar(&others, "others", false, "tell the partner of your other partners")
+	cmd.Flags().BoolVar(&me, "me", false, "let the partner introduce this organisation to its partners")
+	cmd.Flags().BoolVar(&others, "others", false, "introduce your other partners to this partner")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "withdraw the consent that --me or --others names")
 	return cmd
 }
@@ -50,10 +50,11 @@ func (a *app) peeringRequestCommand() *cobra.Command {
 	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "request ORGANISATION --via PARTNER",
-		Short: "Ask an introduced organisation for a peering",
-		Long: `Ask an organisation that "peers list" shows as seen for a peering. The partner that introduces it delivers an invitation
-that only the owner of the card can use. That partner could have invented the card, so get the fingerprint from the
-organisation itself, and tell it yours: it needs that to accept. "peering revoke" withdraws the request.`,
+		Short: "Request a peering from an introduced organisation",
+		Long: `Request a peering from an organisation that "peers list" shows as seen. The partner that introduces it
+delivers an invitation that only the owner of the card can use. That partner could have invented the card, so get the
+fingerprint from the organisation itself, and tell it yours: it needs that to accept. "peering revoke" withdraws the
+request.`,
 		Example: "  agentos peering request initech --via acme --expect-fingerprint 3f9a…",
 		Args:    exactly(1, "one organisation"),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {

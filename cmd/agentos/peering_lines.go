@@ -71,10 +71,10 @@ func (a *app) itemsTable(items []receipt.Item) *table {
 func (a *app) peeringAdjustCommand() *cobra.Command {
 	var month, dollars string
 	cmd := &cobra.Command{
-		Use: "adjust PEERING RUN --amount USD", Short: "End the dispute about a run with an amount that both sides sign",
-		Long: `Name the amount that you and the partner have agreed on for a disputed run; it may be 0. Once the partner has named the
-same amount, both sides sign an adjustment line, which is owed in place of the disputed one and is final. Until then you can
-name another amount. A proposal expires after 30 days.`,
+		Use: "adjust PEERING RUN --amount USD", Short: "Settle a disputed run with an amount that both sides sign",
+		Long: `Propose the amount that you and the partner have agreed on for a disputed run; it may be 0. Once the
+partner proposes the same amount, both sides sign an adjustment line, which replaces the disputed line and is final.
+Until then you can propose another amount. A proposal expires after 30 days.`,
 		Example: "  agentos peering adjust globex run_01M88EWXW9Q029AP8RK462PMSR --amount 0.10 --month 2026-12",
 		Args:    exactly(2, "one organisation or peering id, and one run id"),
 		PreRunE: needs("amount"),

@@ -18,10 +18,11 @@ func (a *app) peeringReattachCommand() *cobra.Command {
 operator, not from the network: a drill has the same CA. Grants, offers and routes stay. Open runs between the two
 organisations fail with peer_restored, the former cluster is refused, and new ledgers begin.
 
-An id that no node of that organisation has shown in the last 10 minutes is refused. Add --unseen if its cluster can't be
-in touch yet, as while the peering is suspended. A wrong id then cuts off the right cluster.
+An id is refused unless a node of that organisation has presented it in the last 10 minutes. Add --unseen if its cluster
+can't connect yet, for example while the peering is suspended. A wrong id then locks out the right cluster.
 
-With the id that the peering has already, it only begins a new ledger in place of one that has stopped. Both sides do that.`,
+With the peering's current cluster id, the command only replaces a stopped ledger with a new one. Both sides must run
+it.`,
 		Example: "  agentos peering reattach globex --cluster clu_01M88ES9KKSZH2BFJ05704HH47",
 		Args:    exactly(1, "one organisation or peering id"),
 		PreRunE: needs("cluster"),

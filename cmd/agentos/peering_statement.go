@@ -23,7 +23,7 @@ func (a *app) peeringStatementCommand() *cobra.Command {
 	var csv string
 	var all bool
 	cmd := &cobra.Command{
-		Use: "statement PEERING|--all", Short: "Show what a month's runs with a partner have cost, as both sides have signed it",
+		Use: "statement PEERING|--all", Short: "Show the signed monthly statement with a partner",
 		Long: `Show a month's sums by tenant, agent and terms, for each direction in which runs were sent. Only agreed runs are owed.
 The sums are provisional until both sides sign them, on the second day after the month in UTC. From then on both hold the
 same bytes. An organisation's name also covers earlier peerings with it.

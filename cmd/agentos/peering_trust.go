@@ -11,10 +11,10 @@ func (a *app) peeringTrustCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trust PEERING --ca FILE",
 		Short: "Trust another CA of the other organisation",
-		Long: `Trust the CA certificates in a file (PEM, the one that signs first) instead of those that the other organisation had. An
-organisation that replaces its CA tells its peers by itself. Use this if its key has leaked and you can't wait, or if its
-cluster was restored from a backup with an earlier CA. Request the file trust/ca.crt from a data directory there, and
-compare the fingerprint over another channel. Grants and runs stay.`,
+		Long: `Replace the other organisation's trusted CA certificates with those in a file (PEM, the signing CA
+first). An organisation that rotates its CA notifies its peers automatically. Use this if its key has leaked and you
+can't wait, or if its cluster was restored from a backup with an earlier CA. Request the file trust/ca.crt from a data
+directory there, and compare the fingerprint over another channel. Grants and runs stay.`,
 		Example: "  agentos peering trust globex --ca globex-ca.crt --expect-fingerprint 3f9a…",
 		Args:    exactly(1, "one organisation or peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,6 +48,6 @@ compare the fingerprint over another channel. Grants and runs stay.`,
 		},
 	}
 	cmd.Flags().StringVar(&file, "ca", "", "file with the CA certificates; - for standard input")
-	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "change nothing unless this is the fingerprint of the first; colons and case do not count")
+	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "change nothing unless this is the fingerprint of the first; colons and case are ignored")
 	return cmd
 }

@@ -48,9 +48,9 @@ func (a *app) peersListCommand() *cobra.Command {
 	}
 	return list.command(a, &cobra.Command{
 		Use: "list", Short: "List known nodes, and addresses that don't respond",
-		Long: `List the known nodes: those of this cluster and of paired organisations, what state they are in, and what they are capable
-of. Runs can go to a node that is usable. Organisations that a partner introduces come last, in the state seen;
-"peering request" asks one of them for a peering. Addresses that don't respond are named below.`,
+		Long: `List the known nodes: those of this cluster and of paired organisations, with their states and
+capabilities. Runs can go to a node that is usable. Organisations that a partner introduces come last, in the state
+seen; "peering request" asks one of them for a peering. Addresses that don't respond are named below.`,
 		Example: "  agentos peers list\n  agentos peers list --output json",
 	})
 }
@@ -103,8 +103,8 @@ func (a *app) peersPingCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "ping PEER",
 		Short: "Ping a peer from the node",
-		Long: `Let the node contact a peer over the connection that runs would take, and show how long that took. If the peer doesn't
-respond, the error contains its address and the reason.`,
+		Long: `Ping a peer from the node, over the connection that runs would use, and show the round-trip time. If the
+peer doesn't respond, the error contains its address and the reason.`,
 		Example: "  agentos peers ping globex\n  agentos peers ping globex/stk_globex_node_01",
 		Args:    exactly(1, "one peer"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -18,9 +18,10 @@ func (a *app) peersCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check PEER",
 		Short: "Test a peering step by step, and show how to fix what fails",
-		Long: `Test a peering: the path from every member of this cluster and the way back, the agreement on versions, routes, grants and
-prices, and how the peer handles a run. The runs are of a built-in agent that costs nothing. PEER is ORG, a peering's id, or a
-node to test only its address. It takes at most 30 s, and needs a platform administrator's key.
+		Long: `Test a peering: connectivity in both directions for every member of this cluster, the agreement on
+versions, routes, grants and prices, and how the peer handles a run. The test runs use a free built-in agent. PEER is
+ORG, a peering's id, or a node to test only its address. It takes at most 30 s, and needs a platform administrator's
+key.
 
 The exit code is 1 if a step fails. Steps that the peer's release doesn't support are skipped, and don't count as passed.`,
 		Example: "  agentos peers check globex\n  agentos peers check globex/agentos-0 --agent agt_globex_summarizer_v1",

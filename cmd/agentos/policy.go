@@ -28,9 +28,9 @@ func (a *app) policyCommand() *cobra.Command {
 		rulesets.get(a, &cobra.Command{Use: "get RULESET", Short: "Show one ruleset", Example: "  agentos policy get pol_default"}, (*client.Client).GetRuleset),
 		rulesets.put(a, &cobra.Command{
 			Use: "put RULESET --file FILE", Short: "Create or replace a ruleset",
-			Long: `Create or replace a ruleset, from a JSON or YAML file with its members (redact, custom, deny,
-allow, reversible, report_only, limits), bare or under "ruleset", as "policy get --output json"
-prints it. A member that rulesets don't have is refused.`,
+			Long: `Create or replace a ruleset, from a JSON or YAML file with its fields (redact, custom, deny, allow,
+reversible, report_only, limits). They stand at the top level or under "ruleset", as "policy get --output json" prints
+them. Unknown fields are rejected.`,
 			Example: `  agentos policy put pol_mine --file policy.yaml
   echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos policy put pol_mine --file -`,
 		}, func(v *client.Ruleset) { v.ID, v.TenantID = "", "" }, (*client.Client).PutRuleset),

@@ -20,9 +20,10 @@ func (a *app) modelsPricesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prices",
 		Short: "Show or replace the price list of models",
-		Long: `Show what models cost, or replace the price list. Prices are in US dollars per million tokens. The file may also be LiteLLM's
-public list (model_prices_and_context_window.json) as it is, or hold entries of it; its prices are in US dollars per token. A file
-without a default price leaves that as it is. Models that the list doesn't name cost what the node knows of them, or the default price.`,
+		Long: `Show or replace the price list of models. Prices are in US dollars per million tokens. The file may also
+be LiteLLM's public list (model_prices_and_context_window.json), or entries from it; those prices are in US dollars per
+token. A file without a default price keeps the current default. A model that is not in the list costs the price that
+the node knows for it, or else the default price.`,
 		Example: `  agentos models prices --output json > prices.json
   agentos models prices --file prices.json`,
 		Args: none,

@@ -65,7 +65,7 @@ holds no input or output, only their salted hashes, unless you add them with --c
 	}
 	cmd.Flags().StringVar(&out, "out", "", "write the receipt to this file, for \"receipts verify\"")
 	cmd.Flags().BoolVar(&q.Content, "content", false, "add the salt, input and output, while the run is kept")
-	cmd.Flags().StringVar(&q.Role, "role", "", "origin or executor: the hop of a run that was received and sent on; origin when left out")
+	cmd.Flags().StringVar(&q.Role, "role", "", "origin or executor: which receipt to show of a run that was received and forwarded again; origin when left out")
 	return cmd
 }
 
@@ -114,8 +114,8 @@ func (a *app) receiptsVerifyCommand() *cobra.Command {
 anywhere. The exit code is 1 if anything was changed, dropped, repeated or reordered.
 
 Anybody can sign with a CA of their own, so name both organisations' fingerprints with --expect; "agentos peering show"
-has them. Each expected organisation must have signed, unless the sums are provisional. The exit code says that the files
-are authentic; whether the two sides agree is in the state that is printed.`,
+has them. Each expected organisation must have signed, unless the sums are provisional. Exit code 0 means that the files
+are authentic. The printed state shows whether both sides agree.`,
 		Example: "  agentos receipts verify receipt.json --expect acme=5581… --expect globex=26e7…\n  agentos receipts verify globex-2026-12",
 		Args:    exactly(1, "one file or directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -16,8 +16,8 @@ func (a *app) receiptsListCommand() *cobra.Command {
 	var f client.ReceiptFilter
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the tenant's receipts, newest first",
-		Long: `List the tenant's receipts, and its lines that are on no signed page; --output json has those as unsigned_lines. A
-platform administrator can name any tenant with --tenant.`,
+		Long: `List the tenant's receipts, and its ledger lines that are not signed yet; --output json has those as
+unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 		Example: "  agentos receipts list\n  agentos receipts list --partner globex --month 2026-12 --state disputed --all",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -98,7 +98,7 @@ func (r resource[T]) put(a *app, cmd *cobra.Command, clear func(*T), put func(*c
 		})
 	}
 	fileFlag(cmd, &file, "JSON or YAML file")
-	cmd.Flags().BoolVar(&unchanged, "if-unchanged", false, `fail if somebody has changed it since "get --output json" printed the file`)
+	cmd.Flags().BoolVar(&unchanged, "if-unchanged", false, `fail if it has changed since "get --output json" printed the file`)
 	return cmd
 }
 

@@ -13,7 +13,7 @@ import (
 const retentionName = "run-retention"
 
 func retentionFlag(cmd *cobra.Command, d *time.Duration) {
-	cmd.Flags().DurationVar(d, retentionName, 0, "how long runs are kept after they have ended, such as 720h; 0 keeps them for ever")
+	cmd.Flags().DurationVar(d, retentionName, 0, "how long runs are kept after they have ended, such as 720h; 0 keeps them forever")
 }
 
 // setRetention sets a tenant's period to that of the flag, if it was given.
@@ -73,12 +73,13 @@ func (a *app) auditRetentionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retention",
 		Short: "Show or set the retention of audit records",
-		Long: `Show how long the audit records of a tenant, or of the platform, are kept, or change it. Without a period they are kept for ever. Once old
-records are deleted, a record signed by a node stands for them. "audit verify" of earlier releases doesn't know it, and calls such a log broken.`,
+		Long: `Show or set how long the audit records of a tenant, or of the platform, are kept. By default they are
+kept forever. When old records are deleted, a record signed by a node takes their place, so that the log can still be
+verified.`,
 		Example: "  agentos audit retention --tenant tnt_demo\n  agentos audit retention --tenant platform --keep 8760h",
 		Args:    none,
 	}
-	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep audit records from now on, such as 8760h for a year; 0 keeps them for ever")
+	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep audit records from now on, such as 8760h for a year; 0 keeps them forever")
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm a period of less than a day")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		change := cmd.Flags().Changed("keep")

@@ -25,8 +25,9 @@ func (a *app) routesCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
 			Use: "routes", Short: "Manage and explain where a tenant's runs are placed",
-			Long: `Manage where a tenant's runs are placed: in this cluster, at a node or at an organisation that it is paired with, by
-weights. Of the routes that match a run, the most specific one applies. Without one, a run stays in this cluster.`,
+			Long: `Manage where a tenant's runs are placed. A route splits runs by weight between this cluster, single
+nodes and peers. Of the routes that match a run, the most specific one applies. Without one, a run stays in this
+cluster.`,
 			Example: "  agentos routes list\n  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex\n  agentos routes explain --agent agt_globex_summarizer_v1",
 		},
 		list.command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
@@ -127,11 +128,14 @@ func (a *app) routesPutCommand(routes resource[client.Route]) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "put ROUTE (--to TARGET | --file FILE | --on-lost ACTION)",
 		Short: "Create or replace a route",
-		Long: `Create or replace a route: by flags, or from a JSON or YAML file with its members (match, targets, lost_after_ms, …),
-bare or under "route", as "routes show --output json" prints it. --to names where runs go and may be repeated: an
-organisation, "ORG/NODE", "node:NODE", or "local", each with "=WEIGHT" for its share of the runs, 1 when left out; a target
-of weight 0 takes only what no other can. A target keeps the offer that the route has accepted from it for the same agent,
-and the route then keeps its redaction. With only --lost-after or --on-lost, an existing route keeps everything else.
+		Long: `Create or replace a route, from flags or from a JSON or YAML file with its fields (match, targets,
+lost_after_ms, …). They stand at the top level or under "route", as "routes show --output json" prints them.
+
+--to names a target and may be repeated: an organisation, "ORG/NODE", "node:NODE" or "local". Append "=WEIGHT" to set
+its share of the runs (default 1). A target of weight 0 is only a fallback.
+
+If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. With only
+--lost-after or --on-lost, an existing route keeps everything else.
 
 With --on-lost replace, a run whose peer is lost starts again at the next target, so its work may be done twice.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex

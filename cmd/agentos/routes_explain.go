@@ -24,8 +24,8 @@ func (a *app) routesExplainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain --agent AGENT",
 		Short: "Show where a run would be placed, and why not elsewhere",
-		Long: `Show where a run would be placed, by which route, and for every other node why not. No run is created. The first node is
-chosen; others that pass every check are tried after it.`,
+		Long: `Show where a run would be placed, by which route, and why each other node was not chosen. No run is
+created. The first node is chosen; others that pass every check are tried after it.`,
 		Example: `  agentos routes explain --agent agt_globex_summarizer_v1
   agentos routes explain --agent agt_sample_echo_v1 --label team=red --class confidential --region eu-1`,
 		Args:    none,

@@ -198,8 +198,8 @@ func (a *app) runsListCommand() *cobra.Command {
 	}
 	cmd := list.command(a, &cobra.Command{
 		Use: "list", Short: "List runs, newest first",
-		Long: `List runs, newest first. The table leaves out the runs with which "agentos up" and "agentos validate" have tried the
-deployment, unless --all or --label asks for them; JSON output has them.`,
+		Long: `List runs, newest first. The table hides the test runs of "agentos up" and "agentos validate", unless
+you give --all or --label. JSON output includes them.`,
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
 			f.Labels, err = labelFlags(labels)
@@ -210,7 +210,7 @@ deployment, unless --all or --label asks for them; JSON output has them.`,
 	cmd.Flags().StringVar(&f.Status, "status", "", "only runs that are queued, running, waiting (for a person, a quota, …), completed, failed or canceled")
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
-	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only runs that calls of this run created")
+	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "only runs with this label, KEY=VALUE; may be repeated")
 	return cmd
 }

@@ -40,7 +40,8 @@ messages that came after that call follow. The agent's instructions are not show
 func (a *app) runsForgetCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "forget CONVERSATION", Short: "Delete a conversation's history", Example: "  agentos runs forget case-4711", Args: exactly(1, "one conversation id"),
-		Long: `Forget a conversation. The next run with its id begins a new one; the runs of the former stay.`,
+		Long: `Delete a conversation's history. The next run with its id starts a new conversation. The earlier runs
+are kept.`,
 		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
 			if err := c.DeleteConversation(cmd.Context(), args[0]); err != nil {
 				return err

@@ -22,7 +22,7 @@ type inputFlags struct {
 func (f *inputFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.text, "text", "", "input; - reads standard input")
 	cmd.Flags().StringArrayVar(&f.files, "file", nil, "image, PDF or text to upload and send with the input; may be repeated")
-	cmd.Flags().StringVar(&f.messages, "messages", "", "JSON or YAML file with the messages before the input, or with all of it; - reads standard input")
+	cmd.Flags().StringVar(&f.messages, "messages", "", "JSON or YAML file with the messages that precede the input, or with the whole input; - reads standard input")
 }
 
 // check returns an error if the flags give no input, or more than standard input can hold.

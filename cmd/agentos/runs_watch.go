@@ -23,11 +23,11 @@ func (a *app) runsWatchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch RUN",
 		Short: "Print a run's journal until the run ends, then its output",
-		Long: `Print a run's journal, one line per event (without the deltas of a streaming model), from its beginning until the run
-ends, and then its output. With JSON output each event is one line, as received, and the run is the last line. If the
-connection breaks, the command reconnects, to another node of the deployment if necessary, and resumes. Interrupting it
-does not cancel the run. The exit code is 8 if the run failed or was canceled, and 9 if its end was not seen within
---patience. If the run is replaced because its peer is lost, the command goes on with the replacement.`,
+		Long: `Print a run's journal, one line per event (without the deltas of a streaming model), from its beginning
+until the run ends, and then its output. With JSON output each event is one line, as received, and the run is the last
+line. If the connection breaks, the command reconnects, to another node of the deployment if necessary, and resumes.
+Interrupting it does not cancel the run. The exit code is 8 if the run failed or was canceled, and 9 if its end was not
+seen within --patience. If the run is replaced because its peer is lost, the command follows the replacement.`,
 		Example: "  agentos runs watch run_01J...\n  agentos runs watch run_01J... --output json | jq .event.type",
 		Args:    exactly(1, "one run id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,7 +45,7 @@ does not cancel the run. The exit code is 8 if the run failed or was canceled, a
 
 // patienceFlag adds --patience to a command that watches runs.
 func patienceFlag(cmd *cobra.Command, d *time.Duration) {
-	cmd.Flags().DurationVar(d, "patience", client.DefaultPatience, "how long to keep trying when the node can't be reached; 0 means without end")
+	cmd.Flags().DurationVar(d, "patience", client.DefaultPatience, "how long to keep trying when the node can't be reached; 0 retries forever")
 }
 
 // watch prints the journal of a run and then its outcome. With JSON output, each event is one line, as received, and the run is

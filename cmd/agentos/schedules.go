@@ -32,7 +32,7 @@ func (a *app) schedulesCommand() *cobra.Command {
 		all.change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
 		all.change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
 		&cobra.Command{
-			Use: "trigger SCHEDULE", Short: "Create a run of a schedule now", Long: "Create a run of a schedule now, also if the schedule is paused, and whatever its --overlap says of an earlier run that has not ended.",
+			Use: "trigger SCHEDULE", Short: "Create a run of a schedule now", Long: "Create a run of a schedule now, even if the schedule is paused, and regardless of its --overlap setting.",
 			Example: "  agentos schedules trigger sch_news", Args: exactly(1, all.id),
 			RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
 				r, err := c.TriggerSchedule(cmd.Context(), args[0])
@@ -58,8 +58,9 @@ func (a *app) schedulesPutCommand(all *resource[client.Schedule]) *cobra.Command
 	var catchUp time.Duration
 	cmd := &cobra.Command{
 		Use: "put SCHEDULE --agent AGENT --text TEXT --cron LINE", Short: "Create a schedule, or replace it", Args: exactly(1, all.id),
-		Long: `Create a schedule, or replace the one with this id. The cron line has five fields: minute, hour, day of the month, month and
-day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to you.`,
+		Long: `Create a schedule, or replace the one with this id. The cron expression has five fields: minute, hour,
+day of the month, month and day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to
+you.`,
 		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
 		PreRunE: func(cmd *cobra.Command, args []string) error {
 			for _, flag := range []string{"agent", "text", "cron"} {
@@ -99,8 +100,8 @@ day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The run
 	flags.StringArrayVar(&f.labels, "label", nil, "label of each run, KEY=VALUE; may be repeated")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long each run may take")
 	f.limits.add(flags)
-	flags.StringVar(&v.Cron, "cron", "", "cron line: minute, hour, day of the month, month, day of the week")
-	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the line, such as Europe/Berlin; UTC when left out")
+	flags.StringVar(&v.Cron, "cron", "", "cron expression: minute, hour, day of the month, month, day of the week")
+	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the cron expression, such as Europe/Berlin; UTC when left out")
 	flags.StringVar(&v.Overlap, "overlap", "", "what to do while the last run has not ended: skip, enqueue, cancel or allow")
 	flags.DurationVar(&catchUp, "catch-up", time.Hour, "how late a run may be created after an outage")
 	return cmd

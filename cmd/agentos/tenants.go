@@ -78,7 +78,7 @@ func (a *app) tenantsCreateCommand() *cobra.Command {
 	var retention time.Duration
 	cmd := &cobra.Command{
 		Use: "create TENANT", Short: "Create a tenant",
-		Long:    `Create a tenant. What neither a flag nor the file says comes from the plan's defaults.`,
+		Long:    `Create a tenant. Settings that no flag or file gives come from the plan's defaults.`,
 		Example: "  agentos tenants create tnt_mine --name Mine --plan standard",
 	}
 	var t client.TenantCreate
@@ -100,7 +100,7 @@ func (a *app) tenantsCreateCommand() *cobra.Command {
 	cmd.Flags().StringVar(&name, "name", "", "display name")
 	cmd.Flags().StringVar(&plan, "plan", "", "demo, standard or enterprise")
 	retentionFlag(cmd, &retention)
-	fileFlag(cmd, &file, "JSON or YAML file with members of the tenant")
+	fileFlag(cmd, &file, "JSON or YAML file with fields of the tenant")
 	return tenants().change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		t.ID = tenantID
 		return c.CreateTenant(ctx, t)
@@ -112,7 +112,7 @@ func (a *app) tenantsUpdateCommand() *cobra.Command {
 	var retention time.Duration
 	cmd := &cobra.Command{
 		Use: "update TENANT", Short: "Update a tenant",
-		Long:    `Change those members of a tenant that a flag or the file names, and leave the others.`,
+		Long:    `Change the tenant's fields that a flag or the file names, and keep the others.`,
 		Example: "  agentos tenants update tnt_mine --name 'New name'\n  agentos tenants update tnt_mine --run-retention 720h\n  echo '{\"quotas\":{\"runs\":{\"max_concurrent_runs\":20}}}' | agentos tenants update tnt_mine --file -",
 	}
 	var u client.TenantUpdate
@@ -130,11 +130,11 @@ func (a *app) tenantsUpdateCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&name, "name", "", "display name")
 	retentionFlag(cmd, &retention)
-	fileFlag(cmd, &file, "JSON or YAML file with the members to change")
+	fileFlag(cmd, &file, "JSON or YAML file with the fields to change")
 	return tenants().change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		t, err := c.UpdateTenant(ctx, tenantID, u)
 		if err == nil && cmd.Flags().Changed(retentionName) && t.RunRetentionMS != nil && retention < aDay {
-			a.say("warning: %s deletes runs %v after their end from now on, also those that have ended before; --%s 0 keeps them for ever", plain(t.ID), retention, retentionName)
+			a.say("warning: %s deletes runs %v after their end from now on, also those that have ended before; --%s 0 keeps them forever", plain(t.ID), retention, retentionName)
 		}
 		return t, err
 	})
@@ -145,8 +145,8 @@ func (a *app) tenantsQuotasCommand() *cobra.Command {
 	var wanted client.Quotas
 	cmd := &cobra.Command{
 		Use: "quotas TENANT", Short: "Show a tenant's quotas, or replace them",
-		Long: `Show a tenant's quotas, or replace them with those of --file: all of them, so that a number which is left out there is
-unlimited from then on. "agentos tenants update" changes some and leaves the others.`,
+		Long: `Show a tenant's quotas, or replace all of them with those in --file. A quota that the file leaves out
+becomes unlimited. To change single quotas, use "agentos tenants update".`,
 		Example: `  agentos tenants quotas tnt_demo --output json > quotas.json
   agentos tenants quotas tnt_demo --file quotas.json`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {

@@ -17,10 +17,10 @@ import (
 func (a *app) tenantsDeleteCommand() *cobra.Command {
 	var sure bool
 	cmd := &cobra.Command{
-		Use: "delete TENANT --yes-really", Short: "Delete a disabled tenant with everything that it has",
-		Long: `Delete a disabled tenant with its agents, runs, files, memory, keys, usage and audit log. Its unfinished runs are canceled first. This goes on
-in the background, and "agentos tenants deletions" shows how far it is. It can't be undone, and no tenant gets the id again. Other organisations
-keep what they have of runs that went there.`,
+		Use: "delete TENANT --yes-really", Short: "Delete a disabled tenant and all its data",
+		Long: `Delete a disabled tenant with its agents, runs, files, memory, keys, usage and audit log. Its unfinished
+runs are canceled first. Deletion continues in the background; "agentos tenants deletions" shows the progress. It can't
+be undone, and the id can't be reused. Other organisations keep their copies of forwarded runs.`,
 		Example: "  agentos tenants disable tnt_mine\n  agentos tenants delete tnt_mine --yes-really",
 		Args:    exactly(1, "one tenant id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,8 +67,9 @@ func (a *app) tenantsDeletionsCommand() *cobra.Command {
 	}
 	return list.command(a, &cobra.Command{
 		Use: "deletions", Short: "List the tenants that were deleted",
-		Long: `List the tenants that were deleted, or are being deleted, and for which runs that has to wait. Beside scheduled backups lies the same
-list. For other backups, keep it in a file: "agentos restore --deletions" takes it, so that an older backup doesn't bring them back.`,
+		Long: `List the tenants that are deleted or being deleted, with the runs that a deletion is waiting for.
+Scheduled backups have this list next to them. For other backups, save it to a file and pass that to "agentos restore
+--deletions", so that an older backup doesn't bring the tenants back.`,
 		Example: "  agentos tenants deletions\n  agentos tenants deletions --all --output json > deletions.json",
 	})
 }

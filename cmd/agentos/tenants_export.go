@@ -46,9 +46,9 @@ func (a *app) tenantsExportCommand() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use: "export TENANT --out DIR", Short: "Export a tenant's data to files",
-		Long: `Copy everything that deleting the tenant would destroy, except for secrets, into a new directory: one file for each kind of
-record, one JSON object a line. The directory appears only when it is complete.
-"agentos audit verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,
+		Long: `Copy everything that deleting the tenant would destroy, except for secrets, into a new directory: one
+file for each kind of record, one JSON object per line. The directory appears only when it is complete. "agentos audit
+verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,
 		Example: "  agentos tenants export tnt_mine --out tnt_mine.export",
 		Args:    exactly(1, "one tenant id"),
 		PreRunE: needs("out"),
@@ -89,7 +89,7 @@ record, one JSON object a line. The directory appears only when it is complete.
 			return t.flush()
 		},
 	}
-	cmd.Flags().StringVar(&dir, "out", "", "the directory to create; in an existing one that ends in a slash, one named like the tenant")
+	cmd.Flags().StringVar(&dir, "out", "", "directory to create; an existing DIR/ with a trailing slash gets a subdirectory named after the tenant")
 	return cmd
 }
 

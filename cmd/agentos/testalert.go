@@ -18,12 +18,12 @@ func (a *app) testAlertCommand() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "test-alert",
-		Short: "Send a test alert through Alertmanager, and see whether it leaves",
-		Long: `Send the alert AgentOSTest to Alertmanager, and wait until a notification has left it. Then end the alert, so that the mail
-of recovery follows.
+		Short: "Send a test alert, and check that Alertmanager sends a notification",
+		Long: `Send the alert AgentOSTest to Alertmanager, and wait until it has sent a notification. Then resolve the
+alert, so that a "resolved" notification follows.
 
-Alertmanager says only in its log why a mail fails. This command reads its failure counter, and greets the mail server in
-its configuration to find the cause.`,
+Alertmanager reports the cause of a failed email only in its log. This command reads its failure counter, and connects
+to the configured mail server to find the cause.`,
 		Example: "  agentos test-alert\n  agentos test-alert --alertmanager http://127.0.0.1:9093 --timeout 5m",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -24,12 +24,13 @@ func (a *app) toolsCommand() *cobra.Command {
 		a.toolsAddCommand(),
 		a.toolsRefreshCommand(),
 		a.toolsLoginCommand(),
-		list.command(a, &cobra.Command{Use: "list", Short: "List the builtin tools and the tenant's own", Example: "  agentos tools list"}),
+		list.command(a, &cobra.Command{Use: "list", Short: "List the built-in tools and the tenant's own", Example: "  agentos tools list"}),
 		tools.get(a, &cobra.Command{Use: "get TOOL", Short: "Show one tool", Example: "  agentos tools get tool.http.fetch"}, (*client.Client).GetTool),
 		tools.put(a, &cobra.Command{
 			Use: "put TOOL --file FILE", Short: "Create or replace a tool",
-			Long: `Create or replace a tool, from a JSON or YAML file with its members (kind, description, input_schema, idempotent,
-config), bare or under "tool", as "tools get --output json" prints it. A member that tools don't have is refused.`,
+			Long: `Create or replace a tool, from a JSON or YAML file with its fields (kind, description, input_schema,
+idempotent, config). They stand at the top level or under "tool", as "tools get --output json" prints them. Unknown
+fields are rejected.`,
 			Example: "  agentos tools put tool.weather --file weather.yaml\n  agentos tools get tool.weather --output json > weather.json",
 		}, func(v *client.Tool) {
 			v.ID, v.TenantID, v.Name, v.Offers, v.LeftOut, v.Card, v.Server = "", "", "", nil, nil, nil, ""

@@ -34,15 +34,14 @@ func (a *app) toolsAddCommand() *cobra.Command {
 		Long: `Add a server that speaks the Model Context Protocol, or replace its definition. NAME becomes the first part of its tools'
 ids: crm offers tool.crm.find. In an agent's tool_ids, and in every other list of tools, tool.crm stands for all of them.
 
-The node reads what the server offers, shows it, and keeps to it until you run "agentos tools refresh". A server that only your own
-network reaches has a queue instead of a URL: see "agentos tools serve".
+The node reads the server's tool definitions, shows them, and pins them until you run "agentos tools refresh". A server
+that only your own network reaches has a queue instead of a URL: see "agentos tools serve".
 
 With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
 
-If the tool exists, it keeps its approval settings unless you name others (--approval never,
---separate-approver=false), and what the file of "agentos tools put" has set in wait_ms and
-config.tools. Everything else is replaced: give headers, OAuth and the other flags again. A warning
-names the settings that were removed.`,
+If the tool exists, it keeps wait_ms, config.tools and its approval settings, unless you change those (--approval never,
+--separate-approver=false). Everything else is replaced: give headers, OAuth and the other flags again. A warning names
+the settings that were removed.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
   agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
@@ -85,9 +84,9 @@ names the settings that were removed.`,
 	f := cmd.Flags()
 	f.StringVar(&config.URL, "mcp", "", "the server's URL (streamable HTTP)")
 	f.StringVar(&config.Queue, "queue", "", "instead of --mcp: the queue of the tool worker that reaches the server")
-	f.StringVar(&headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE a line; their values are never shown")
-	f.StringVar(&v.Description, "description", "", "what it is for; models see that of an agent, but not that of a server")
-	f.StringVar(&v.Approval, "approval", "", "always: each call needs a person's approval; never: none does")
+	f.StringVar(&headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
+	f.StringVar(&v.Description, "description", "", "description of the tool; models see it for an agent, but not for an MCP server")
+	f.StringVar(&v.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&v.SeparateApprover, "separate-approver", false, "with --approval always: the requester of a call may not approve it")
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
 	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
@@ -135,9 +134,9 @@ func readHeaders(name string) (map[string]string, error) {
 
 func (a *app) toolsRefreshCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "refresh TOOL", Short: "Refresh an MCP server's tools or an outside agent's card, and show the difference",
-		Long: `Take over what an MCP server offers now, and show the difference. Until then, runs use the definitions of its tools as they were,
-so that a server can't change them unnoticed. For an outside agent, accept its present card.`,
+		Use: "refresh TOOL", Short: "Refresh an MCP server's tools or an external agent's card, and show the difference",
+		Long: `Fetch and pin an MCP server's current tool definitions, and show the difference. Until then, runs use
+the pinned definitions, so that a server can't change its tools unnoticed. For an external agent, pin its current card.`,
 		Example: "  agentos tools refresh tool.crm",
 		Args:    exactly(1, "one tool id"),
 		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) error {

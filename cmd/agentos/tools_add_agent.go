@@ -24,11 +24,11 @@ type agentToolFlags struct {
 
 func (f *agentToolFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, here or where a route leads")
+	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route")
 	flags.StringVar(&f.config.Organization, "organization", "", "with --agent: the only organisation that may execute it")
 	flags.BoolVar(&f.config.History, "history", false, "with --agent: each call sees the earlier calls of the same run")
 	flags.BoolVar(&f.noFiles, "no-files", false, "with --agent: don't pass on the files of the calling run")
-	flags.StringVar(&f.schema, "output-schema", "", "with --agent: file with the JSON Schema that its answers have to fit")
+	flags.StringVar(&f.schema, "output-schema", "", "with --agent: file with the JSON Schema that its answers must match")
 }
 
 // check refuses flags that belong to the other kind of tool.

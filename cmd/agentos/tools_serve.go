@@ -38,13 +38,13 @@ func (a *app) toolsServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --queue QUEUE",
 		Short: "Serve tools from this machine",
-		Long: `Serve tools from this machine: an MCP server, or any program. The command connects to the cluster, so the cluster needs no
-way to this machine. It starts the server, defines the tool if it isn't there yet, and makes the calls of runs until it is
-interrupted. Each run has a session of its own with an MCP server, and with --mcp a process of its own.
+		Long: `Serve tools from this machine: an MCP server, or any program. The command connects to the cluster, so
+this machine needs no inbound connections. It starts the server, creates the tool if it doesn't exist, and executes
+calls until it is interrupted. Each run has its own session with an MCP server, and with --mcp its own process.
 
---mcp runs a server that speaks over its standard input and output, --mcp-url calls one over HTTP. --command is started for
-each call: it reads the input as JSON from its standard input, and writes its output. An exit code other than 0 is a failure,
-of which the model reads the standard error.
+--mcp runs a server that speaks over its standard input and output, --mcp-url calls one over HTTP. --command is started
+for each call: it reads the input as JSON from its standard input, and writes its output. An exit code other than 0
+fails the call, and the model receives the standard error.
 
 The key needs the scope tools:serve, which the roles tenant_worker and tenant_admin have.`,
 		Example: `  agentos tools serve --queue files --mcp 'npx -y @modelcontextprotocol/server-filesystem /srv/files'
@@ -54,20 +54,20 @@ The key needs the scope tools:serve, which the roles tenant_worker and tenant_ad
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.serveTools(cmd, f) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.queue, "queue", "", "name under which the calls are fetched; several workers may share one")
+	flags.StringVar(&f.queue, "queue", "", "queue from which to fetch calls; several workers may share one")
 	flags.StringVar(&f.mcp, "mcp", "", "command that starts an MCP server")
 	flags.StringVar(&f.mcpURL, "mcp-url", "", "URL of an MCP server")
-	flags.StringVar(&f.headerFile, "header-file", "", "file with headers for the server of --mcp-url, one NAME: VALUE a line")
-	flags.StringVar(&f.command, "command", "", "command that makes one call")
+	flags.StringVar(&f.headerFile, "header-file", "", "file with headers for the server of --mcp-url, one NAME: VALUE per line")
+	flags.StringVar(&f.command, "command", "", "command to run for each call")
 	flags.StringVar(&f.tool, "tool", "", "id of the tool; tool.QUEUE when left out")
-	flags.StringVar(&f.description, "description", "", "what the tool does, for models, if the tool is defined now")
-	flags.StringVar(&f.schema, "input-schema", "", "file with the JSON Schema of the input, if the tool is defined now; with --command")
-	flags.BoolVar(&f.idempotent, "idempotent", false, "calls may be made again if their worker is lost, if the tool is defined now")
-	flags.DurationVar(&f.timeout, "timeout", 0, "how long a call may take, if the tool is defined now; 30s when left out")
+	flags.StringVar(&f.description, "description", "", "description for models; only for a new tool")
+	flags.StringVar(&f.schema, "input-schema", "", "file with the JSON Schema of the input; only for a new tool, with --command")
+	flags.BoolVar(&f.idempotent, "idempotent", false, "calls may be retried if their worker is lost; only for a new tool")
+	flags.DurationVar(&f.timeout, "timeout", 0, "how long a call may take, 30s when left out; only for a new tool")
 	flags.IntVar(&f.parallel, "parallel", 4, "how many calls to make at a time")
 	flags.StringArrayVar(&f.only, "mcp-tool", nil, "serve only this tool of the MCP server; may be repeated")
 	flags.IntVar(&f.sessions, "max-sessions", 0, "how many runs keep a session with the MCP server; 16 with --mcp and 1000 with --mcp-url when left out")
-	flags.StringArrayVar(&f.fallbacks, "fallback-url", nil, "URL of another node, to ask when that of --api-url doesn't answer; may be repeated")
+	flags.StringArrayVar(&f.fallbacks, "fallback-url", nil, "URL of another node, to use when --api-url doesn't respond; may be repeated")
 	return cmd
 }
 

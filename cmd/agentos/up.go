@@ -19,18 +19,18 @@ func (a *app) upCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Start a deployment on this machine, seed it, check it and write a report",
-		Long: fmt.Sprintf(`Start a deployment on this machine: preflight, boot, seed, wire, validate, report. It is two organisations unless
---orgs says otherwise: acme with three nodes, and globex with one. They are paired, each lets the other's tnt_demo act as
-its own, and acme's tnt_demo has a route to an agent that only globex has. Run again, it starts nodes
-that are down, and creates what is missing of the seeded tenants, keys, agents and routes. Everything else stays as it
-is, including a peering that somebody has suspended or revoked.
+		Long: fmt.Sprintf(`Start a deployment on this machine: preflight, boot, seed, wire, validate, report. By default it has two
+organisations: acme with three nodes, and globex with one. They are paired, each lets the other's tnt_demo act as its
+own, and acme's tnt_demo has a route to an agent that only globex has. A second "up" starts the nodes that are down, and
+creates any missing sample tenants, keys, agents and routes. It changes nothing else, not even a suspended or revoked
+peering.
 
-A node takes five ports in a row: API, federation, cluster, gossip and admin. The first is --base-port, %d when it is
+A node uses five consecutive ports: API, federation, cluster, gossip and admin. The first is --base-port, %d when it is
 left out, and further nodes follow in steps of %d, acme's first. Settings for the nodes are in a file beside the state
 directory (.agentos.env), which the first up writes and later ones keep.
 
-With --mode prod it prepares a cluster of several machines instead, from a file of answers, and starts nothing. On a terminal it asks
-for what the file lacks. Run again when the nodes run, it creates the cluster.`, fleet.DefaultBasePort, fleet.PortStep),
+With --mode prod it prepares a cluster of several machines instead, from a cluster file (--answers), and starts nothing.
+On a terminal it prompts for missing values. Run it again once the nodes are running, to create the cluster.`, fleet.DefaultBasePort, fleet.PortStep),
 		Example: "  agentos up\n  agentos up --orgs 1 --nodes 1\n  agentos up --state-dir /var/tmp/second --base-port 9420 --output json\n  agentos up --mode prod --answers acme.yaml",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -78,7 +78,7 @@ for what the file lacks. Run again when the nodes run, it creates the cluster.`,
 	}
 	d.flags(cmd)
 	cmd.Flags().StringVar(&mode, "mode", "", "demo or dev (AGENTOS_MODE), demo when left out; or prod")
-	cmd.Flags().StringVar(&answers, "answers", "", "with --mode prod: file that says which nodes there are; what it becomes is put beside it")
+	cmd.Flags().StringVar(&answers, "answers", "", "with --mode prod: the cluster file, which lists the nodes; generated files are written next to it")
 	cmd.Flags().IntVar(&basePort, "base-port", 0, fmt.Sprintf("first port (AGENTOS_BASE_PORT); %d when left out", fleet.DefaultBasePort))
 	cmd.Flags().IntVar(&nodes, "nodes", 0, "nodes of the first organisation, acme, 1 to 9; 3 when left out")
 	cmd.Flags().IntVar(&orgs, "orgs", 0, "organisations, 1 to 5: acme, globex, initech, umbrella, hooli, those after acme with one node each; 2 when left out")

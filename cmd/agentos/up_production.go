@@ -31,7 +31,7 @@ type prepared struct {
 func (a *app) upProduction(cmd *cobra.Command, name string) error {
 	for _, flag := range []string{"nodes", "orgs", "base-port"} {
 		if cmd.Flags().Changed(flag) {
-			return usage("--%s is not for --mode prod: the file of answers says which nodes there are", flag)
+			return usage("--%s is not for --mode prod: the cluster file lists the nodes", flag)
 		}
 	}
 	dir := strings.TrimSuffix(name, filepath.Ext(name))
@@ -51,7 +51,7 @@ func (a *app) upProduction(cmd *cobra.Command, name string) error {
 		return err
 	}
 	for _, file := range differing {
-		a.say("warning: %s differs from the answers; delete it to have it made again", filepath.Join(dir, file))
+		a.say("warning: %s differs from the cluster file; delete it to regenerate it", filepath.Join(dir, file))
 	}
 	r := prepared{Directory: dir, Created: append([]string{}, made...)}
 	if text, err := textfile.ReadKey(filepath.Join(dir, production.CAFingerprint)); err == nil {

@@ -48,8 +48,8 @@ func (a *app) filesAddCommand(files *resource[client.File]) *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use: "add PATH", Short: "Upload a file",
-		Long: `Upload a file of up to 16 MiB, for messages to refer to. It goes 30 days after its last use. The same file is uploaded only
-once: a second time prints the one that is there.`,
+		Long: `Upload a file of up to 16 MiB, for messages to refer to. It is deleted 30 days after its last use.
+Uploading the same file again prints the existing one.`,
 		Example: "  agentos files add invoice.pdf\n  pdftotext invoice.pdf - | agentos files add - --name invoice.txt",
 		Args:    exactly(1, "the path of one file, which may be - for standard input"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,7 +66,7 @@ once: a second time prints the one that is there.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "", "name of the file, if not that of the path")
+	cmd.Flags().StringVar(&name, "name", "", "file name; taken from the path when left out")
 	return cmd
 }
 

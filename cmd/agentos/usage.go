@@ -19,9 +19,10 @@ func (a *app) usageCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "usage",
 		Short: "Show what the tenant has spent on models, and its budgets",
-		Long: `Show what the tenant has spent on models, and its budgets. Priced runs at another organisation stand as the model
-peer/ORG; its other runs are in its own usage. "--group-by organization" shows whose runs they were and who executed them:
-what partners have used here, and what was bought from them. "--output csv" prints the rows for a spreadsheet.`,
+		Long: `Show what the tenant has spent on models, and its budgets. Runs bought from another organisation appear
+as the model peer/ORG. Unpriced runs count in that organisation's own usage. "--group-by organization" shows whose runs
+they were and who executed them: what partners have used here, and what was bought from them. "--output csv" prints the
+rows for a spreadsheet.`,
 		Example: `  agentos usage
   agentos usage --group-by model,principal --window month --output json
   agentos usage --group-by organization --from 2026-12-01 --to 2026-12-31 --output csv`,

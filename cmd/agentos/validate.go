@@ -18,10 +18,10 @@ func (a *app) validateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "validate",
 		Short: "Check the deployment end to end",
-		Long: `Check that the deployment works: health, a run with a tool call and a governed model call, its events streamed to the
-end, metrics that move, the default tenant, and that one tenant can't see another's run. Your data is not changed; the
-runs it creates have the label agentos.validate. If tnt_demo is too busy for them, the checks that need them are skipped after
-15 s, which is no failure.`,
+		Long: `Check that the deployment works: health, a run with a tool call and a governed model call, its events
+streamed to the end, metrics that increase, the default tenant, and that one tenant can't see another's run. Your data
+is not changed; the runs it creates have the label agentos.validate. If tnt_demo is too busy for them, the checks that
+need them are skipped after 15 s, and don't fail.`,
 		Example: "  agentos validate\n  agentos validate --verbose\n  agentos validate --output json",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {

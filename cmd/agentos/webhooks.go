@@ -38,10 +38,11 @@ func (a *app) webhooksPutCommand(hooks *resource[client.Webhook]) *cobra.Command
 	var labels []string
 	cmd := &cobra.Command{
 		Use: "put WEBHOOK --url URL", Short: "Create a webhook, or replace it",
-		Long: `Create a webhook, or replace the one with this id, which keeps its secret and is active again if it was paused.
+		Long: `Create a webhook, or replace the one with this id, which keeps its secret and is resumed if it was
+paused.
 
-The secret with which the receiver checks signatures is printed once, when the webhook is created. Requests are signed as
-standardwebhooks.com says, which has libraries for checking them.`,
+The signing secret is printed once, when the webhook is created. Requests are signed according to Standard Webhooks
+(standardwebhooks.com), which has libraries to verify them.`,
 		Example: `  agentos webhooks put whk_crm --url https://crm.example.com/hook
   agentos webhooks put whk_ops --url https://ops.example.com/hook --event failed --event waiting --agent agt_desk`,
 		PreRunE: needs("url"),
@@ -62,9 +63,9 @@ standardwebhooks.com says, which has libraries for checking them.`,
 	cmd.Args = exactly(1, hooks.id)
 	flags := cmd.Flags()
 	flags.StringVar(&w.URL, "url", "", "URL that receives the events")
-	flags.StringArrayVar(&w.Events, "event", nil, "tell only of this: completed, failed, canceled or waiting; may be repeated")
-	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "tell only of runs of this agent; may be repeated")
-	flags.StringArrayVar(&labels, "label", nil, "tell only of runs with this label, KEY=VALUE; may be repeated")
+	flags.StringArrayVar(&w.Events, "event", nil, "send only these events: completed, failed, canceled or waiting; may be repeated")
+	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "send only events of this agent's runs; may be repeated")
+	flags.StringArrayVar(&labels, "label", nil, "send only events of runs with this label, KEY=VALUE; may be repeated")
 	return cmd
 }
 
