@@ -222,9 +222,9 @@ func (c *catalog) record(e *entry, models []Info, err error) {
 	backend := zap.String("backend", e.Provider.Name())
 	switch {
 	case err != nil && e.list.failure == nil:
-		c.log.Warn("a model backend doesn't say which models it has; what is known of them is used", backend, zap.Error(err))
+		c.log.Warn("listing a backend's models failed; using the known models", backend, zap.Error(err))
 	case err == nil && e.list.failure != nil:
-		c.log.Info("a model backend says again which models it has", backend)
+		c.log.Info("listing a backend's models works again", backend)
 	}
 	e.list.asked, e.list.failure = c.now(), err
 	if err == nil {

@@ -101,8 +101,8 @@ func fingerprint(seal *trust.SealKey) string {
 type backupMetrics struct{ states func() []backup.State }
 
 var (
-	backupLast     = backupMetric("last_success_timestamp_seconds", "Unix time of the last backup that was written and read again; until there is one, that of the target's creation.")
-	backupInterval = backupMetric("interval_seconds", "Interval at which backups are to be written.")
+	backupLast     = backupMetric("last_success_timestamp_seconds", "Unix time of the last verified backup, or of the target's creation if there is none yet.")
+	backupInterval = backupMetric("interval_seconds", "Configured interval between backups.")
 	backupFailures = backupMetric("failures_total", "Backups that this node has failed to write.")
 )
 

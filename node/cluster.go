@@ -158,7 +158,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		last, cancel := leaveContext(ctx)
 		defer cancel()
 		if err := c.gossip.Leave(last); err != nil { // perhaps the whole cluster is stopping
-			n.log.Info("this node could not announce that it leaves; the others will notice", zap.Error(err))
+			n.log.Info("this node could not announce its departure; the other members will detect it", zap.Error(err))
 		}
 		return c.gossip.Close()
 	})
@@ -190,7 +190,7 @@ func (n *Node) transferLeadership(ctx context.Context) error {
 	ctx, cancel := leaveContext(ctx)
 	defer cancel()
 	if err := n.w.replica.Transfer(ctx, ""); err != nil {
-		n.log.Warn("leadership was not transferred; the others elect a leader by themselves", zap.Error(err))
+		n.log.Warn("leadership was not transferred; the other members will elect a leader", zap.Error(err))
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (n *Node) ledgerMetrics(set metric.Set) {
 	for _, name := range ledger.ProblemNames() {
 		set("ledger_problems", "Ledgers with other organisations that need attention.", float64(counts[name]), "problem", name)
 	}
-	set("ledger_open_lines", "Own lines of ended runs that wait for a page.", float64(open))
+	set("ledger_open_lines", "This cluster's ledger lines that are not on a signed page yet.", float64(open))
 }
 
 // ledgerWarnings returns a warning for each problem of a ledger, if this node leads.

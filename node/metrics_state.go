@@ -20,18 +20,18 @@ import (
 func (n *Node) gauges() {
 	w, m := &n.w, n.w.metrics
 	m.gauge("active_runs", "Runs that this node is executing.", func() float64 { return float64(w.sessions.Held()) })
-	m.gauge("active_relays", "Runs of other organisations' agents that this node follows.", func() float64 { return float64(w.forwarder.Active()) })
+	m.gauge("active_relays", "Forwarded runs whose events this node is relaying.", func() float64 { return float64(w.forwarder.Active()) })
 	m.gauge("queue_depth", "Admitted runs of the cluster that wait for a worker.", n.queued)
 	m.gauge("event_streams", "Event streams that are open at this node.", func() float64 { return float64(w.hub.Followers()) })
 	m.gauge("ready", "1 while this node accepts requests.",
 		func() float64 { return oneIf(!n.draining.Load() && w.store.Diverged() == nil) })
-	m.constant("api_info", "1, with the address at which others reach the API of this node.", 1, prometheus.Labels{"url": n.self().APIURL})
-	m.gauge("disk_free_bytes", "Free space of the disk with the store.", func() float64 { return float64(w.replica.DiskFree()) })
-	m.gauge("disk_floor_bytes", "Free space below which this node accepts nothing new.", func() float64 { return float64(w.replica.DiskFloor()) })
-	m.gauge("store_size_bytes", "What this node's copy of the store takes on disk, with its log.", func() float64 { return float64(w.replica.DiskUsage()) })
+	m.constant("api_info", "Always 1; the label is this node's advertised API URL.", 1, prometheus.Labels{"url": n.self().APIURL})
+	m.gauge("disk_free_bytes", "Free space on the store's disk.", func() float64 { return float64(w.replica.DiskFree()) })
+	m.gauge("disk_floor_bytes", "Free disk space below which this node refuses new work.", func() float64 { return float64(w.replica.DiskFloor()) })
+	m.gauge("store_size_bytes", "Disk space used by this node's store, including the Raft log.", func() float64 { return float64(w.replica.DiskUsage()) })
 	m.registry.MustRegister(metric.Read(func(set metric.Set) {
 		for _, backend := range n.backendNames() {
-			set("model_circuits_open", "Open circuits of a model backend: its own, and those of its models.", float64(w.router.OpenCircuits(backend)), "backend", backend)
+			set("model_circuits_open", "Open circuit breakers of a model backend and its models.", float64(w.router.OpenCircuits(backend)), "backend", backend)
 		}
 	}))
 	m.registry.MustRegister(metric.Read(n.certificateMetrics))
@@ -66,12 +66,12 @@ func (n *Node) queued() float64 {
 // certificateMetrics say when certificates end. A node renews its own, so an early end means that renewing fails; nobody renews the others.
 func (n *Node) certificateMetrics(set metric.Set) {
 	ends := func(certificate string, at time.Time) {
-		set("certificate_expiration_timestamp_seconds", "Unix time at which a certificate of this node ends: its own in the cluster, the CA's, and the API's.",
+		set("certificate_expiration_timestamp_seconds", "Unix time at which a certificate expires: the node's, the CA's or the API's.",
 			float64(at.Unix()), "certificate", certificate)
 	}
 	credentials := n.cluster.credentials.tls
 	ends("node", credentials.Leaf().NotAfter)
-	set("certificate_renewal_timestamp_seconds", "Unix time from which on this node renews its certificate in the cluster.", float64(credentials.RenewAt().Unix()), "certificate", "node")
+	set("certificate_renewal_timestamp_seconds", "Unix time at which this node's certificate is due for renewal.", float64(credentials.RenewAt().Unix()), "certificate", "node")
 	if end := latestEnd(credentials.BundlePEM()); !end.IsZero() {
 		ends("ca", end)
 	}
@@ -100,12 +100,12 @@ func (n *Node) clusterMetrics() {
 	m.gauge("raft_leader", "1 while this node leads its cluster.", func() float64 { return oneIf(leads()) })
 	for _, state := range []gossip.State{gossip.Alive, gossip.Dead, gossip.Left} {
 		count := func() float64 { return float64(n.cluster.gossip.Count(state)) }
-		m.labeled("gossip_members", "Nodes by what gossip thinks of them; this one is alive.", prometheus.Labels{"state": string(state)}, count)
+		m.labeled("gossip_members", "Nodes by gossip state, including this one.", prometheus.Labels{"state": string(state)}, count)
 		m.gauge("gossip_members_"+string(state), deprecated, count)
 	}
-	m.gauge("duplicate_identities", "Nodes, own or of partners, of which a second process was seen in the last ten minutes.",
+	m.gauge("duplicate_identities", "Nodes of this cluster or of peers whose identity a second process used in the last ten minutes.",
 		func() float64 { return float64(len(n.duplicateWarnings())) })
-	m.total("gossip_dropped_total", "Packets, streams and claims that gossip dropped: another label or key, malformed, too many.", n.cluster.gossip.Dropped, "gossip_dropped")
+	m.total("gossip_dropped_total", "Dropped gossip packets, streams and claims: wrong label or key, malformed, or over a limit.", n.cluster.gossip.Dropped, "gossip_dropped")
 	m.registry.MustRegister(metric.Read(func(set metric.Set) {
 		if leads() { // the others don't ask all members
 			n.memberMetrics(set)
@@ -131,8 +131,8 @@ func (n *Node) memberMetrics(set metric.Set) {
 		set("member_lag_entries", "How many log entries a member was behind the leader when it last answered.", float64(h.Lag), "member", h.StackID)
 		set("member_clock_offset_seconds", "How far a member's clock is ahead of the leader's.", h.ClockOffset.Seconds(), "member", h.StackID)
 	}
-	set("cluster_voters", "Members with a vote.", float64(voters))
-	set("cluster_voters_alive", "Members with a vote that answer the leader, itself included.", float64(alive))
+	set("cluster_voters", "Voting members.", float64(voters))
+	set("cluster_voters_alive", "Voting members that respond to the leader, including the leader.", float64(alive))
 }
 
 func (n *Node) peerMetrics() {

@@ -91,9 +91,9 @@ func (t *tenantMetrics) collect(set metric.Set) {
 	f := t.figures()
 	for tenant, one := range f.tenants {
 		set("tenant_active_runs", "Runs of a tenant that have been admitted and have not ended.", one.activeRuns, "tenant", tenant)
-		set("tenant_run_storage_bytes", "What the runs of a tenant take on this node's disk, estimated.", float64(one.runBytes), "tenant", tenant)
+		set("tenant_run_storage_bytes", "Estimated disk space used by a tenant's runs on this node.", float64(one.runBytes), "tenant", tenant)
 		for name, used := range one.quotas {
-			set("tenant_quota_used_ratio", "How much of a tenant's limit is used; 1 is all of it.", used, "tenant", tenant, "quota", name)
+			set("tenant_quota_used_ratio", "Fraction of a tenant's quota that is used.", used, "tenant", tenant, "quota", name)
 		}
 	}
 	set("budgets_exhausted", "Tenants that have used 95 % or more of a budget for models.", float64(f.exhausted))

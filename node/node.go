@@ -90,7 +90,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 			undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.o.DrainTimeout)
 			defer cancel()
 			if downErr := n.down.run(undo); downErr != nil {
-				n.log.Error("the start failed, and not everything that it had opened was closed cleanly", zap.Error(downErr))
+				n.log.Error("cleaning up after a failed start failed", zap.Error(downErr))
 			}
 			_ = n.log.Sync()
 		}
@@ -184,7 +184,7 @@ func (n *Node) fail(part string, err error) {
 
 // ReloadFailed logs why settings can't be read or applied again, in the format of the log. The node goes on with those it has.
 func (n *Node) ReloadFailed(err error) {
-	n.log.Error("the settings can't be reloaded; the node goes on with those it has", zap.Error(err))
+	n.log.Error("the settings can't be reloaded; keeping the current settings", zap.Error(err))
 }
 
 // Reload applies the settings of o that may change at run time: the log level and the API certificate files. It logs

@@ -16,7 +16,7 @@ func (n *Node) notify(lines string) {
 		return
 	}
 	if err := sendDatagram(socket, lines); err != nil {
-		n.log.Warn("the service manager can't be told what this node does", zap.Error(err))
+		n.log.Warn("notifying the service manager failed", zap.Error(err))
 	}
 }
 

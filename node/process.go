@@ -18,7 +18,7 @@ func (n *Node) ownProcess() {
 	tuneMemory(n.o, n.log)
 	files, err := raiseOpenFiles()
 	if err != nil {
-		n.log.Warn("the limit of open files stays as it is", zap.Error(err))
+		n.log.Warn("raising the limit of open files failed", zap.Error(err))
 		return
 	}
 	n.log.Info("limit of open files", zap.Uint64("open_files", files))

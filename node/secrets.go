@@ -54,7 +54,7 @@ func (n *Node) secretOf(setting, text string) (secret.Source, error) {
 		if n.o.Mode == Prod && source.Explicit {
 			return source, &FieldError{setting, why.Error(), ""}
 		}
-		n.log.Warn("a secret isn't secret", zap.String("setting", setting), zap.String("reason", why.Error()))
+		n.log.Warn("a secret is not protected", zap.String("setting", setting), zap.String("reason", why.Error()))
 	}
 	if n.secrets != nil {
 		n.secrets.add(registry.AuditedAction{Action: "secret.read", Resource: "setting/" + setting, Details: map[string]any{"source": source.String()}})
@@ -91,7 +91,7 @@ func (n *Node) auditSecrets(ctx context.Context) {
 				return err
 			})
 			if err != nil && ctx.Err() == nil {
-				n.log.Warn("the audit log doesn't have that a secret was read", zap.String("resource", a.Resource), zap.Error(err))
+				n.log.Warn("writing the audit record for reading a secret failed", zap.String("resource", a.Resource), zap.Error(err))
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func (n *Node) checkSealKey() {
 	}
 	seal, err := n.sealKey()
 	if err != nil {
-		n.log.Warn("the seal key can't be read again; the node goes on with the one it has", zap.Error(err))
+		n.log.Warn("the seal key can't be read again; keeping the current key", zap.Error(err))
 		return
 	}
 	now := n.cluster.credentials.seal
@@ -112,8 +112,8 @@ func (n *Node) checkSealKey() {
 		return
 	}
 	if ours, err := n.sealsCluster(context.Background(), seal); err == nil && ours {
-		n.log.Warn("the seal key is that of the cluster now, unlike the one that the node has started with: restart the node to use it")
+		n.log.Warn("the seal key is that of the cluster now, but the node started with another one: restart the node to use it")
 		return
 	}
-	n.log.Warn("the seal key has changed, and is not that of the cluster; the node goes on with the one it has")
+	n.log.Warn("the seal key has changed, and is not that of the cluster; keeping the current key")
 }

@@ -12,17 +12,17 @@ var sections = []struct {
 	heading  string
 	settings []Setting
 }{
-	{"Who the node is", []Setting{
+	{"Identity", []Setting{
 		{
 			Name: "mode", Default: "demo", oneOf: "demo, dev, prod",
 			Doc: "demo, dev or prod. prod refuses plain HTTP and missing secrets, seeds no samples, and keeps admin calls on the admin listener.",
 		},
 		{Name: "stack-id", Doc: "This node's name in its cluster. If it is left out, one is generated and stored in the data directory."},
 		{Name: "organization", Default: "local", Doc: "The organisation this node belongs to."},
-		{Name: "trust-domain", Doc: "The organisation's SPIFFE trust domain. Left out, it is ORGANIZATION.agentos.internal."},
+		{Name: "trust-domain", Doc: "The organisation's SPIFFE trust domain. ORGANIZATION.agentos.internal when left out."},
 		{Name: "region", Default: "local", Doc: "Region of the node. A run that is bound to a region stays on nodes of that region."},
 	}},
-	{"How it starts", []Setting{
+	{"Startup", []Setting{
 		{Name: "data-dir", Default: "agentos-data", Doc: "Directory for all data of the node, mode 0700. Only one process can use it at a time."},
 		{
 			Name: "init",
@@ -30,18 +30,18 @@ var sections = []struct {
 		},
 		{
 			Name: "join",
-			Doc:  "Cluster addresses of all nodes, separated by commas; this node's own may be among them, and a name may stand for several addresses. With an empty data directory, the node waits until one of them admits it, and never creates a cluster by itself. Once the data directory knows its cluster, the addresses only serve to find members that have moved.",
+			Doc:  "Cluster addresses of all nodes, separated by commas; this node's own may be among them, and a name may resolve to several addresses. With an empty data directory, the node waits until one of them admits it, and never creates a cluster by itself. After the node has joined, it uses the addresses only to find members that have moved.",
 		},
-		{Name: "join-secret-file", Doc: "File that holds the join secret, which lets the nodes that it names join as often as they need to (agentos cluster secret create)."},
+		{Name: "join-secret-file", Doc: "File that holds the join secret, which lets the nodes that it names join and rejoin (agentos cluster secret create)."},
 		{Name: "join-token", Secret: true, Doc: "The join token that a member has issued. Refused in prod: use --join-token-file there."},
 		{Name: "join-token-file", Doc: "File that holds the join token."},
 	}},
-	{"Where it listens", []Setting{
+	{"Listeners", []Setting{
 		{Name: "api-listen", Default: "127.0.0.1:8420", Doc: "Address of the API (both stacks). Plain HTTP is served on loopback only."},
-		{Name: "api-advertise", Doc: "HOST:PORT under which others reach the API; the listen address when left out."},
+		{Name: "api-advertise", Doc: "HOST:PORT at which clients reach the API; the listen address when left out."},
 		{
 			Name: "api-allow-origins",
-			Doc:  "Origins whose web pages may call the API from a browser, such as https://app.example.com, separated by commas; * allows all. None when left out. A page still needs a key, which everybody who can open the page can read.",
+			Doc:  "Origins whose web pages may call the API from a browser, such as https://app.example.com, separated by commas; * allows all. None when left out. A page still needs an API key, and anyone who can open the page can read that key.",
 		},
 		{
 			Name: "trusted-proxies",
@@ -49,7 +49,7 @@ var sections = []struct {
 				"address in the audit log and in rate limits comes from X-Forwarded-For. None when left out.",
 		},
 		{Name: "federation-listen", Default: ":8421", Doc: "Address for the nodes of other organisations. Mutual TLS only."},
-		{Name: "federation-advertise", Doc: "HOST:PORT under which peers reach it, or none if they can't: the node then opens a tunnel to each peer."},
+		{Name: "federation-advertise", Doc: "HOST:PORT at which peers reach the federation listener, or none if they can't: the node then opens a tunnel to each peer."},
 		{
 			Name: "federation-web-listen",
 			Doc: "Address at which other organisations connect through an ingress that terminates TLS. " +
@@ -61,24 +61,24 @@ var sections = []struct {
 				"or env for HTTPS_PROXY and NO_PROXY. None when left out.",
 		},
 		{Name: "cluster-listen", Default: ":8422", Doc: "Address for the other members of the cluster. Mutual TLS only."},
-		{Name: "cluster-advertise", Doc: "HOST:PORT under which members reach it."},
+		{Name: "cluster-advertise", Doc: "HOST:PORT at which members reach the cluster listener."},
 		{Name: "gossip-listen", Default: ":8423", Doc: "Address for gossip, TCP and UDP. Encrypted with the cluster's key."},
-		{Name: "gossip-advertise", Doc: "HOST:PORT under which members gossip with it."},
+		{Name: "gossip-advertise", Doc: "HOST:PORT at which members reach the gossip listener."},
 		{Name: "admin-listen", Default: "127.0.0.1:8424", Doc: "Address of /metrics, /debug/pprof/ and the admin calls. Plain HTTP is served on loopback only."},
-		{Name: "metrics-listen", Doc: "Further address of /metrics, and of nothing else, for a Prometheus on another machine. It is always plain HTTP, without a key. None when left out."},
+		{Name: "metrics-listen", Doc: "Additional address that serves only /metrics, for a Prometheus on another machine. It is always plain HTTP, without a key. None when left out."},
 	}},
 	{"Keys and certificates", []Setting{
 		{Name: "api-tls-cert-file", Reload: true, Doc: "Certificate chain of the API and admin listeners, PEM. The file is read again when it changes, and on SIGHUP."},
 		{Name: "api-tls-key-file", Reload: true, Doc: "Private key of this certificate, PEM. It is read again with the certificate."},
 		{
 			Name: "outbound-ca-file",
-			Doc:  "CA certificates, PEM, that are trusted beside the system's for model backends, issuers, S3, collectors, webhooks and tools.",
+			Doc:  "CA certificates, PEM, that are trusted in addition to the system's for model backends, issuers, S3, collectors, webhooks and tools.",
 		},
 		{
 			Name: "federation-web-ca-file",
 			Doc:  "CAs, in addition to the system's, for the ingresses of other organisations and for a proxy that inspects TLS, PEM.",
 		},
-		{Name: "ca-cert-file", Doc: "Certificate of your own CA for the organisation, PEM; read when the cluster is created, which otherwise generates a CA. Its only URI name has to be spiffe://TRUST_DOMAIN."},
+		{Name: "ca-cert-file", Doc: "Certificate of your own CA for the organisation, PEM; read when the cluster is created, which otherwise generates a CA. Its only URI SAN must be spiffe://TRUST_DOMAIN."},
 		{Name: "ca-key-file", Doc: "Private key of this CA, PKCS #8 PEM. It is stored encrypted, so that the cluster can sign the certificates of nodes that join."},
 		{Name: "seal-key-file", Doc: "Key that encrypts secrets in the store (32 bytes, base64). Required in prod. Like every setting with a secret, it takes a file, credential:NAME or command:COMMAND."},
 		{Name: "seal-key-command", Doc: "Command that prints the seal key."},
@@ -95,13 +95,13 @@ var sections = []struct {
 		{
 			Name: "model-key-commands-file",
 			Doc: "YAML file with commands that print short-lived keys, and the URLs that may receive each key. A model backend " +
-				"names one as key_command. All nodes of a cluster need the same. None when left out.",
+				"names one as key_command. All nodes of a cluster need the same value. None when left out.",
 		},
 	}},
 	{"Tools", []Setting{
 		{
 			Name: "tool-networks",
-			Doc:  "Private networks that tools of the kinds http, mcp and a2a, and webhooks, may reach, separated by commas: 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:443. None when left out, or with none; agentos up allows the machine itself. tool.http.fetch never reaches them, because models choose its addresses. All nodes of a cluster use the same.",
+			Doc:  "Private networks that tools of the kinds http, mcp and a2a, and webhooks, may reach, separated by commas: 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:443. If it is left out or none, they reach no private network; agentos up allows the local machine. tool.http.fetch never reaches them, because models choose its addresses. All nodes of a cluster need the same value.",
 		},
 		{
 			Name: "tool-proxy", Default: "off", oneOf: "off, address, name",
@@ -112,21 +112,21 @@ var sections = []struct {
 	{"Logs and traces", []Setting{
 		{Name: "log-level", Default: "info", Reload: true, oneOf: "debug, info, warn, error", Doc: "debug, info, warn or error."},
 		{Name: "log-format", Default: "json", oneOf: "json, console", Doc: "json, or console, which is easier for people to read."},
-		{Name: "otlp-endpoint", Doc: "Collector that gets the traces of runs (OTLP over HTTP), such as http://127.0.0.1:4318. The leader sends them, so all nodes of a cluster need the same. None when left out."},
+		{Name: "otlp-endpoint", Doc: "Collector that gets the traces of runs (OTLP over HTTP), such as http://127.0.0.1:4318. The leader sends them, so all nodes of a cluster need the same value. None when left out."},
 		{Name: "otlp-headers-file", Doc: "File with headers for the collector, such as a key, as lines NAME: VALUE; it is read again for each request."},
-		{Name: "otlp-content", Doc: "Traces also contain what people, models and tools have said."},
+		{Name: "otlp-content", Doc: "Include prompts, model answers, and tool inputs and outputs in traces."},
 	}},
-	{"Copies", []Setting{
-		{Name: "postgres-url-file", Doc: "File with the connection string of a PostgreSQL database that gets a copy of runs, events, usage and audit log, such as postgres://USER:PASSWORD@HOST/DATABASE. The leader writes it, so all nodes of a cluster need the same. None when left out."},
+	{"Export to PostgreSQL", []Setting{
+		{Name: "postgres-url-file", Doc: "File with the connection string of a PostgreSQL database that gets a copy of runs, events, usage and audit log, such as postgres://USER:PASSWORD@HOST/DATABASE. The leader writes it, so all nodes of a cluster need the same value. None when left out."},
 	}},
 	{"Limits", []Setting{
 		{
 			Name: "workers", most: 100_000,
-			Doc: "How many runs this node executes at the same time. 0 takes as many as fit into memory-limit.",
+			Doc: "How many runs this node executes at the same time. 0 derives the number from memory-limit.",
 		},
 		{
 			Name: "timing", Default: "standard", oneOf: "standard, fast",
-			Doc: "standard, or fast: the time-outs of raft, gossip and sessions at about a third, for nodes on one machine or in one rack. All nodes of a cluster use the same.",
+			Doc: "standard or fast. fast cuts the timeouts of Raft, gossip and sessions to about a third, for nodes on one machine or in one rack. All nodes of a cluster need the same value.",
 		},
 		{
 			Name: "session-ttl", least: time.Second, most: 10 * time.Minute,
@@ -135,13 +135,13 @@ var sections = []struct {
 		{Name: "drain-timeout", Default: "25s", least: time.Second, most: 10 * time.Minute, Doc: "How long a stopping node waits for its requests, streams and steps to finish."},
 		{
 			Name: "finalize-after", Default: "24h0m0s", least: time.Second, most: 10 * 365 * 24 * time.Hour,
-			Doc: "How long after the upgrade of its last member a cluster makes the upgrade final, unless somebody runs agentos cluster finalize before. Until then every member can return to the earlier release. All nodes of a cluster use the same.",
+			Doc: "How long after its last member is upgraded a cluster finalises the upgrade; agentos cluster finalize does it sooner. Until then, members can be rolled back. All nodes of a cluster need the same value.",
 		},
-		{Name: "disk-floor", Default: "256MiB", most: 1 << 62, Doc: "Free space below which new work is refused."},
+		{Name: "disk-floor", Default: "256MiB", most: 1 << 62, Doc: "Free disk space below which new work is refused."},
 		{
 			Name: "memory-limit", Default: "0", most: 1 << 62,
-			Doc: "Soft limit of the Go heap. 0 takes 90 % of the control group's limit, or half of the machine's memory if there is none. GOMEMLIMIT, when set, wins.",
+			Doc: "Soft limit of the Go heap. 0 means 90 % of the cgroup's limit, or half of the machine's memory if there is none. GOMEMLIMIT overrides it.",
 		},
-		{Name: "gc-percent", Default: "400", least: 10, most: 10_000, Doc: "How much the heap may grow between two collections, in percent. GOGC, when set, wins."},
+		{Name: "gc-percent", Default: "400", least: 10, most: 10_000, Doc: "How much the heap may grow between two garbage collections, in percent. GOGC overrides it."},
 	}},
 }

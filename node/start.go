@@ -202,8 +202,8 @@ func (n *Node) openTenancy(context.Context) error {
 	w := &n.w
 	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Outbound: w.outbound, Logger: n.log.Named("issuers")})
 	n.down.close("issuers", w.issuers.Close)
-	w.metrics.total("issuer_fetches_total", "How often this node has read the keys of issuers.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
-	w.metrics.total("issuer_fetch_failures_total", "How often that has failed.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
+	w.metrics.total("issuer_fetches_total", "Fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
+	w.metrics.total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
 	w.directory = tenancy.New(tenancy.Options{
 		Store: w.store, Commands: w.commands.tenancy, Tokens: w.issuers, Unended: run.Unended,
 		AuditCopied: n.o.PostgresURLFile != "", Logger: n.log.Named("tenancy"),
@@ -400,7 +400,7 @@ func (n *Node) serve(ctx context.Context) error {
 		err := w.runtime.Drain(bounded)
 		w.runtime.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
-			n.log.Info("steps were cut off; their runs go on after the next start")
+			n.log.Info("steps were cut off; their runs continue after the next start")
 			err = nil
 		}
 		return err

@@ -195,7 +195,7 @@ func (w *uninitialized) explain(faults []error, logged *zaplog.Limiter) {
 	why := waitsBecause(strings.Join(texts, " "))
 	w.why.Store(why)
 	if _, tell := logged.Allow(why.Message); tell {
-		w.n.log.Warn("not let in yet", zap.Strings("join", w.n.o.Join), zap.String("reason", why.Message))
+		w.n.log.Warn("waiting to join the cluster", zap.Strings("join", w.n.o.Join), zap.String("reason", why.Message))
 	}
 }
 

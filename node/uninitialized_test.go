@@ -230,7 +230,7 @@ func TestNode_Waiting(t *testing.T) {
 	if !errors.Is(err, ErrWaiting) || tries.left.Load() != -1 {
 		t.Errorf("Start = %v, with %d tries left", err, tries.left.Load())
 	}
-	if told := logs.FilterMessage("not let in yet").All(); len(told) != 1 || !strings.Contains(told[0].ContextMap()["reason"].(string), "agentos cluster init") {
+	if told := logs.FilterMessage("waiting to join the cluster").All(); len(told) != 1 || !strings.Contains(told[0].ContextMap()["reason"].(string), "agentos cluster init") {
 		t.Errorf("it says %d times what it waits for: %v", len(told), told)
 	}
 	if !AwaitsJoin(all[0].DataDir) {

@@ -116,7 +116,7 @@ func (s *Service) Stats(receiver string) metric.Delivery {
 		return err
 	})
 	if err != nil {
-		d.log.Warn("what waits for a receiver can't be read", zap.Error(err))
+		d.log.Warn("reading a receiver's backlog failed", zap.Error(err))
 	}
 	return n
 }
@@ -134,7 +134,7 @@ func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 	for i := 0; i < len(list) && err == nil; i++ {
 		if _, has := s.o.Targets[list[i].Name]; !has {
 			_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
-			s.o.Logger.Info("receiver is no longer told of runs: the leader's settings don't have it", zap.String("receiver", list[i].Name), zap.Error(err))
+			s.o.Logger.Info("receiver removed: it is not in the leader's settings", zap.String("receiver", list[i].Name), zap.Error(err))
 		}
 	}
 	return leader.Idle, err

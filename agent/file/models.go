@@ -38,7 +38,7 @@ func (s *Service) Load(ctx context.Context, tenantID, fileID string) ([]byte, er
 	}
 	if time.Until(f.ExpiresAt) < Kept-usedAgain {
 		if _, _, err := s.c.touch.Do(ctx, s.store, "", dropArgs{tenantID, fileID}); err != nil {
-			s.log.Info("the use of a file isn't recorded", zap.String("tenant_id", tenantID), zap.String("file_id", fileID), zap.Error(err))
+			s.log.Info("recording a file's last use failed", zap.String("tenant_id", tenantID), zap.String("file_id", fileID), zap.Error(err))
 		}
 	}
 	if IsText(f.MediaType) {

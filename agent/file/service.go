@@ -197,7 +197,7 @@ func (s *Service) giveUp(ctx context.Context, f *stored) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveUpTime)
 	defer cancel()
 	if _, _, err := s.c.drop.Do(ctx, s.store, "", dropArgs{f.TenantID, f.ID}); err != nil {
-		s.log.Info("a broken upload stays for a while", zap.String("tenant_id", f.TenantID), zap.String("file_id", f.ID), zap.Error(err))
+		s.log.Info("deleting an incomplete upload failed", zap.String("tenant_id", f.TenantID), zap.String("file_id", f.ID), zap.Error(err))
 	}
 }
 

@@ -39,7 +39,7 @@ func (w *worker) report() {
 		return err
 	})
 	if err != nil {
-		w.log().Warn("what a lost lease spent could not be reported; its whole reservation stays charged", zap.Error(err))
+		w.log().Warn("reporting the spending of a lost lease failed; its whole reservation stays charged", zap.Error(err))
 	}
 }
 

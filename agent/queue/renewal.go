@@ -26,7 +26,7 @@ func (s *Sessions) run(ctx context.Context) {
 		s.releaseAll()
 		var f *fault.Error
 		if errors.As(err, &f) && f.Details["reason"] == "superseded" {
-			s.log.Error("another process runs under this stack id; this one works on no runs until the other has gone")
+			s.log.Error("another process runs under this stack id; this one executes no runs until the other has stopped")
 			if !s.awaitDuplicate(ctx) {
 				return
 			}

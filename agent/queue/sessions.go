@@ -132,7 +132,7 @@ func (s *Sessions) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), s.ttl/3)
 	defer cancel()
 	if err := s.commands.End(ctx, s.store, session); err != nil {
-		s.log.Warn("session not ended; its runs go on elsewhere once it has expired", zap.String("session_id", session), zap.Error(err))
+		s.log.Warn("closing the session failed; its runs continue on other nodes when it expires", zap.String("session_id", session), zap.Error(err))
 	}
 }
 

@@ -127,7 +127,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 		},
 	}
 	settingFlags(cmd.Flags())
-	cmd.Flags().StringVar(&from, "from", "", "the backup: a file, a directory, or s3://BUCKET/NAME; a directory, or a NAME that ends in a slash, stands for the newest one there")
+	cmd.Flags().StringVar(&from, "from", "", "the backup: a file, a directory, or s3://BUCKET/NAME; a directory, or a NAME that ends in a slash, selects the newest one there")
 	at.flags(cmd.Flags())
 	cmd.Flags().StringVar(&deletions, "deletions", "", "file with the tenants that were deleted, as \"tenants deletions --all --output json\" prints them; - reads standard input")
 	return cmd

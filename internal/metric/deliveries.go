@@ -33,11 +33,11 @@ func NewDeliveries() *Deliveries {
 		return prometheus.NewDesc(Namespace+"_"+name, help, []string{"receiver"}, nil)
 	}
 	return &Deliveries{
-		backlog:   desc("delivery_backlog", "What waits to be delivered to a receiver outside of the cluster."),
-		oldest:    desc("delivery_oldest_seconds", "How long the first of that has been due."),
-		delivered: desc("deliveries_total", "What the receiver has accepted."),
-		failed:    desc("delivery_failures_total", "Attempts to deliver that failed; each is repeated, or counted as dropped too."),
-		dropped:   desc("delivery_dropped_total", "What will never be delivered."),
+		backlog:   desc("delivery_backlog", "Items waiting for delivery to an external receiver."),
+		oldest:    desc("delivery_oldest_seconds", "How long the oldest waiting item has been due."),
+		delivered: desc("deliveries_total", "Items that the receiver has accepted."),
+		failed:    desc("delivery_failures_total", "Failed delivery attempts; each is retried, or also counted as dropped."),
+		dropped:   desc("delivery_dropped_total", "Items dropped without delivery."),
 		receivers: make(map[string]func() Delivery),
 	}
 }

@@ -71,7 +71,7 @@ func (p *Prices) use(stored cache.Records) {
 		err = p.o.Meter.Replace(t)
 	}
 	if err != nil {
-		p.o.Logger.Error("the stored prices can't be used; those before stay in force", zap.Error(err))
+		p.o.Logger.Error("the stored prices are invalid; keeping the previous prices", zap.Error(err))
 	}
 }
 

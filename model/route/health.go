@@ -104,7 +104,7 @@ func (h *health) begin(t model.Target) error {
 				With("service", s.backend).After(wait)
 		}
 		if wait := c.wait(t.TenantID, now, h.cooldown); wait > 0 {
-			return fault.New(fault.Unavailable, "The %s has failed several times in a row and is being spared; try again later or name another model.", s.name()).
+			return fault.New(fault.Unavailable, "The %s has failed several times in a row, so its circuit breaker is open; try again later or name another model.", s.name()).
 				With("service", s.backend).After(wait)
 		}
 	}

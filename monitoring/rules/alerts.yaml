@@ -199,7 +199,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The model backend {{ $labels.backend }} fails, and is being spared."
+          summary: "The model backend {{ $labels.backend }} is failing; its circuit breaker is open."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSModelCircuitOpen'
       - alert: AgentOSModelErrors
         expr: job_backend:agentos_model_requests:errors_ratio_rate5m > 0.1

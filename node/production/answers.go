@@ -135,7 +135,7 @@ func (a Answers) APIURL() string { return "https://" + a.address(a.ids()[0], api
 // validate returns what is wrong with the answers, all at once, so that nobody has to mend them one by one.
 func (a Answers) validate() error {
 	if missing := a.Missing(); len(missing) > 0 {
-		return fmt.Errorf("the answers lack %s", strings.Join(missing, " and "))
+		return fmt.Errorf("the cluster file lacks %s", strings.Join(missing, " and "))
 	}
 	var faults []error
 	if !id.Valid(a.Organization) {

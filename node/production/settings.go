@@ -54,7 +54,7 @@ func checkSetting(key string, value json.RawMessage) error {
 	case i < 0:
 		return errors.New(`there is no such setting; "agentos node config" lists them`)
 	case slices.Contains(derived[:], key):
-		return errors.New("it follows from the other answers, and can't be set")
+		return errors.New("it follows from the rest of the cluster file, and can't be set")
 	}
 	text, err := flagNotation(value)
 	if err != nil {

@@ -56,7 +56,7 @@ node_settings:
 func TestSettings_refused(t *testing.T) {
 	for more, want := range map[string]string{
 		"settings: {tool_network: x}":          "line 3, settings.tool_network: there is no such setting",
-		"settings: {stack_id: stk_c}":          "line 3, settings.stack_id: it follows from the other answers",
+		"settings: {stack_id: stk_c}":          "line 3, settings.stack_id: it follows from the rest of the cluster file",
 		"settings: {workers: many}":            "line 3, settings.workers",
 		"settings: {region: {a: b}}":           "line 3, settings.region: it is neither a plain value",
 		"settings: {region: }":                 "line 3, settings.region: it is neither a plain value",

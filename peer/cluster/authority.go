@@ -131,7 +131,7 @@ func (m *Membership) finishRotation(ctx context.Context) error {
 	args := registry.CARetirement{ID: id.New(id.Command), CA: c.CA, By: by}
 	_, _, err = m.o.Commands.RetireCA.Do(ctx, m.o.Store, id.New(id.Command), args)
 	if err == nil {
-		m.log.Info("only the present CA of the organisation is trusted now", zap.String("ca_fingerprint", fingerprint))
+		m.log.Info("the organisation's old CA is retired", zap.String("ca_fingerprint", fingerprint))
 	}
 	return err
 }
@@ -243,7 +243,7 @@ func (m *Membership) readmit(c *registry.Cluster, row registry.Member, leaf *x50
 	if err != nil {
 		return nil, err
 	}
-	m.log.Info("a member whose certificate was of a former CA has got a new one", zap.String("member", row.StackID))
+	m.log.Info("issued a new certificate to a member that had one from an old CA", zap.String("member", row.StackID))
 	return &Response{Certificate: string(cert), CABundle: string(c.Bundle())}, nil
 }
 

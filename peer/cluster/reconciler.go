@@ -95,7 +95,7 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 		}
 	}
 	if err := r.m.finishRotation(ctx); err != nil && ctx.Err() == nil {
-		r.log.Warn("the organisation's former CA can't be given up yet", zap.Error(err))
+		r.log.Warn("the organisation's old CA can't be retired yet", zap.Error(err))
 	}
 	v := r.view(ctx)
 	c := v.plan()
@@ -147,7 +147,7 @@ func (r *Reconciler) transfer(ctx context.Context, to string) error {
 }
 
 func (r *Reconciler) apply(ctx context.Context, c change) error {
-	r.log.Info("changing the members of the log", zap.String("change", string(c.kind)), zap.String("server_id", c.server), zap.String("address", c.address))
+	r.log.Info("changing the Raft configuration", zap.String("change", string(c.kind)), zap.String("server_id", c.server), zap.String("address", c.address))
 	switch c.kind {
 	case changeAdd:
 		return r.m.o.Log.AddNonvoter(ctx, c.server, c.address)

@@ -112,7 +112,7 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 			r.log().Info("the outcome of a call was sent to the peer", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
 		case refused && no.permanent():
-			r.log().Warn("a peer doesn't take the outcome of a call, which waits again", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
+			r.log().Warn("a peer refused the outcome of a call; the call is waiting again", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
 			return r.f.o.Runs.ReopenCall(r.ctx, r.lease, c.ID, &run.CallError{Code: string(no.code), Message: no.message})
 		default:
 			r.log().Info("the outcome of a call could not be sent to the peer yet", zap.String("tool_call_id", c.ID), zap.Error(err))
@@ -143,7 +143,7 @@ func (r *relay) watchDecision(it *run.Forward, callID string) {
 			return
 		}
 		if r.needsApproval(it, callID, tries) && r.f.o.Runs.ReopenCall(r.ctx, r.lease, callID, nil) == nil {
-			r.log().Warn("a decision was refused beyond the peer, and its call waits again",
+			r.log().Warn("a downstream organisation refused a decision; the call is waiting again",
 				zap.String("organization", it.Target().Organization), zap.String("tool_call_id", callID))
 			return
 		}

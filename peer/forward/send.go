@@ -177,7 +177,7 @@ func (r *relay) sendCancel(it *run.Forward) {
 		}
 		_, err := r.f.call(r.ctx, it, &peer, http.MethodPost, runPath+it.RunID+":cancel", nil)
 		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusForbidden {
-			r.log().Info("a peer doesn't take a cancellation, and the run ends here", zap.String("organization", target.Organization), zap.Error(err))
+			r.log().Info("a peer refused a cancellation; the run ends at the origin", zap.String("organization", target.Organization), zap.Error(err))
 			if err = r.store(func() error { return r.f.o.Runs.GiveUp(r.ctx, r.lease, it.Attempt, nil) }); err == nil || errors.Is(err, errDone) {
 				retry.Signal(r.wake)
 				return nil

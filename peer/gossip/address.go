@@ -149,7 +149,7 @@ func (p *Pool) move(ctx context.Context, ip string) error {
 	case l != nil:
 		// The others accept another address only from a member that has left or is long dead.
 		if err := l.Leave(leaveTimeout); err != nil {
-			p.log.Info("this node could not announce its move; the others will notice", zap.Error(err))
+			p.log.Info("this node could not announce its new address; the other members will detect it", zap.Error(err))
 		}
 		if err := p.close(); err != nil {
 			p.log.Warn("gossip at the old address has not ended cleanly", zap.Error(err))
@@ -159,7 +159,7 @@ func (p *Pool) move(ctx context.Context, ip string) error {
 	if err := p.open(ctx, ip); err != nil {
 		return err
 	}
-	p.log.Info("gossip uses the new address behind this node's name", zap.String("address", p.Addr()), zap.String("before", before))
+	p.log.Info("this node's name resolves to a new address; gossip uses it now", zap.String("address", p.Addr()), zap.String("before", before))
 	p.Seek()
 	return nil
 }

@@ -194,7 +194,7 @@ func (s *Service) renew(ctx context.Context, peeringID string, src *source) {
 	case err != nil:
 		log.Warn("a partner's cards can't be fetched", zap.Error(err))
 	case cards.refused > 0:
-		log.Warn("a partner has sent cards that are left out", zap.Int("cards", cards.refused), zap.Error(cards.why))
+		log.Warn("ignored invalid or surplus cards from a partner", zap.Int("cards", cards.refused), zap.Error(cards.why))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

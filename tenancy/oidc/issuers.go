@@ -104,7 +104,7 @@ func (s *Issuers) use(stored cache.Records) {
 	for _, o := range next {
 		if raw := stored[keptKeys+o.ID]; raw != nil {
 			if err := o.learn(raw); err != nil {
-				s.o.Logger.Error("the kept keys of an issuer can't be used", zap.String("issuer_id", o.ID), zap.Error(err))
+				s.o.Logger.Error("the stored keys of an issuer can't be used", zap.String("issuer_id", o.ID), zap.Error(err))
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (k *keySet) follow(ctx context.Context) {
 		if keys, err := k.refresh(ctx); err != nil {
 			pause = pauseAfter(err)
 		} else if err := k.keep(ctx, keys); err != nil && ctx.Err() == nil {
-			k.log.Warn("an issuer's keys can't be kept for nodes that start while it is down", zap.Error(err))
+			k.log.Warn("storing an issuer's keys failed; nodes that start while it is down will lack them", zap.Error(err))
 			pause = askAgain
 		}
 		retry.Wait(ctx, k.wanted, pause)
@@ -103,7 +103,7 @@ func (k *keySet) refresh(ctx context.Context) (map[string]jose.JSONWebKey, error
 		k.count.answered.Add(1)
 	} else if ctx.Err() == nil {
 		k.count.failed.Add(1)
-		k.log.Warn("an issuer's keys can't be fetched; those that are known count for a week", zap.Int("keys", len(k.keys)), zap.Time("read_at", k.readAt), zap.Error(err))
+		k.log.Warn("an issuer's keys can't be fetched; the cached keys stay valid for a week", zap.Int("keys", len(k.keys)), zap.Time("read_at", k.readAt), zap.Error(err))
 	}
 	k.err = err
 	close(k.coming)

@@ -165,7 +165,7 @@ func (q *request) fail(err error) {
 	}
 	q.status = cmp.Or(statuses[f.Code], http.StatusInternalServerError)
 	if err := q.show("problem.html", cmp.Or(titles[f.Code], "Something went wrong"), f); err != nil {
-		q.c.log.Error("the page of a problem can't be shown", zap.Error(err))
+		q.c.log.Error("rendering an error page failed", zap.Error(err))
 		http.Error(q.w, "The page can't be shown.", http.StatusInternalServerError)
 	}
 }

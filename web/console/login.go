@@ -125,13 +125,13 @@ func (q *request) issuerFailed(next string, err error) error {
 	if refusal, ok := errors.AsType[*signin.Refusal](err); ok && refusal.Code != "" {
 		return q.notSignedIn(next, strings.TrimSpace(fmt.Sprintf("The identity provider refuses: %.100s. %.300s", refusal.Code, refusal.Description)))
 	}
-	q.c.log.Warn("somebody could not sign in with an issuer", zap.Error(err))
+	q.c.log.Warn("sign-in with an issuer failed", zap.Error(err))
 	return q.notSignedIn(next, "The identity provider did not sign you in. Try again, or ask the platform’s operator.")
 }
 
 // issuerAway says that an issuer can't be asked. Why is in the log.
 func (q *request) issuerAway(next, name string, err error) error {
-	q.c.log.Warn("an issuer can't be asked to sign somebody in", zap.String("issuer", name), zap.Error(err))
+	q.c.log.Warn("starting a sign-in with an issuer failed", zap.String("issuer", name), zap.Error(err))
 	return q.notSignedIn(next, "The identity provider "+name+" can’t be reached. Try again in a minute, or ask the platform’s operator.")
 }
 

@@ -87,11 +87,11 @@ func (c *Client) Error(f Failure) error {
 	case TimedOut:
 		e = fault.New(fault.Timeout, "The model backend %q ran out of time; try again.", name).With("service", name).After(f.Wait)
 	case KeyRefused:
-		e, scope = down("The model backend %q does not take this node's key; the operator has to see to it.", "key"), model.ScopeBackend
+		e, scope = down("The API key of the model backend %q is invalid; ask the operator to replace it.", "key"), model.ScopeBackend
 	case KeyUnreadable:
-		e, scope = down("The node can't read its key for the model backend %q; the operator has to see to it.", "key"), model.ScopeBackend
+		e, scope = down("The node can't read its key for the model backend %q; contact the operator.", "key"), model.ScopeBackend
 	case NoCredit:
-		e, scope = down("The model backend %q has no credit left for this node; the operator has to see to it.", "credit").After(f.Wait), model.ScopeBackend
+		e, scope = down("The model backend %q has no credit left for this node; contact the operator.", "credit").After(f.Wait), model.ScopeBackend
 	default:
 		e = fault.New(fault.Unavailable, "The model backend %q failed%s; try again or name another model.", name, after(f.Reason)).With("service", name).After(f.Wait)
 		if f.Kind == Garbled {
