@@ -42,7 +42,7 @@ func configuration() string {
 
 Every setting can be given as a flag of ` + "`agentos node run`" + `, as an environment variable, or as a key of one YAML file
 (` + "`--config FILE`" + ` or ` + "`AGENTOS_CONFIG`" + `). If it is set in several places, the first of these wins: flag, environment, environment
-file, configuration file, default. The environment file lies beside the state directory (` + "`.agentos.env`" + ` beside ` + "`.agentos`" + `, in the
+file, configuration file, default. The environment file is next to the state directory (` + "`.agentos.env`" + ` beside ` + "`.agentos`" + `, in the
 working directory unless ` + "`--state-dir`" + ` says otherwise) and contains lines of the form NAME=VALUE. The first ` + "`agentos up`" + ` writes it;
 afterwards it is yours to edit.
 
@@ -106,16 +106,15 @@ A node in prod that lacks one of these does not start, and says which by name.
 | admin | 127.0.0.1:8424 | HTTP, HTTPS | /metrics, /debug/pprof/, admin calls |
 | metrics | none | HTTP | /metrics, for a Prometheus on another machine |
 
-` + "`agentos up`" + ` gives each node five ports in a row from ` + "`--base-port`" + ` (default 8420); the next node's ports are ten higher.
+` + "`agentos up`" + ` gives each node five consecutive ports from ` + "`--base-port`" + ` (default 8420); the next node's ports are ten higher.
 [Install a production cluster](how-to/install.md) describes how to set up a cluster on separate machines.
 
 ## Memory
 
-An idle single node takes well under 60 MB. The garbage collector runs when the heap has grown to five times what is in use
-(` + "`gc-percent`" + ` 400), which costs less processor time than collecting more often, and more memory while the node is busy: with
-64 clients, about 260 MB instead of 130 with ` + "`gc-percent`" + ` 100. The memory limit makes the collector work harder before the
-kernel kills the node. It is 90 % of what the control group may use, or half of the machine's memory if there is no such
-limit. GOGC and GOMEMLIMIT, when set, win over both settings.
+The garbage collector runs when the heap has grown to five times its live data (` + "`gc-percent`" + ` 400). That saves CPU time,
+and uses more memory while the node is busy: with 64 clients, about 260 MB instead of 130 with ` + "`gc-percent`" + ` 100. Near
+` + "`memory-limit`" + ` the collector runs more often, so that the kernel doesn't kill the node. [Performance](performance.md) has
+the measured memory use.
 `)
 	return b.String()
 }

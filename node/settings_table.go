@@ -105,7 +105,7 @@ var sections = []struct {
 		},
 		{
 			Name: "tool-proxy", Default: "off", oneOf: "off, address, name",
-			Doc: "Whether tools and webhooks use the proxy of HTTPS_PROXY and HTTP_PROXY: off; address, which gives it " +
+			Doc: "Whether tools and webhooks use the proxy of HTTPS_PROXY and HTTP_PROXY: off; address, which sends the proxy " +
 				"the checked IP address; or name, for a proxy that refuses private addresses itself.",
 		},
 	}},

@@ -202,7 +202,7 @@ func (n *Node) openTenancy(context.Context) error {
 	w := &n.w
 	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Outbound: w.outbound, Logger: n.log.Named("issuers")})
 	n.down.close("issuers", w.issuers.Close)
-	w.metrics.total("issuer_fetches_total", "Fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
+	w.metrics.total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
 	w.directory = tenancy.New(tenancy.Options{
 		Store: w.store, Commands: w.commands.tenancy, Tokens: w.issuers, Unended: run.Unended,

@@ -106,7 +106,8 @@ func (a *app) answerCommand() *cobra.Command {
 	var raw bool
 	cmd := &cobra.Command{
 		Use: "answer RUN [CALL] ANSWER", Short: "Answer the question of a run",
-		Long: `Answer the question that a run asks with tool.ask. The answer is text or, with --json, any JSON. If the question has a schema, the answer must match it.
+		Long: `Answer the question that a run asks with tool.ask. The answer is text or, with --json, any JSON. If the
+question has a schema, the answer must match it.
 
 ` + callIDHelp,
 		Example: "  agentos calls answer run_01J... 'Order 4711'\n  agentos calls answer run_01J... tcall_01J... --json '{\"order\": 4711}'",

@@ -55,9 +55,9 @@ func find(c *client.Cluster, stackID string) *client.Member {
 
 func (a *app) clusterTransferCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "transfer [NODE]",
-		Short:   "Transfer leadership to another voter",
-		Long:    `Transfer leadership to the voter NODE, or to the one with the most recent log, and wait until it is the
+		Use:   "transfer [NODE]",
+		Short: "Transfer leadership to another voter",
+		Long: `Transfer leadership to the voter NODE, or to the one with the most recent log, and wait until it is the
 leader.`,
 		Example: "  agentos cluster transfer\n  agentos cluster transfer stk_acme_node_02",
 		Args:    atMost(1, "one node"),

@@ -79,10 +79,11 @@ Standard output carries data, as a table or, with ` + "`--output json`" + `, as 
 ` + "`agentos: error: …`" + ` and hints. ` + "`agentos completion bash|zsh|fish|powershell`" + ` prints completions:
 commands, flags, and the names of what a node has, such as runs and agents. ` + "`get` and `show`" + ` mean the same.
 
-On a terminal, tables fit the screen, from 80 columns on. Columns that are empty are left out, and so are less important ones if there is no room
-for them; long names and texts go below their row. Elsewhere, as in pipes, a table always has all of its columns, in the same order, and nothing is shortened.
+On a terminal, tables fit the screen, from 80 columns on. Empty columns are hidden, and so are less important ones if there is
+no room; long names and texts move below their row. In a pipe or a file, a table has all its columns in a fixed order,
+and nothing is shortened.
 
-A command that calls a node finds it, and a key with the necessary role, in the ` + "`access.json`" + ` that ` + "`agentos up`" + ` wrote to
+By default, a command takes the node's URL and a key with the necessary role from the ` + "`access.json`" + ` that ` + "`agentos up`" + ` wrote to
 the state directory. ` + "`--api-url`" + `, ` + "`--key-file`" + ` and ` + "`--ca-file`" + ` name any other node, key and CA. Without a flag, the
 environment applies (AGENTOS_API_URL, AGENTOS_KEY_FILE, AGENTOS_CA_FILE), then the file ` + "`.agentos.env`" + ` beside the state directory.
 A [context](how-to/tenants.md#save-a-context) stores all of them under a name.

@@ -51,9 +51,14 @@ func (a *app) modelsConnectCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "connect NAME",
 		Short: "Connect a model server, or change its settings",
-		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models, or the tenants that --tenant names.
+		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the
+server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models,
+or the tenants that --tenant names.
 
-NAME becomes the prefix of the models' names. If NAME is one of the kinds below, --kind can be left out, and most kinds have a default URL. Here --key-file is the model server's API key; the key for the node comes from AGENTOS_KEY_FILE or from the deployment. Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
+NAME becomes the prefix of the models' names. If NAME is one of the kinds below, --kind can be left out, and most kinds
+have a default URL. Here --key-file is the model server's API key; the key for the node comes from AGENTOS_KEY_FILE or
+from the deployment.
+Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 		Example: `  agentos models connect openai --key-file openai.key
   agentos models connect local --kind vllm --url http://127.0.0.1:8000/v1
   agentos models connect work --kind azure --url https://NAME.openai.azure.com/openai/v1 --key-file azure.key`,
