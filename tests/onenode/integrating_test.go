@@ -19,11 +19,12 @@ type block struct {
 	document       string
 	language, code string
 	prints         []string
+	shown          string // the output that the page shows right below it
 	line           int
 }
 
 // blocks extracts the code blocks of a document. It fails the test if one has no expected output, because nobody would
-// notice if that block failed. Blocks of plain text show output, and are left out.
+// notice if that block failed. Blocks of plain text aren't code: one that directly follows a block shows its output.
 func blocks(t *testing.T, name string) (found []block) {
 	t.Helper()
 	root, err := harness.Root()
@@ -37,6 +38,9 @@ func blocks(t *testing.T, name string) (found []block) {
 	for _, m := range regexp.MustCompile("(?ms)^(?:<!-- prints: ([^\n]*) -->\n)?```([a-z]+)\n(.*?)^```$").FindAllSubmatchIndex(text, -1) {
 		b := block{document: name, language: string(text[m[4]:m[5]]), code: string(text[m[6]:m[7]]), line: 1 + strings.Count(string(text[:m[0]]), "\n")}
 		if b.language == "text" {
+			if len(found) > 0 && strings.HasSuffix(string(text[:m[0]]), "```\n\n") {
+				found[len(found)-1].shown = b.code
+			}
 			continue
 		}
 		if m[2] >= 0 {
@@ -52,6 +56,9 @@ func blocks(t *testing.T, name string) (found []block) {
 // printed fails the test unless out contains the expected texts in order.
 func printed(t *testing.T, b block, out string) {
 	t.Helper()
+	if !harness.Shows(out, b.shown) {
+		t.Errorf("docs/%s:%d: the page shows\n%sbut the output is\n%s", b.document, b.line, b.shown, out)
+	}
 	rest := out
 	for _, word := range b.prints {
 		_, after, ok := strings.Cut(rest, word)
