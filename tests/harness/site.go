@@ -95,7 +95,7 @@ func (s *Site) Start(tb testing.TB, names []string, args ...string) {
 		"--mode=prod", "--organization=" + s.Organization, "--builtin-backend=on",
 		"--api-tls-cert-file=" + s.pemFile, "--api-tls-key-file=" + s.pemFile,
 		"--seal-key-file=" + filepath.Join(s.dir, "seal.key"), "--gossip-key-file=" + filepath.Join(s.dir, "gossip.key"),
-		"--federation-web-listen=:8425", "--federation-web-ca-file=" + s.internet.ca.CertFile,
+		"--federation-web-listen=:8426", "--federation-web-ca-file=" + s.internet.ca.CertFile,
 	}, args...)
 	for _, name := range names {
 		s.AddNodeOn(tb, s.addMachine(), name, args...)
