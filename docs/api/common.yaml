@@ -339,7 +339,7 @@ components:
   schemas:
     Name:
       type: string
-      description: An identifier that people may choose.
+      description: An identifier of your choice, made of letters, digits, `.`, `_` and `-`.
       pattern: "^[A-Za-z0-9._-]{1,128}$"
       example: tnt_demo
     Id:
