@@ -341,7 +341,7 @@ func (n *Node) openAgents(context.Context) error {
 	})
 	w.forwarder = forward.New(forward.Options{
 		Runs: w.runs, Leases: w.sessions, Peers: n.federation.peers, Peerings: n.cluster.peerings, Wire: wire{n.federation.links},
-		Files: w.runs, CheckOutput: w.runs.CheckOutput, Confirm: n.federation.peers.Confirm,
+		Files: w.runs, CheckOutput: w.runs.CheckOutput, Confirm: n.federation.peers.Confirm, Recovering: w.ledger.Recovering,
 		ClusterID: n.dir.id.ClusterID, StackID: who.StackID, Deltas: w.hub.Delta, Now: w.running.Now, Observer: w.metrics, Logger: n.log.Named("forward"),
 	})
 	notifier := forward.NewNotifier(forward.NotifierOptions{

@@ -143,7 +143,8 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 			Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting,
 			Terms: o.Terms, Settlement: o.Settlement && len(o.ReceiptSalt) > 0,
 		},
-		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID}, Request: create, Journal: o.Journal, Meta: meta,
+		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
+		Request: create, Journal: o.Journal, Meta: meta,
 		Described: o.Files, Salt: o.ReceiptSalt,
 	}, nil
 }

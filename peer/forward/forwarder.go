@@ -63,6 +63,8 @@ type Options struct {
 	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
 	// It may be nil.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
+	// Recovering reports whether budgets may lack a peering's runs after a restore. It may be nil.
+	Recovering func(peeringID string) bool
 	// Peerings may be nil; then no peering is treated as revoked.
 	Peerings Peerings
 	Wire     Wire

@@ -37,6 +37,8 @@ func (r *relay) send() error {
 		return r.withdraw(target.StackID, fault.Unavailable, "None of its nodes can be reached.", false)
 	case r.it.Canceled && r.outstanding == 0: // nobody has it, and nobody should get it
 		return r.withdraw(peer.StackID, fault.Conflict, "It was canceled before it was sent.", true)
+	case r.outstanding == 0 && target.Terms.Priced() && r.f.o.Recovering != nil && r.f.o.Recovering(target.PeeringID):
+		return r.withdraw(peer.StackID, fault.Unavailable, "Receipts are still being recovered after a restore.", false)
 	}
 	if err := r.valid(); err != nil {
 		return err

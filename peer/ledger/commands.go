@@ -63,6 +63,7 @@ type Commands struct {
 	// These need feature.Settlement.
 	propose storage.Call[proposeArgs, struct{}]
 	ask     storage.Call[askArgs, struct{}]
+	release storage.Call[[]*run.Purchase, struct{}]
 }
 
 // Define adds the commands to reg.
@@ -87,6 +88,7 @@ func Define(reg *storage.Registry, runs Runs) *Commands {
 	c.expire = define(reg, "ledger.expire", evalExpire)
 	c.propose = define(reg, "ledger.propose", evalPropose)
 	c.ask = define(reg, "ledger.ask", evalAsk)
+	c.release = storage.Define(reg, "ledger.release", evalRelease)
 	return c
 }
 

@@ -10,6 +10,9 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -85,5 +88,38 @@ func TestLostRuns(t *testing.T) {
 		}
 		passUntil(time.February, 2)
 		p.wantStatement(january, "void 2000-01 1")
+	})
+}
+
+// A ledger that is no longer open may never get the line of a run that the buyer has ended. Its
+// reservation would take up the buyer's budget for a month.
+func TestReservations_ClosedLedger(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.use(network{cut: true})
+		cancel := func(reservationID string) (reserved int) {
+			f := p.facts(1)[0]
+			f.Status, f.Amount, f.Superseded, f.Ending = run.Canceled, 0, true, run.EndedByBuyer
+			f.Purchase = &run.Purchase{
+				TenantID: f.OriginTenantID, RunID: f.RunID,
+				Reservation: quota.Reservation{ID: reservationID, CostNUSD: fee, Expires: time.Now().Add(30 * day)},
+			}
+			p.buyer.do(func(tx storage.Tx) error {
+				return quota.Reserve(tx, &tenancy.Tenant{ID: f.OriginTenantID}, f.Purchase.Reservation)
+			})
+			p.buyer.mark(run.AsOrigin, f)
+			pass(10 * time.Second)
+			return len(p.buyer.values(tenancy.TenantKey(f.OriginTenantID, "reservation", "")))
+		}
+		if n := cancel("rsv_1"); n != 1 {
+			t.Fatalf("an open ledger waits for the line with %d reservations", n)
+		}
+		revoked := p.buyer.peering(p.id)
+		revoked.State = registry.PeeringRevoked
+		p.buyer.set(registry.PeeringKeys+p.id, revoked)
+		if n := cancel("rsv_2"); n != 0 {
+			t.Errorf("%d reservations outlast the revocation", n)
+		}
 	})
 }

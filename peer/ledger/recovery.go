@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
@@ -23,6 +24,31 @@ import (
 
 // errPending says that the two sides of a closed ledger don't have the same pages and statements yet.
 var errPending = errors.New("the closed ledger has not settled yet")
+
+// recoveryWait limits how long Recovering holds up runs, so that a recovery that fails stops no trade.
+const recoveryWait = time.Minute
+
+// recovers reports whether one side of an origin's closed ledger may still lack pages.
+func (l *Ledger) recovers() bool {
+	return l.Role == Origin && l.settles() && (l.Head == 0 || l.Head > l.Expired) &&
+		(l.SyncedAt.IsZero() || l.Countersigned < l.Head)
+}
+
+// Recovering reports from memory whether the budgets of a restored side may still lack runs that were
+// bought by a peering. The caller has a priced run for it, and a node of the peer that responds.
+func (s *Service) Recovering(peeringID string) bool {
+	t, _ := s.known.Get()
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, l := range t.ledgers {
+		if l.PeeringID == peeringID && l.recovers() {
+			if since, _ := s.awaited.LoadOrStore(l.ID, time.Now()); time.Since(since.(time.Time)) < recoveryWait {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 // syncClosed makes one call for a ledger that a restore has closed, and updates l. more says that
 // the next one should follow at once. The executor can lower its count of countersigned pages, so
@@ -95,7 +121,9 @@ func evalSettle(tx storage.Tx, l *Ledger, a settleArgs) error {
 	if !l.settles() {
 		return errStale()
 	}
-	l.Countersigned, l.SyncedAt, l.Rejected = min(a.Countersigned, l.Head), a.Now, ""
+	if l.Countersigned, l.Rejected = min(a.Countersigned, l.Head), ""; a.Head <= l.Head {
+		l.SyncedAt = a.Now
+	}
 	month, err := l.toAsk(tx, reviewArgs{a.target, a.Head == l.Head})
 	l.Asked = max(l.Asked, month)
 	return err

@@ -39,6 +39,12 @@ func (o *org) backUp() map[string][]byte {
 
 // restore replaces one side of the pair by a cluster from a backup, which the other side reattaches.
 func (p *pair) restore(side **org, saved map[string][]byte) {
+	p.restoreDetached(side, saved)
+	p.use(network{})
+}
+
+// restoreDetached is restore, but leaves the network cut.
+func (p *pair) restoreDetached(side **org, saved map[string][]byte) {
 	lost, other := *side, p.buyer
 	if lost == p.buyer {
 		other = p.seller
@@ -77,7 +83,6 @@ func (p *pair) restore(side **org, saved map[string][]byte) {
 	})
 	*side = o
 	p.reattach(other, "clu_restored")
-	p.use(network{})
 }
 
 func (p *pair) reattach(at *org, clusterID string) {
@@ -267,6 +272,40 @@ func TestReattach_Mistake(t *testing.T) {
 		p.end(p.facts(1))
 		p.wantRows(p.seller, january, "agreed 2000-01 2")
 	})
+}
+
+// Priced runs wait until a restored side has its pages back, since its budgets lack their amounts. A
+// recovery that fails holds them up only for a minute.
+func TestRestore_Recovering(t *testing.T) {
+	for _, name := range []string{"buyer", "seller", "seller, silent"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			side := &p.seller
+			if name == "buyer" {
+				side = &p.buyer
+			}
+			saved := (*side).backUp()
+			p.end(p.facts(2))
+			if p.buyer.Recovering(p.id) {
+				t.Errorf("%s: runs wait before the restore", name)
+			}
+			p.restoreDetached(side, saved)
+			pass(time.Hour)
+			if !p.buyer.Recovering(p.id) {
+				t.Errorf("%s: runs don't wait for the pages", name)
+			}
+			if name == "seller, silent" {
+				pass(time.Minute)
+			} else {
+				p.use(network{})
+				pass(45 * time.Second)
+				p.wantRows(*side, january, "agreed 2000-01 2")
+			}
+			if p.buyer.Recovering(p.id) {
+				t.Errorf("%s: runs still wait", name)
+			}
+		})
+	}
 }
 
 // A revocation settles the runs that have just ended, and doesn't wait long for a silent peer.

@@ -73,6 +73,8 @@ type Service struct {
 	timings map[string]*timing
 
 	upkeep *leader.Task
+	// awaited has, by ledger id, the time at which a run first waited for that ledger's recovery.
+	awaited sync.Map
 }
 
 // New returns a Service, and registers its leader tasks with the store, which must not have been

@@ -13,8 +13,8 @@ import (
 	"github.com/nexixai/agentos/storage/leader"
 )
 
-// upkeep is the leader's task that closes ledgers, syncs those that a restore has closed, and
-// deletes expired pages.
+// upkeep is the leader's task that closes ledgers, releases their reservations, syncs those that a
+// restore has closed, and deletes expired pages.
 type upkeep struct {
 	s    *Service
 	task *leader.Task
@@ -31,7 +31,12 @@ type round struct {
 	waitingSince, retry time.Time
 	// reached is the most countersigned pages that the executor has reported while it was waited for.
 	reached int64
+	// released is the number of open lines when the ledger's reservations were last released.
+	released int64
 }
+
+// mayRelease reports whether a ledger that takes no more lines may still hold reservations.
+func (r *round) mayRelease(l *Ledger) bool { return l.State != Open && l.OpenLines != r.released }
 
 func (s *Service) startUpkeep() *leader.Task {
 	u := &upkeep{s: s}
@@ -70,7 +75,7 @@ func (u *upkeep) pass(ctx context.Context) (wait time.Duration, err error) {
 		case l.closeReason(s.o.ClusterID, &p) != "":
 			r.retry = time.Now().Add(minPause) // the command does nothing if the peering here is outdated
 			u.task.Go(l.ID, func() error { return commit(ctx, s, s.o.Commands.close, closeArgs{s.target(l), s.o.ClusterID}) })
-		case r.day.Before(today) || calls && (l.SyncedAt.IsZero() || !r.waitingSince.IsZero()):
+		case r.day.Before(today) || r.mayRelease(l) || calls && (l.SyncedAt.IsZero() || !r.waitingSince.IsZero()):
 			u.task.Go(l.ID, func() error { return u.turn(ctx, *l, r, calls) })
 		}
 	}
@@ -80,6 +85,12 @@ func (u *upkeep) pass(ctx context.Context) (wait time.Duration, err error) {
 // turn does a ledger's daily work, and syncs it until it has settled if calls is set.
 func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error {
 	s, began := u.s, u.s.now()
+	if r.mayRelease(&l) {
+		if err := s.releaseReservations(ctx, &l); err != nil {
+			return err
+		}
+		r.released = l.OpenLines
+	}
 	if err := s.expire(ctx, &l); err != nil {
 		return err
 	}
@@ -94,7 +105,11 @@ func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error
 		r.reached = max(r.reached, l.Countersigned)
 		return nil
 	}
-	r.retry = time.Now().Add(min(max(time.Since(r.waitingSince)/10, minPause), maxPause))
+	pause := maxPause
+	if l.recovers() {
+		pause = recoveryWait / 2
+	}
+	r.retry = time.Now().Add(min(max(time.Since(r.waitingSince)/10, minPause), pause))
 	if err == nil {
 		r.waitingSince, r.reached = time.Time{}, 0
 	}

@@ -80,9 +80,10 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 		return nil, err
 	}
 	elsewhere := a.StepsAt != nil && *a.StepsAt != ""
-	if plainly := !fresh && !a.Explain && a.Selector == nil && !elsewhere && a.Auth.PolicyContext.Region == "" && !slices.ContainsFunc(routes, func(r *Route) bool {
+	plain := !fresh && !a.Explain && a.Selector == nil && !elsewhere && a.Auth.PolicyContext.Region == ""
+	if plain && !slices.ContainsFunc(routes, func(r *Route) bool {
 		return r.Match.is(&a, r.Match.ModelTier) // the tier is not known yet, so assume that it matches
-	}); plainly {
+	}) {
 		return p.here, nil
 	}
 	made, err := p.decide(ctx, &a, routes, fresh)

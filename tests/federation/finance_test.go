@@ -230,3 +230,22 @@ func TestRestore_UsageAndBudgets(t *testing.T) {
 	restore(m.globex, m.acme, m.seller, 2)
 	restore(m.acme, m.globex, m.buyer, 4)
 }
+
+// A run that waits for the restored seller must not get there before the runs that have used up its budget.
+//
+// Requirements: N7, P8.
+func TestRestore_RunWaitsForBudget(t *testing.T) {
+	t.Parallel()
+	m := pairUp(t, 1).market(t)
+	putAgent(t, m.seller, "agt_x", offeredAgent{Instructions: "Answer."})
+	m.add(t, true, "agt_x", "--per-run", "0.02", "--budget", "0.04/month")
+	m.offers(t, true, "use", "globex/agt_x")
+	saved := backUp(t, m.globex)
+	m.agreed(t, m.buy(t), m.buy(t))
+	saved.replace(t, m.globex, []*harness.Tenant{m.seller})
+	says(t, m.acme, "peering list", "--cluster "+clusterOf(t, m.globex))
+	reattach(t, m.acme, m.globex)
+	if a := m.ask(t, "agt_x", "/say hello"); a.Str("run.error.code") != "quota_exceeded" {
+		t.Errorf("a run beyond the budget: %s", a.Body)
+	}
+}
