@@ -14,7 +14,7 @@ import (
 
 // Ending says what is owed for a run that its origin has ended without the executor's final event.
 // It is empty if the executor's line is to be disputed: the executor lacks the feature settlement or
-// has sent invalid events, or a cluster was restored.
+// has sent invalid events, or one of the two clusters was restored.
 type Ending string
 
 // The endings of a run at its origin.

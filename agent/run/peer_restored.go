@@ -99,6 +99,8 @@ func (st *state) endRestored(tx storage.Tx, eventID string, a *restoration) erro
 		if a.Executor {
 			peer = f.Target().Organization
 			st.Remote &^= owing
+		} else if f.Phase != Held && f.Target().Settlement {
+			f.Ending = EndedByBuyer // the executor has no part in the restore
 		}
 		f.Attempt++
 		if err := f.save(tx, st.keys); err != nil {
