@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,41 +15,71 @@ import (
 )
 
 // A priced run has one amount on each hop: in the buyer's usage, in the seller's sales and on its line.
-// It has no guessed tokens, and has the fee unless the seller has failed.
+// It has no guessed tokens, has the fee unless the seller has failed, and exceeds no limit.
 var _ = register(feature{
-	name: "billing", always: true, actions: []action{{3, interruptPurchase}},
+	name: "billing", always: true, actions: []action{{5, interruptPurchase}},
 	onEvent: recordWork, windDown: awaitSignatures, atRest: checkBills,
 })
 
-// interruptPurchase buys a run that does some work, and lets one side end or disturb it. Other steps
-// seldom meet a priced run at the right moment.
-func interruptPurchase(d *draw) step {
-	if !d.has("offers") || !sells(d) {
-		return passTime(d)
-	}
-	how, work := oneOf(d, "times out", "is revoked", "loses its worker"), "/call tool.echo {}\n/wait 8s\n"
+// newPurchase draws a request for an offered agent, which does some work first.
+func newPurchase(d *draw, work string) *request {
 	r := d.newRequestWith(func(r *request) {
 		r.origin, r.host, r.user, r.create.PolicyContext, r.create.Context.Channel = 0, d.executor(), 0, nil, ""
-		r.create.Options.TimeoutMS, r.create.Options.MaxWaitMS, r.create.Options.MaxHops = 60_000, 30_000, nil
+		o := r.create.Options
+		o.TimeoutMS, o.MaxWaitMS, o.MaxHops, o.MaxTokens = 60_000, 30_000, nil, nil
+		o.MaxCostUSD = oneOf(d, nil, nil, new(offeredFee*1.01), new(offeredFee*3))
 	})
-	switch {
-	case how == "times out":
-		r.create.Options.TimeoutMS, r.create.Options.MaxWaitMS = 3000, 0
-	case how == "is revoked" && d.has("questions"):
+	r.create.Input.Text = strings.Replace(r.create.Input.Text, "\n", "\n"+work, 1)
+	return r
+}
+
+// interruptPurchase buys a run, and lets one side end or disturb it. Other steps seldom meet a priced
+// run at the right moment.
+func interruptPurchase(d *draw) step {
+	if !sells(d) {
+		return passTime(d)
+	}
+	how := oneOf(d, "times out", "is revoked", "loses its worker", "loses its seller", "is canceled while its seller is away")
+	work := "/call tool.echo {}\n/wait 8s\n"
+	if how == "is revoked" && d.has("questions") {
 		work = `/call tool.ask {"question":"Which part?"}` + "\n"
 	}
-	r.create.Input.Text = strings.Replace(r.create.Input.Text, "\n", "\n"+work, 1)
+	r := newPurchase(d, work)
+	if how != "is revoked" && how != "loses its worker" {
+		r.create.Options.TimeoutMS, r.create.Options.MaxWaitMS = 3000, 0
+	}
 	return newStep(func(w *world) {
 		w.acceptTerms(w.orgs[0], w.orgs[1], offeredFee)
 		w.submit(r)
 		w.pass(time.Second)
-		switch o := w.orgs[r.host]; how {
+		switch seller := w.orgs[r.host]; how {
 		case "is revoked":
 			w.revokeKey(0)
+			if there := w.openRunOf(r, seller); there != nil && len(there.waitsFor) > 0 && there.waitsFor[0].Needs == "answer" {
+				w.answer(there, there.waitsFor[0].ID)
+			}
 		case "loses its worker":
-			w.kill(o, 0, 0, time.Second)
+			w.kill(seller, 0, 0, time.Second)
+		case "loses its seller":
+			w.disconnect(seller, grace+5*time.Second)
+		case "is canceled while its seller is away":
+			w.disconnect(seller, grace+5*time.Second)
+			if here := w.openRunOf(r, w.orgs[0]); here != nil {
+				_, err := here.org.admin.CancelRun(w.ctx(), here.id)
+				w.accepted(err)
+			}
 		}
 	}, "buy %v, which %s", r, how)
+}
+
+// openRunOf returns the first unfinished run of a request at an organisation, or nil.
+func (w *world) openRunOf(asked *request, o *org) *modelRun {
+	for _, r := range w.unfinished() {
+		if r.request == asked && r.org == o {
+			return r
+		}
+	}
+	return nil
 }
 
 // work is what a run has done at a seller.
@@ -92,11 +123,23 @@ func (w *world) trades(seller *org) bool {
 	buyer := w.orgs[seller.index-1]
 	for _, o := range []*org{buyer, seller} {
 		p, err := o.operator.GetPeering(w.ctx(), peeringOf(seller.index))
-		if err != nil || p.State != "active" || p.ClusterID == "clu_restored" || o.deleting {
+		if err != nil || p.State != "active" || p.ClusterID == "clu_restored" {
 			return false
 		}
 	}
 	return true
+}
+
+// awaitsLineInVain reports whether a buyer's ledger is still open although its seller has turned away.
+// A priced run that the buyer has ended then keeps its reservation for days.
+func (o *org) awaitsLineInVain() bool {
+	w, seller := o.w, o.index+1
+	if !stateOf[sales](w).offered || seller == len(w.orgs) || w.trades(w.orgs[seller]) {
+		return false
+	}
+	ledgers, err := o.ledger().Ledgers(w.ctx(), storage.Read{}, peeringOf(seller))
+	w.must(err)
+	return slices.ContainsFunc(ledgers, func(l ledger.Ledger) bool { return l.State == ledger.Open && l.OpenLines > 0 })
 }
 
 // awaitSignatures waits until both sides have signed all lines.
@@ -123,30 +166,96 @@ func awaitSignatures(w *world) bool {
 }
 
 func checkBills(w *world) {
-	var agreed [3]int64
-	for there := range stateOf[crossings](w).from {
-		record, ok := there.org.line(w.byID[there].tenantID, there.id, ledger.Executor)
-		if !ok || record.Line.Terms == (receipt.Terms{}) {
+	paid := map[*lineage]int64{} // by the root of each tree, at its origin
+	for there, origin := range stateOf[crossings](w).from {
+		r, buyer := w.byID[there], w.orgs[there.org.index-1]
+		sold, ok := there.org.line(r.tenantID, there.id, ledger.Executor)
+		bought, found := buyer.line(origin.TenantID, there.id, ledger.Origin)
+		if !ok || !found || sold.Line.Terms == (receipt.Terms{}) {
 			continue
 		}
-		line, done := &record.Line, stateOf[workDone](w).byRun[there]
-		w.tally["priced lines: "+string(record.State)+", fee "+string(line.Fee)]++
-		if record.State == receipt.Agreed {
-			agreed[there.org.index] += int64(line.Amount)
+		line, done := &sold.Line, stateOf[workDone](w).byRun[there]
+		w.tally["priced lines: "+string(sold.State)+", fee "+string(line.Fee)]++
+		switch {
+		case line.OutputTokens > done.outputTokens:
+			w.violate("only received tokens are billed", "%v has %d output tokens, and the line %+v", r, done.outputTokens, line)
+		case done.owesFee && line.Fee != receipt.FeeDue:
+			w.violate("no work is free unless the seller has failed", "%v has the line %+v", r, line)
+		case line.Amount > line.Terms.Cap:
+			w.violate(neverBeyond, "%v has the line %+v", r, line)
+		case bought.Line.Amount > line.Amount:
+			w.violate(booksAgree, "%v has %+v at its buyer, and %+v at its seller", r, bought.Line, line)
 		}
-		if line.OutputTokens > done.outputTokens {
-			w.violate("only received tokens are billed", "%v has %d output tokens, and the line %+v", w.byID[there], done.outputTokens, line)
+		if root := r.root(); root.request != nil && root.request.origin == buyer.index && bought.State != receipt.Void {
+			paid[root] += int64(bought.Line.Amount)
 		}
-		if done.owesFee && line.Fee != receipt.FeeDue {
-			w.violate("no work is free unless the seller has failed", "%v has the line %+v", w.byID[there], line)
+	}
+	for root, sum := range paid {
+		if limit := root.request.create.Options.MaxCostUSD; limit != nil && sum > quota.NUSD(*limit) {
+			w.violate(neverBeyond, "the tree of %s has paid %d under a limit of %v", root.id, sum, *limit)
 		}
 	}
 	for _, seller := range w.orgs[1:] {
-		bought, sold := w.orgs[seller.index-1].bought(seller), seller.sold()
-		if owed := agreed[seller.index]; w.trades(seller) && (bought != owed || sold != owed) {
-			w.violate("usage, sales and the statement agree", "at %s they have %d, %d and %d", seller.name, bought, sold, owed)
+		if problem := w.compareBooks(seller, w.trades(seller)); problem != "" {
+			w.violate(booksAgree, "%s", problem)
 		}
 	}
+}
+
+const booksAgree = "usage, sales and the statement agree"
+
+// books is what one side of a peering holds for the busy tenant, in nano-dollars.
+type books struct {
+	// agreed and unsettled are the sums of its statements, and booked is its usage or its sales.
+	agreed, unsettled, booked int64
+}
+
+// books returns an organisation's side of the runs that a seller has sold.
+func (o *org) books(seller *org) (b books) {
+	w, role := o.w, ledger.Executor
+	if b.booked = seller.sold(); o != seller {
+		b.booked, role = o.bought(seller), ledger.Origin
+	}
+	ledgers, err := o.ledger().Ledgers(w.ctx(), storage.Read{}, peeringOf(seller.index))
+	w.must(err)
+	month := receipt.MonthOf(w.began)
+	for _, l := range slices.DeleteFunc(ledgers, func(l ledger.Ledger) bool { return l.Role != role }) {
+		if l.DisputedLines > 0 {
+			w.violate("honest peers never dispute", "%s has %s", o.name, toJSON(l))
+		}
+		for _, in := range []receipt.Month{month, receipt.MonthOf(month.End())} { // a revocation closes the first
+			st, err := o.ledger().Statement(w.ctx(), storage.Read{}, l.PeeringID, l.ID, in)
+			w.must(err)
+			for _, row := range st.Statement.Rows {
+				switch row.State {
+				case receipt.Agreed:
+					b.agreed += int64(row.Amount)
+				case receipt.Unsettled:
+					b.unsettled += int64(row.Amount)
+				}
+			}
+		}
+	}
+	return b
+}
+
+// compareBooks describes how the figures of a seller and its buyer contradict each other, if they do.
+// A side may have booked a run that is unsettled. If signed is set, no signature is on its way or lost.
+func (w *world) compareBooks(seller *org, signed bool) (problem string) {
+	buyer := w.orgs[seller.index-1]
+	bought, sold := buyer.books(seller), seller.books(seller)
+	consistent := func(o *org, b books) bool {
+		return o.deleting || b.agreed <= b.booked && b.booked <= b.agreed+b.unsettled
+	}
+	if bought.agreed > 0 {
+		w.tally[fmt.Sprint("compared books, all signed: ", signed)]++
+	}
+	if !consistent(buyer, bought) || !consistent(seller, sold) || signed && bought.agreed != sold.agreed {
+		ledgers, err := buyer.ledger().Ledgers(w.ctx(), storage.Read{}, peeringOf(seller.index))
+		w.must(err)
+		return fmt.Sprintf("%s has %+v, and %s has %+v; the buyer's ledgers: %s", buyer.name, bought, seller.name, sold, toJSON(ledgers))
+	}
+	return ""
 }
 
 func (o *org) bought(seller *org) (nusd int64) {

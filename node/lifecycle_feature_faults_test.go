@@ -73,12 +73,14 @@ func (o *org) restart(index int) {
 
 func disconnect(d *draw) step {
 	org, duration := d.org(), oneOf(d, 0, 3*time.Second, 20*time.Second)
-	return newStep(func(w *world) {
-		o := w.orgs[org]
-		if line := o.uplink.Load(); line.Err() == nil && len(w.orgs) > 1 {
-			line.cut()
-			w.disturbed = time.Now()
-			w.after(duration, o.connect)
-		}
-	}, "%s is disconnected for %v", orgNames[org], duration)
+	return newStep(func(w *world) { w.disconnect(w.orgs[org], duration) },
+		"%s is disconnected for %v", orgNames[org], duration)
+}
+
+func (w *world) disconnect(o *org, duration time.Duration) {
+	if line := o.uplink.Load(); line.Err() == nil && len(w.orgs) > 1 {
+		line.cut()
+		w.disturbed = time.Now()
+		w.after(duration, o.connect)
+	}
 }

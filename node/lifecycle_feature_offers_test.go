@@ -60,9 +60,8 @@ func checkAcceptedFee(w *world, r *modelRun, e *journalEvent) {
 	}
 }
 
-// sells reports whether the case has an offer. The invariants of spending bound the seller's own cost by
-// the buyer's limit, which a price replaces.
-func sells(d *draw) bool { return d.has("forwarding") && !d.has("spending") }
+// sells reports whether the case has an offer.
+func sells(d *draw) bool { return d.has("forwarding") && d.has("offers") }
 
 func offeredTerms(fee float64) *client.Terms {
 	return &client.Terms{PerRunUSD: fee, PerMillionOutputUSD: 1, CapUSD: 10 * fee, Subcontracts: true, Repeatable: true}

@@ -19,19 +19,21 @@ var _ = register(feature{
 func answer(d *draw) step {
 	choice := d.choice()
 	return newStep(func(w *world) {
-		r, callID, ok := w.pickCall("answer", choice)
-		if !ok {
-			return
-		}
-		w.log("    %s of %v", callID, r)
-		began, origin := w.tick(), w.orgs[r.request.origin]
-		if w.byID[runKey{origin, r.id}] == nil {
-			origin = r.org // a run below a forwarded one
-		}
-		_, err := origin.admin.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Output: json.RawMessage(`"That one."`)})
-		if w.accepted(err) && origin.index == r.request.origin {
-			r.answered = append(r.answered, began)
-			w.tally["answers"]++
+		if r, callID, ok := w.pickCall("answer", choice); ok {
+			w.answer(r, callID)
 		}
 	}, "answer a question")
+}
+
+func (w *world) answer(r *modelRun, callID string) {
+	w.log("    %s of %v", callID, r)
+	began, origin := w.tick(), w.orgs[r.request.origin]
+	if w.byID[runKey{origin, r.id}] == nil {
+		origin = r.org // a child of a forwarded run
+	}
+	_, err := origin.admin.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Output: json.RawMessage(`"That one."`)})
+	if w.accepted(err) && origin.index == r.request.origin {
+		r.answered = append(r.answered, began)
+		w.tally["answers"]++
+	}
 }

@@ -103,6 +103,7 @@ func checkLogs(w *world) {
 func checkNothingHeld(w *world) {
 	const invariant = "slots and reservations return to zero"
 	for _, o := range w.orgs {
+		awaitsLine := o.awaitsLineInVain()
 		o.read(func(s storage.Snapshot) error {
 			count := func(what string, n int64, err error) {
 				if w.must(err); n != 0 {
@@ -115,7 +116,9 @@ func checkNothingHeld(w *world) {
 				waiting, err := quota.WaitingRuns(s, tenantID)
 				count("waiting runs of "+tenantID, waiting, err)
 				w.must(s.Scan(storage.Prefix(tenancy.TenantKey(tenantID, "reservation", "")), func(key string, _ []byte) bool {
-					w.violate(invariant, "%s has %s", o.name, key)
+					if !awaitsLine {
+						w.violate(invariant, "%s has %s", o.name, key)
+					}
 					return false
 				}))
 				w.must(s.Scan(storage.Prefix(tenancy.TenantKey(tenantID, "quota", "grant/")), func(key string, n []byte) bool {

@@ -88,13 +88,18 @@ func recordSpending(w *world, c change) {
 }
 
 // checkSpending adds up the tokens in the journals of all organisations, including those that an origin has
-// given up, and the cost that the origin sees: one that is withheld counts as 0.
+// given up, and the cost that the origin sees: one that is withheld counts as 0. A price replaces the
+// seller's own cost, and checkBills bounds it.
 func checkSpending(w *world) {
 	type total struct{ tokens, costNUSD int64 }
 	sums := map[*lineage]total{}
 	for _, call := range stateOf[modelCalls](w).byEvent {
 		if root := w.lineageOf(call.runID).root(); root.request != nil {
-			sums[root] = total{sums[root].tokens + call.tokens, sums[root].costNUSD + call.costNUSD[root.request.origin]}
+			cost := call.costNUSD[root.request.origin]
+			if r := w.byID[runKey{w.orgs[root.request.origin], call.runID}]; stateOf[sales](w).offered && r != nil && r.forwarded {
+				cost = 0
+			}
+			sums[root] = total{sums[root].tokens + call.tokens, sums[root].costNUSD + cost}
 		}
 	}
 	for root, sum := range sums {

@@ -106,6 +106,19 @@ func (s *Simulated) Join(ctx context.Context) error {
 	return err
 }
 
+// Renew makes the node the only member of a cluster whose store was restored from a backup.
+func (s *Simulated) Renew(ctx context.Context, record registry.Cluster) error {
+	w := &s.n.w
+	reset := registry.Reset{
+		ClusterID: record.ID, StoreEpoch: record.StoreEpoch, Self: s.n.memberRow(s.n.o.ClusterAdvertise),
+		By: tenancy.By{Principal: "operator"}, Why: "restore",
+	}
+	if _, _, err := w.commands.members.Reset.Do(ctx, w.store, "", reset); err != nil {
+		return err
+	}
+	return w.runs.EndRestored(ctx)
+}
+
 // Serve starts the workers and the federation listener.
 func (s *Simulated) Serve() (err error) {
 	n, w := s.n, &s.n.w

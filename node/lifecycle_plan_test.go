@@ -31,6 +31,8 @@ type feature struct {
 	// windDown is called after the last step until it returns true and all runs have ended.
 	windDown func(*world) bool
 	atRest   func(*world) // after that
+	// epilogue comes last, and may do what the model can't follow. It checks its own invariants.
+	epilogue func(*world)
 }
 
 // features are all features, ordered by name.

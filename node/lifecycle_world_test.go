@@ -164,6 +164,11 @@ func (w *world) finish() {
 			f.atRest(w)
 		}
 	}
+	for _, f := range features {
+		if f.epilogue != nil && w.violation == nil {
+			f.epilogue(w)
+		}
+	}
 }
 
 func (w *world) close() {
