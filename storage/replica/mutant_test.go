@@ -46,8 +46,8 @@ var mutants = []struct{ name, file, is, was, test string }{
 		"	s.inFlight.Store(g)\n", "	g.complete(s.position.Load().index, true)\n	s.inFlight.Store(g)\n", "TestCluster_Kill",
 	},
 	{
-		"a log cut above what is flushed", "log.go",
-		"to = min(to, max(l.flushed(), 1)-1)", "to = min(to, l.applied())", "TestStore_CutBehindFlush",
+		"a log cut above what is flushed", "open.go",
+		"			return f.meta.index\n", "			return max(f.meta.index, s.logs.applied())\n", "TestStore_CutBehindFlush",
 	},
 	{
 		"no watch over a transfer", "leadership.go",
