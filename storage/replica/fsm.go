@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -17,6 +18,7 @@ type fsm struct {
 	s    *Store
 	m    meta
 	conf configuration
+	busy atomic.Bool // within ApplyBatch
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -30,6 +32,8 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch implements raft.BatchingFSM. The entries become visible in one commit, or in several if they are large.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
+	f.busy.Store(true)
+	defer f.busy.Store(false)
 	for from := 0; from < len(logs); {
 		size, to := 0, from
 		for to < len(logs) && (to == from || size+len(logs[to].Data) <= commitBytes) {

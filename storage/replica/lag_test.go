@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"runtime/metrics"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,16 +34,17 @@ func newSlowFS() *slowFS {
 	return f
 }
 
-// peak samples the process's memory usage until stop is called, which returns the maximum.
+// peak samples the process's live heap until stop is called, which returns the maximum. Garbage does
+// not count, because its amount depends on GOGC and on when the collector runs.
 func peak() (stop func() uint64) {
 	done := make(chan struct{})
 	var most uint64
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for tick := time.NewTicker(5 * time.Millisecond); ; {
-			var m runtime.MemStats
-			runtime.ReadMemStats(&m)
-			most = max(most, m.HeapInuse)
+			live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+			metrics.Read(live)
+			most = max(most, live[0].Value.Uint64())
 			select {
 			case <-tick.C:
 			case <-done:
@@ -59,7 +61,7 @@ func peak() (stop func() uint64) {
 // buffers and caches.
 // Requirements: N3, Q3.
 func TestCluster_FarBehind(t *testing.T) {
-	const most uint64 = 400 << 20 // for three members: write buffers, log caches of 16 MB, entries in flight
+	const most uint64 = 400 << 20 // for three members: write buffers, caches, entries in flight, backlog
 	commands := form.Pick(12, 1500)
 	reg := storage.NewRegistry()
 	big := bulk(reg)
@@ -119,4 +121,49 @@ func TestCluster_FarBehind(t *testing.T) {
 	if used > most {
 		t.Errorf("%d MiB were in use, want at most %d", used>>20, most>>20)
 	}
+}
+
+// slowWatcher delays each entry that a member applies, and records how far its log was ahead at most.
+type slowWatcher struct {
+	store *replica.Store
+	ahead atomic.Uint64
+}
+
+// Applied implements storage.Watcher.
+func (w *slowWatcher) Applied(index uint64, _ []storage.Change) {
+	<-time.After(50 * time.Millisecond)
+	w.ahead.Store(max(w.ahead.Load(), w.store.LastIndex()-index))
+}
+
+// Jumped implements storage.Watcher.
+func (*slowWatcher) Jumped(uint64) {}
+
+// A member that catches up receives entries faster than it applies them, and raft holds the
+// difference in memory.
+func TestCluster_SlowState(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const commands, size = 300, 32 << 10
+		reg := storage.NewRegistry()
+		big := bulk(reg)
+		c := newCluster(t)
+		c.latency = time.Millisecond
+		c.mustVoters(t, 3, reg, func(_ int, o *replica.Options) {
+			o.Dir, o.FS, o.MemTableBytes, o.TrailingBytes = "node", vfs.NewMem(), 4*size, 2*commands*size
+		})
+		leader, late := c.nodes[0], c.nodes[2]
+		c.isolate(late.id, leader.id, c.nodes[1].id)
+		for range commands {
+			if _, _, err := big.Do(t.Context(), leader.store, "", bulkArgs{"key", size}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		slow := &slowWatcher{store: late.store}
+		defer late.store.Watch("", slow)()
+		c.mend()
+		c.mustAgree(t)
+		// The backlog has room for 32 of these entries, and each of two batches has as many.
+		if ahead := slow.ahead.Load(); ahead == 0 || ahead > 100 {
+			t.Errorf("the log was %d entries ahead of the state", ahead)
+		}
+	})
 }

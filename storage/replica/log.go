@@ -31,6 +31,7 @@ type logStore struct {
 	fail   func(error)
 
 	diverge func(format string, args ...any) // see Store.diverge
+	pace    func()                           // see Store.awaitBacklog
 
 	applied func() uint64 // last index applied to the state; an empty log continues at the latest right after it
 	flushed func() uint64 // last index that the state has flushed to disk
@@ -68,7 +69,10 @@ func logKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{l
 
 // openLog opens the log and determines its first and last index.
 func openLog(db *pebble.DB, t *tail, fail func(error)) (*logStore, error) {
-	l := &logStore{db: db, tail: t, fail: fail, full: func() bool { return false }, every: math.MaxInt64, grown: make(chan struct{}, 1)}
+	l := &logStore{
+		db: db, tail: t, fail: fail, full: func() bool { return false }, pace: func() {},
+		every: math.MaxInt64, grown: make(chan struct{}, 1),
+	}
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: logKey(0), UpperBound: []byte{logPrefix + 1}})
 	if err != nil {
 		return nil, err
@@ -161,6 +165,7 @@ func (l *logStore) StoreLogs(entries []*raft.Log) error {
 	if !replacing && !isChange(entries) && l.full() {
 		return errLogFloor
 	}
+	l.pace()
 	err := l.store(entries)
 	if err != nil && replacing {
 		l.fail(fmt.Errorf("storage: replacing the end of the log: %w", err)) // raft would keep the removed entries for its end

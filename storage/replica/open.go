@@ -119,7 +119,7 @@ func (s *Store) openLog() error {
 		return 0
 	}
 	s.logs.full = func() bool { return !s.disk.hasRoom(s.disk.lower) }
-	s.logs.diverge = s.diverge
+	s.logs.diverge, s.logs.pace = s.diverge, s.awaitBacklog
 	s.logs.every, s.logs.spacing = s.o.SnapshotBytes, s.o.TrailingBytes/marksPerTrailing
 	return nil
 }
