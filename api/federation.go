@@ -233,7 +233,7 @@ func (c *call) callerTenant(p *peer) (string, error) {
 // actAs gives the call the rights that the peer has when it calls for its tenant tenantID.
 func (c *call) actAs(tenantID string) error {
 	c.peer.tenantID = tenantID
-	auth, err := c.s.authOf(c.ctx(), c.peer, c.route.Scope)
+	auth, err := c.s.authOf(c.ctx(), c.peer, c.route)
 	if err != nil {
 		return err
 	}
@@ -242,11 +242,17 @@ func (c *call) actAs(tenantID string) error {
 	return nil
 }
 
+// bringsData reports whether a peer's call can carry a tenant's data. The others must work even after
+// the grant's data class was lowered, or the runs that are open then would be lost.
+func bringsData(r *Route) bool {
+	return r.Method != "GET" && !strings.HasSuffix(r.Template, ":cancel") && !strings.HasSuffix(r.Template, ":conclude")
+}
+
 // authOf returns the current rights of a forwarded principal.
-func (s *Server) authOf(ctx context.Context, p *peer, scope tenancy.Scope) (*tenancy.Auth, error) {
+func (s *Server) authOf(ctx context.Context, p *peer, route *Route) (*tenancy.Auth, error) {
 	// A caller without a grant for the tenant must not learn whether the tenant exists.
 	refused := fault.New(fault.Forbidden, "There is no grant for this organisation in that tenant; its operator gives one.")
-	grant, ok := p.peering.ExportInto(p.claims.TenantID, p.tenantID, scope)
+	grant, ok := p.peering.ExportInto(p.claims.TenantID, p.tenantID, route.Scope)
 	if !ok {
 		return nil, refused
 	}
@@ -265,7 +271,8 @@ func (s *Server) authOf(ctx context.Context, p *peer, scope tenancy.Scope) (*ten
 		return nil, err
 	}
 	class, ok := tenancy.ClassRank(p.claims.PolicyContext.DataClassification)
-	if most, _ := tenancy.ClassRank(grant.MaxDataClassification); !ok || grant.MaxDataClassification != "" && class > most {
+	most, _ := tenancy.ClassRank(grant.MaxDataClassification)
+	if !ok || grant.MaxDataClassification != "" && class > most && bringsData(route) {
 		return nil, fault.New(fault.Forbidden, "The grant is for data up to the class %s.", grant.MaxDataClassification).With("field", "policy_context.data_classification")
 	}
 	return &tenancy.Auth{
@@ -285,7 +292,7 @@ func (c *call) againIfCurrent() (func(context.Context) error, error) {
 
 // again returns a function that checks the caller's rights again while a stream is open.
 func (c *call) again() (func(context.Context) error, error) {
-	s, auth, source, scope := c.s, c.auth, c.source(), c.route.Scope
+	s, auth, source, route, scope := c.s, c.auth, c.source(), c.route, c.route.Scope
 	if p := c.peer; p != nil {
 		opened := *p
 		return func(ctx context.Context) error {
@@ -297,7 +304,7 @@ func (c *call) again() (func(context.Context) error, error) {
 			if now.peering.ID != opened.peering.ID || now.peering.ClusterID != opened.peering.ClusterID {
 				return errRevoked
 			}
-			rights, err := s.authOf(ctx, &now, scope)
+			rights, err := s.authOf(ctx, &now, route)
 			if err == nil && !rights.Has(scope) {
 				err = errRevoked
 			}

@@ -56,6 +56,21 @@ func TestConstraints(t *testing.T) {
 	run("memory without scopes", memoryDenied)
 	c = c.another(t, map[string]any{"quotas": map[string]int{"max_concurrent_runs": 1}})
 	run("limit", limitCountsChildren)
+	c = c.another(t, nil)
+	run("class lowered", classLowered)
+}
+
+// A lower data class refuses new data. The origin can still cancel and follow a run that it has sent.
+func classLowered(t *testing.T, c *couple) {
+	runID := c.here.Ask(t, c.there.Agent, "/wait 50s", `"policy_context":{"data_classification":"restricted"}`)
+	await(t, c.here.Client, runID, func(a harness.Answer) bool { return a.Str("run.status") == "running" })
+	c.grant(t, map[string]any{"max_data_classification": "internal"})
+	c.here.Do(t, "POST", "/v1/runs/"+runID+":cancel", nil)
+	for _, side := range []*harness.Tenant{c.there, c.here} {
+		if a := await(t, side.Client, runID, final); a.Str("run.status") != "canceled" {
+			t.Errorf("the run is %s", a.Body)
+		}
+	}
 }
 
 func turnsInherit(t *testing.T, c *couple) {
