@@ -28,9 +28,9 @@ var errPending = errors.New("the closed ledger has not settled yet")
 // recoveryWait limits how long Recovering holds up runs, so that a recovery that fails stops no trade.
 const recoveryWait = time.Minute
 
-// recovers reports whether one side of an origin's closed ledger may still lack pages.
+// recovers reports whether one side of an origin's closed ledger may still lack pages, and can get them.
 func (l *Ledger) recovers() bool {
-	return l.Role == Origin && l.settles() && (l.Head == 0 || l.Head > l.Expired) &&
+	return l.Role == Origin && l.settles() && l.Rejected == "" && (l.Head == 0 || l.Head > l.Expired) &&
 		(l.SyncedAt.IsZero() || l.Countersigned < l.Head)
 }
 
@@ -41,10 +41,13 @@ func (s *Service) Recovering(peeringID string) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for _, l := range t.ledgers {
-		if l.PeeringID == peeringID && l.recovers() {
-			if since, _ := s.awaited.LoadOrStore(l.ID, time.Now()); time.Since(since.(time.Time)) < recoveryWait {
-				return true
-			}
+		if l.PeeringID != peeringID {
+			continue
+		}
+		if !l.recovers() {
+			s.awaited.Delete(l.ID) // after a mistaken reattachment, it may be closed again
+		} else if since, _ := s.awaited.LoadOrStore(l.ID, time.Now()); time.Since(since.(time.Time)) < recoveryWait {
+			return true
 		}
 	}
 	return false

@@ -22,10 +22,8 @@ func (s *Service) releaseReservations(ctx context.Context, l *Ledger) error {
 		refs, err := l.openBefore(r, s.now().Add(maxAhead), math.MaxInt)
 		for _, ref := range refs {
 			e, err := l.entry(r, ref)
-			if err != nil {
-				return err
-			} else if e == nil || e.Purchase == nil {
-				continue
+			if err != nil || e == nil || e.Purchase == nil {
+				continue // the reservation of a damaged entry expires
 			}
 			if found, _ := quota.GetReservation(r, e.Purchase.TenantID, e.Purchase.Reservation.ID); found != nil {
 				held = append(held, e.Purchase)

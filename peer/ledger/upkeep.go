@@ -67,6 +67,9 @@ func (u *upkeep) pass(ctx context.Context) (wait time.Duration, err error) {
 			r = &round{}
 			u.rounds[l.ID] = r
 		}
+		if l.State == Open {
+			r.released = 0
+		}
 		p, _ := s.o.Peerings.ByID(l.PeeringID)
 		calls := l.Role == Origin && l.settles() && p.State == registry.PeeringActive && (l.Head == 0 || l.Head > l.Expired)
 		switch {
@@ -106,7 +109,7 @@ func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error
 		return nil
 	}
 	pause := maxPause
-	if l.recovers() {
+	if l.recovers() && time.Since(r.waitingSince) < syncEvery {
 		pause = recoveryWait / 2
 	}
 	r.retry = time.Now().Add(min(max(time.Since(r.waitingSince)/10, minPause), pause))

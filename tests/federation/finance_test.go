@@ -245,7 +245,12 @@ func TestRestore_RunWaitsForBudget(t *testing.T) {
 	saved.replace(t, m.globex, []*harness.Tenant{m.seller})
 	says(t, m.acme, "peering list", "--cluster "+clusterOf(t, m.globex))
 	reattach(t, m.acme, m.globex)
-	if a := m.ask(t, "agt_x", "/say hello"); a.Str("run.error.code") != "quota_exceeded" {
+	var created harness.Answer
+	harness.Poll(time.Minute, 10*time.Millisecond, func() bool { // until a node of the seller has answered
+		created = m.buyer.Do(t, "POST", "/v1/agents/agt_x/runs", harness.Question("/say hello"))
+		return created.Status != 409
+	})
+	if a := await(t, m.buyer.Client, created.Str("run.run_id"), final); a.Str("run.error.code") != "quota_exceeded" {
 		t.Errorf("a run beyond the budget: %s", a.Body)
 	}
 }
