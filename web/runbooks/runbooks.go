@@ -9,6 +9,7 @@ import (
 	_ "embed"
 	"fmt"
 	"html/template"
+	"regexp"
 	"strings"
 
 	"github.com/yuin/goldmark"
@@ -30,6 +31,9 @@ var page = template.Must(template.New("page").Parse(`<!doctype html>
 {{.Body}}{{end}}
 `))
 
+// manualLink matches a link to another page of the manual, which a node doesn't serve.
+var manualLink = regexp.MustCompile(`\[([^]]+)]\(([\w/-]+\.md)(#[\w-]+)?\)`)
+
 type content struct {
 	Title string
 	Body  template.HTML
@@ -48,6 +52,7 @@ func Pages(document []byte) (map[string][]byte, error) {
 	for _, text := range parts[1:] {
 		name, rest, _ := strings.Cut(text, "\n")
 		var body bytes.Buffer
+		text = manualLink.ReplaceAllString(text, "$1 (`docs/$2`)")
 		if err := goldmark.Convert([]byte("# "+text), &body); err != nil {
 			return nil, fmt.Errorf("runbooks: %s: %w", name, err)
 		}

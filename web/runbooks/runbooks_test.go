@@ -25,3 +25,14 @@ func TestPages(t *testing.T) {
 		t.Errorf("there are %d pages, want 4", len(pages))
 	}
 }
+
+func TestPages_LinkToManual(t *testing.T) {
+	t.Parallel()
+	pages, err := runbooks.Pages([]byte("# Runbooks\n\n## Disk\n\nIt is full. See [the\nguide](how-to/recover.md#a-full-disk).\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := "See the\nguide (<code>docs/how-to/recover.md</code>)."; !strings.Contains(string(pages["Disk"]), want) {
+		t.Errorf("the page has no %q:\n%s", want, pages["Disk"])
+	}
+}
