@@ -87,7 +87,7 @@ func (c *Client) Error(f Failure) error {
 	case TimedOut:
 		e = fault.New(fault.Timeout, "The model backend %q ran out of time; try again.", name).With("service", name).After(f.Wait)
 	case KeyRefused:
-		e, scope = down("The API key of the model backend %q is invalid; ask the operator to replace it.", "key"), model.ScopeBackend
+		e, scope = down("The model backend %q refused this node's key; contact the operator.", "key"), model.ScopeBackend
 	case KeyUnreadable:
 		e, scope = down("The node can't read its key for the model backend %q; contact the operator.", "key"), model.ScopeBackend
 	case NoCredit:
