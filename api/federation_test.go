@@ -111,6 +111,7 @@ func TestFederation_rights(t *testing.T) {
 	a := newFederated(t)
 	const path = "/v1/federation/runs/run_none"
 	stranger := trusttest.New(t, "initech.test").Node("stk_i").Leaf()
+	restricted := func(c *trust.ForwardClaims) { c.PolicyContext.DataClassification = "restricted" }
 	for name, c := range map[string]struct {
 		leaf   *x509.Certificate
 		token  string
@@ -126,7 +127,7 @@ func TestFederation_rights(t *testing.T) {
 		"a tenant without a grant":  {a.creds.Leaf(), a.token(func(c *trust.ForwardClaims) { c.TenantID = "tnt_b" }), 403, "forbidden"},
 		"a tenant that isn't there": {a.creds.Leaf(), a.token(func(c *trust.ForwardClaims) { c.TenantID = "tnt_gone" }), 403, "forbidden"},
 		"a scope not in the token":  {a.creds.Leaf(), a.token(func(c *trust.ForwardClaims) { c.Scopes = []tenancy.Scope{tenancy.RunsForward} }), 403, "forbidden"},
-		"too high a class":          {a.creds.Leaf(), a.token(func(c *trust.ForwardClaims) { c.PolicyContext.DataClassification = "restricted" }), 403, "forbidden"},
+		"reading a higher class":    {a.creds.Leaf(), a.token(restricted), 404, "not_found"},
 		"a loop": {a.creds.Leaf(), a.token(func(c *trust.ForwardClaims) {
 			c.Actors = []trust.ForwardActor{{Node: "spiffe://acme.test/node/stk_a", ClusterID: "clu_acme"}}
 		}), 508, "loop_detected"},
@@ -138,6 +139,12 @@ func TestFederation_rights(t *testing.T) {
 			}
 		})
 	}
+	t.Run("sending too high a class", func(t *testing.T) {
+		got := a.ask(a.creds.Leaf(), "POST", path+"/calls/call_1:resolve", a.token(restricted))
+		if got.StatusCode != 403 || !strings.Contains(string(got.raw), "data_classification") {
+			t.Errorf("%d %s", got.StatusCode, got.raw)
+		}
+	})
 	t.Run("another certificate's token", func(t *testing.T) {
 		other := trusttest.New(t, "globex.test").Node("stk_other").Leaf()
 		if got := a.ask(other, "GET", path, a.token(nil)); got.StatusCode != 401 {

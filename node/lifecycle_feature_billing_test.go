@@ -102,8 +102,10 @@ func recordWork(w *world, r *modelRun, e *journalEvent) {
 	case event.RunWaiting:
 		done.waits = true
 	case event.ModelCompleted:
-		if e.Payload.Status == "ok" {
-			done.worked, done.outputTokens = true, done.outputTokens+e.Payload.Usage.OutputTokens
+		done.worked = done.worked || e.Payload.Status == "ok"
+		// An answer that arrives together with the run's deadline fails the call, but was received.
+		if e.Payload.Status == "ok" || !e.Payload.Usage.Estimated {
+			done.outputTokens += e.Payload.Usage.OutputTokens
 		}
 	case event.RunCompleted:
 		done.owesFee = true

@@ -87,6 +87,7 @@ type journalEvent struct {
 		Calls      []openCall      `json:"calls"`
 		Usage      struct {
 			OutputTokens int64 `json:"output_tokens"`
+			Estimated    bool  `json:"estimated"`
 		}
 		Error struct{ Code, Message string }
 	} `json:"payload"`
