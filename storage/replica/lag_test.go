@@ -141,7 +141,7 @@ func (*slowWatcher) Jumped(uint64) {}
 // A member that catches up receives entries faster than it applies them, and raft holds the
 // difference in memory.
 func TestCluster_SlowState(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		const commands, size = 300, 32 << 10
 		reg := storage.NewRegistry()
 		big := bulk(reg)
