@@ -167,7 +167,7 @@ func (s *Service) recoverPage(ctx context.Context, l *Ledger, p *receipt.Page, c
 	if err != nil {
 		return rejection{err}
 	}
-	var origin, executor []string
+	var origin, executor receipt.Certificates
 	diverged := false
 	err = s.view(ctx, func(r storage.Snapshot) (err error) {
 		if origin, executor, err = l.knownAuthorities(r); err == nil && c.Number <= l.Head {
@@ -183,7 +183,12 @@ func (s *Service) recoverPage(ctx context.Context, l *Ledger, p *receipt.Page, c
 	case c.Number != next:
 		return nil
 	}
-	signers, err := p.VerifyBoth(certs, origin, executor)
+	// The peer may never have stored the CA from which the endorsements start, so the known ones are added.
+	all := receipt.Certificates{Signers: certs.Signers, Authorities: slices.Clone(certs.Authorities)}
+	for _, der := range slices.Concat(origin.Authorities, executor.Authorities) {
+		all.AddAuthority(der)
+	}
+	signers, err := p.VerifyBoth(&all, fingerprints(origin), fingerprints(executor))
 	if err != nil {
 		return rejection{fmt.Errorf("page %d: %w", c.Number, err)}
 	}
@@ -203,35 +208,34 @@ func (l *Ledger) nextToRecover() int64 {
 	return l.Head + 1
 }
 
-// knownAuthorities returns the fingerprints of the present and former CAs of the two sides. What
-// the peer has sent counts only for the peer.
-func (l *Ledger) knownAuthorities(r storage.Reader) (origin, executor []string, err error) {
+// knownAuthorities returns the present and former CAs of the two sides. What the peer has sent counts
+// only for the peer.
+func (l *Ledger) knownAuthorities(r storage.Reader) (origin, executor receipt.Certificates, err error) {
 	c, err := registry.GetCluster(r)
 	if err != nil {
-		return nil, nil, err
+		return origin, executor, err
 	}
 	p, err := registry.GetPeering(r, l.PeeringID)
 	if err != nil {
-		return nil, nil, err
+		return origin, executor, err
 	}
 	var ours, theirs receipt.Certificates
 	if _, err := jsonkv.Get(r, authorityKeys+l.PeeringID, &theirs); err != nil {
-		return nil, nil, err
+		return origin, executor, err
 	}
 	ours.AddAuthorities(c.CA)
 	for _, former := range c.FormerCAs {
 		ours.AddAuthorities(former.Certificate)
 	}
-	origin, executor = fingerprints(ours), fingerprints(theirs)
 	if present, _, err := trust.ParseBundle(p.Bundle); err == nil {
-		for _, ca := range present {
-			executor = append(executor, trust.Fingerprint(ca))
+		for _, ca := range present { // also if the list is full
+			theirs.Authorities = append(theirs.Authorities, ca.Raw)
 		}
 	}
 	if l.Role == Executor {
-		return executor, origin, nil
+		return theirs, ours, nil
 	}
-	return origin, executor, nil
+	return ours, theirs, nil
 }
 
 func fingerprints(c receipt.Certificates) (all []string) {

@@ -304,6 +304,7 @@ func restoredBoth(t *testing.T, m *market) {
 	reattach(t, m.globex, m.acme)
 	awaitPeer(t, m.acme, m.globex)
 	awaitPeer(t, m.globex, m.acme)
+	m.agreed(t, lost) // without a new run, whose page would show the seller's earlier CA to the buyer
 	m.billedOnce(t, expect, lost, m.buy(t))
 }
 
