@@ -53,7 +53,7 @@ func (n *Node) openOutside(context.Context) error {
 	tools.Timeout, tools.MaxBody = maxServerStream, math.MaxInt64 // package mcp limits each request and response
 	serverClient := safehttp.New(tools)
 	n.down.close("requests to MCP servers", serverClient.Close)
-	n.w.servers = serverClient
-	n.w.public, n.w.outside, n.w.informed = fetchClient, toolClient, webhookClient
+	n.w.fetchClient, n.w.toolClient, n.w.webhookClient = fetchClient, toolClient, webhookClient
+	n.w.serverClient = serverClient
 	return nil
 }

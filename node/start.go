@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -22,9 +20,7 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/backup"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/capacity"
-	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -49,9 +45,6 @@ import (
 	"github.com/nexixai/agentos/tenancy/sweep"
 )
 
-// heartbeat is the interval of keep-alive messages on an idle event stream.
-const heartbeat = 15 * time.Second
-
 // wiring holds the parts of a started node, from the store to the agent loop.
 type wiring struct {
 	metrics        *metrics
@@ -71,31 +64,32 @@ type wiring struct {
 	catalog        *agent.Catalog
 	toolAuth       *toolauth.Service
 	memory         *memory.Store
-	// public makes requests to addresses that a model chooses, outside those to tools that a tenant has stored, and informed those to its webhooks.
-	public, outside, informed webhook.Client
-	servers                   webhook.Client // like outside, for the long-lived streams of MCP servers
-	tools                     *tool.Set
-	hub                       *event.Hub
-	sessions                  *queue.Sessions
-	maxRuns                   int
-	runMemory                 *capacity.Budget // nil if workers is set
-	backends                  *backend.Backends
-	router                    *route.Router
-	gateway                   *model.Gateway
-	rulesets                  *policy.Rulesets
-	policy                    *policy.Engine
-	meter                     *meter.Meter
-	prices                    *meter.Prices
-	routes                    *placement.Routes
-	placer                    *placement.Placer
-	runs                      *run.Service
-	feed                      *feed.Service
-	webhooks                  *webhook.Service
-	schedules                 *schedule.Service
-	files                     *file.Service
-	runtime                   *loop.Runtime
-	forwarder                 *forward.Forwarder
-	ledger                    *ledger.Service
+	fetchClient    webhook.Client // for addresses that a model chooses
+	toolClient     webhook.Client // for the tools that a tenant has stored
+	webhookClient  webhook.Client // for a tenant's webhooks
+	serverClient   webhook.Client // like toolClient, for the long-lived streams of MCP servers
+	tools          *tool.Set
+	hub            *event.Hub
+	sessions       *queue.Sessions
+	maxRuns        int
+	runMemory      *capacity.Budget // nil if workers is set
+	backends       *backend.Backends
+	router         *route.Router
+	gateway        *model.Gateway
+	rulesets       *policy.Rulesets
+	policy         *policy.Engine
+	meter          *meter.Meter
+	prices         *meter.Prices
+	routes         *placement.Routes
+	placer         *placement.Placer
+	runs           *run.Service
+	feed           *feed.Service
+	webhooks       *webhook.Service
+	schedules      *schedule.Service
+	files          *file.Service
+	runtime        *loop.Runtime
+	forwarder      *forward.Forwarder
+	ledger         *ledger.Service
 }
 
 // commands holds the definitions of all changes that can be made to the store.
@@ -132,19 +126,28 @@ type commands struct {
 
 func define() commands {
 	reg := storage.NewRegistry()
-	c := commands{registry: reg, tenancy: tenancy.Define(reg), audit: audit.Define(reg), file: file.Define(reg), agent: agent.Define(reg)}
+	c := commands{registry: reg}
+	c.tenancy = tenancy.Define(reg)
+	c.audit = audit.Define(reg)
+	c.file = file.Define(reg)
+	c.agent = agent.Define(reg)
 	c.feed = feed.Define(reg)
 	c.response = responsestore.Define(reg)
 	c.sweep = sweep.Define(reg, session.Expire, c.file.Expire, c.response.Expire)
 	c.issuers = oidc.Define(reg)
 	c.session = session.Define(reg)
 	c.backup = backup.Define(reg)
-	c.memory, c.queue, c.model = memory.Define(reg), queue.Define(reg), model.Define(reg)
-	c.policy, c.meter = policy.Define(reg), meter.Define(reg)
+	c.memory = memory.Define(reg)
+	c.queue = queue.Define(reg)
+	c.model = model.Define(reg)
+	c.policy = policy.Define(reg)
+	c.meter = meter.Define(reg)
 	c.backend = backend.Define(reg)
 	c.run = run.Define(reg, c.tenancy, c.agent)
-	c.webhook, c.schedule = webhook.Define(reg), schedule.Define(reg)
-	c.members, c.peerings = registry.Define(reg), registry.DefinePeerings(reg)
+	c.webhook = webhook.Define(reg)
+	c.schedule = schedule.Define(reg)
+	c.members = registry.Define(reg)
+	c.peerings = registry.DefinePeerings(reg)
 	c.toolAuth = toolauth.Define(reg, c.agent)
 	c.routes = placement.Define(reg)
 	c.offers = offer.Define(reg, c.agent)
@@ -205,8 +208,12 @@ func (n *Node) openTenancy(context.Context) error {
 	w.metrics.total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
 	w.directory = tenancy.New(tenancy.Options{
-		Store: w.store, Commands: w.commands.tenancy, Tokens: w.issuers, Unended: run.Unended,
-		AuditCopied: n.o.PostgresURLFile != "", Logger: n.log.Named("tenancy"),
+		Store:       w.store,
+		Commands:    w.commands.tenancy,
+		Tokens:      w.issuers,
+		Unended:     run.Unended,
+		AuditCopied: n.o.PostgresURLFile != "",
+		Logger:      n.log.Named("tenancy"),
 	})
 	n.down.close("tenants", w.directory.Close)
 	sweeper := sweep.New(sweep.Options{Store: w.store, Commands: w.commands.sweep, Logger: n.log.Named("sweep")})
@@ -220,138 +227,6 @@ func (n *Node) openTenancy(context.Context) error {
 	w.auditRetention = audit.NewRetention(retention)
 	n.down.close("audit retention", w.auditRetention.Close)
 	n.openBackups()
-	return nil
-}
-
-func (n *Node) openWebhooks() {
-	w := &n.w
-	o := webhook.Options{Store: w.store, Commands: w.commands.webhook, Client: w.informed, Logger: n.log.Named("webhook")}
-	if seal := n.cluster.credentials.seal; seal != nil {
-		o.Seal = seal
-	}
-	w.webhooks = webhook.New(o)
-	n.down.close("webhooks", w.webhooks.Close)
-}
-
-// reportedTools returns the tools of an MCP server that only tool workers reach, as they have reported them.
-func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp.Tool, error) {
-	offers, err := n.w.runs.Offers(ctx, storage.Read{}, tenantID, queue)
-	tools := make([]mcp.Tool, len(offers))
-	for i, o := range offers {
-		tools[i] = mcp.Tool(o)
-	}
-	return tools, err
-}
-
-func (n *Node) openAgents(context.Context) error {
-	w, who := &n.w, n.dir.id
-	w.memory = memory.New(memory.Options{
-		Store: w.store, Commands: w.commands.memory, Embedder: newEmbedder(), Connected: &connectedEmbedder{w.gateway, w.directory},
-		Tenants: everyTenant(w.directory), Logger: n.log.Named("memory"),
-	})
-	n.down.close("memory", w.memory.Close)
-	n.openWebhooks()
-	n.openToolAuth()
-	servers := tool.NewServer(tool.ServerOptions{
-		Client:   w.servers,
-		Runs:     func() tool.ServerRuns { return w.runs },
-		Durable:  n.gate(feature.ToolSessions),
-		OAuth:    func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) },
-		Usable:   n.gate(feature.ToolWorkers),
-		Waits:    n.gate(feature.ServerQuestions),
-		Reported: n.reportedTools,
-		Version:  n.o.Build.Version,
-	})
-	n.down.close("MCP servers", servers.Close)
-	w.tools = tool.New(tool.Options{
-		Kinds: n.o.withToolKinds(map[string]tool.Kind{
-			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.public),
-			tool.KindHTTP:    tool.NewWebhook(w.outside),
-			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
-			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
-			tool.KindMCP:     servers,
-			tool.KindA2A:     n.openOutsideAgents(),
-		}),
-		Logger: n.log.Named("tool"),
-	})
-	w.catalog = agent.New(agent.Options{
-		Store:             w.store,
-		Commands:          w.commands.agent,
-		Builtins:          tool.Builtins(),
-		Kinds:             slices.Collect(maps.Keys(n.o.ToolKinds)),
-		CheckTool:         w.tools.Check,
-		PrepareTool:       w.toolAuth.Prepare,
-		CheckOutputSchema: n.checkOutputSchema,
-		ToolWarnings:      w.tools.Warnings,
-		Offers:            w.tools.Offers,
-		Card:              w.tools.Card,
-		Logger:            n.log,
-	})
-	w.hub = event.New(event.Options{Store: w.store, Organization: n.o.Organization, Heartbeat: heartbeat, Memory: n.hubMemory()})
-	n.down.close("event hub", w.hub.Close)
-	n.planCapacity()
-	w.sessions = queue.New(queue.Options{
-		Store: w.store, Commands: w.commands.queue, StackID: who.StackID, Region: n.o.Region, Workers: w.maxRuns, TTL: n.o.SessionTTL, Boot: w.bootClock, Logger: n.log.Named("queue"),
-		Adaptive: w.runMemory != nil,
-	})
-	n.openLedger()
-	w.placer = n.newPlacer()
-	w.runs = run.New(run.Options{
-		Store:             w.store,
-		Commands:          w.commands.run,
-		QueueCommands:     w.commands.queue,
-		ClusterID:         who.ClusterID,
-		StackID:           who.StackID,
-		Organization:      n.o.Organization,
-		Region:            n.o.Region,
-		Session:           n.ownSession(),
-		Policy:            w.gateway,
-		Rulesets:          w.policy,
-		Placer:            w.placer,
-		Files:             w.files,
-		FilePolicy:        w.gateway,
-		CheckValue:        n.checkValue,
-		Principals:        w.directory,
-		Peerings:          forward.Grants{},
-		InputValue:        w.tools.InputValue,
-		CheckAnswer:       w.tools.CheckAnswer,
-		CheckToolInput:    n.checkEditedInput,
-		StillServed:       n.stillServed,
-		CheckOutputSchema: n.checkOutputSchema,
-		Resumed:           w.running.Resumed,
-		Logger:            n.log.Named("run"),
-	})
-	n.down.close("runs", w.runs.Close)
-	if err := n.openReceivers(); err != nil {
-		return err
-	}
-	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
-		Store: w.store, Commands: w.commands.tenancy, EndRuns: w.runs.EndAll, Logger: n.log.Named("tenancy"),
-		AwaitsAudit: func(tenantID string, sequence uint64) bool {
-			return w.postgres != nil && w.postgres.AwaitsAudit(tenantID, sequence)
-		},
-	})
-	n.down.close("deletion of tenants", deleter.Close)
-	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: w.commands.schedule, Runs: w.runs, Principals: w.directory, Logger: n.log.Named("schedule")})
-	n.down.close("schedules", w.schedules.Close)
-	w.runtime = loop.New(loop.Options{
-		StackID: who.StackID, Runs: w.runs, Waits: w.runs, Leases: w.sessions, Agents: w.catalog, Tenants: w.directory, Gateway: w.gateway, Tools: w.tools,
-		Deltas: w.hub.Delta, Workers: n.o.Workers, Observer: w.metrics, Logger: n.log.Named("loop"),
-		Memory: w.runMemory, Unstarted: w.sessions.Unstarted(),
-	})
-	w.forwarder = forward.New(forward.Options{
-		Runs: w.runs, Leases: w.sessions, Peers: n.federation.peers, Peerings: n.cluster.peerings, Wire: wire{n.federation.links},
-		Files: w.runs, CheckOutput: w.runs.CheckOutput, Confirm: n.federation.peers.Confirm, Recovering: w.ledger.Recovering,
-		ClusterID: n.dir.id.ClusterID, StackID: who.StackID, Deltas: w.hub.Delta, Now: w.running.Now, Observer: w.metrics, Logger: n.log.Named("forward"),
-	})
-	notifier := forward.NewNotifier(forward.NotifierOptions{
-		Store:  w.store,
-		News:   w.runs,
-		Peers:  n.federation.peers,
-		Wire:   wire{n.federation.links},
-		Logger: n.log.Named("notify"),
-	})
-	n.down.close("notifier", notifier.Close)
 	return nil
 }
 

@@ -43,7 +43,7 @@ var lifecycleBugs = []struct {
 		{"agent/run/forwarding_service.go", "err == nil && f.Waited && !f.Ended", "false && !f.Ended"},
 	}},
 	{"a run of a revoked peering goes on", "revocation|revoked peering", []edit{
-		{"node/start.go", "forward.Grants{},", "nil,"},
+		{"node/agents.go", "forward.Grants{},", "nil,"},
 	}},
 	{"each delivery copies the labels of its run", "deadline|progress|leader task|log no errors|understood", []edit{
 		{"agent/webhook/labels.go", "deliveries*len(raw) <= maxCopies", "len(raw) > 0"},

@@ -1,0 +1,285 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/loop"
+	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// heartbeat is the interval of keep-alive messages on an idle event stream.
+const heartbeat = 15 * time.Second
+
+// openAgents creates Stack A. Its parts stop in the reverse of this order.
+func (n *Node) openAgents(context.Context) error {
+	n.openMemory()
+	n.openWebhooks()
+	n.openToolAuth()
+	n.openTools()
+	n.openCatalog()
+	n.openHub()
+	n.openSessions()
+	n.openLedger()
+	n.openRuns()
+	if err := n.openReceivers(); err != nil {
+		return err
+	}
+	n.openDeleter()
+	n.openSchedules()
+	n.openLoop()
+	n.openForwarding()
+	return nil
+}
+
+func (n *Node) openMemory() {
+	w := &n.w
+	w.memory = memory.New(memory.Options{
+		Store:     w.store,
+		Commands:  w.commands.memory,
+		Embedder:  newEmbedder(),
+		Connected: &connectedEmbedder{w.gateway, w.directory},
+		Tenants:   everyTenant(w.directory),
+		Logger:    n.log.Named("memory"),
+	})
+	n.down.close("memory", w.memory.Close)
+}
+
+func (n *Node) openWebhooks() {
+	w := &n.w
+	o := webhook.Options{Store: w.store, Commands: w.commands.webhook, Client: w.webhookClient, Logger: n.log.Named("webhook")}
+	if seal := n.cluster.credentials.seal; seal != nil {
+		o.Seal = seal
+	}
+	w.webhooks = webhook.New(o)
+	n.down.close("webhooks", w.webhooks.Close)
+}
+
+// openToolAuth opens the service that holds the OAuth tokens of MCP servers.
+func (n *Node) openToolAuth() {
+	w := &n.w
+	o := toolauth.Options{
+		Store:    w.store,
+		Commands: w.commands.toolAuth,
+		Client:   w.serverClient,
+		Public:   w.fetchClient,
+		Version:  n.o.Build.Version,
+	}
+	if seal := n.cluster.credentials.seal; seal != nil {
+		o.Seal = seal
+	}
+	w.toolAuth = toolauth.New(o)
+	n.down.close("tokens of tools", w.toolAuth.Close)
+}
+
+func (n *Node) openTools() {
+	w := &n.w
+	servers := tool.NewServer(tool.ServerOptions{
+		Client:   w.serverClient,
+		Runs:     func() tool.ServerRuns { return w.runs },
+		Durable:  n.gate(feature.ToolSessions),
+		OAuth:    func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) },
+		Usable:   n.gate(feature.ToolWorkers),
+		Waits:    n.gate(feature.ServerQuestions),
+		Reported: n.reportedTools,
+		Version:  n.o.Build.Version,
+	})
+	n.down.close("MCP servers", servers.Close)
+	w.tools = tool.New(tool.Options{
+		Kinds: n.o.withToolKinds(map[string]tool.Kind{
+			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.fetchClient),
+			tool.KindHTTP:    tool.NewWebhook(w.toolClient),
+			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
+			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
+			tool.KindMCP:     servers,
+			tool.KindA2A:     n.openOutsideAgents(),
+		}),
+		Logger: n.log.Named("tool"),
+	})
+}
+
+// reportedTools returns the tools of an MCP server that only tool workers reach, as they have reported them.
+func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp.Tool, error) {
+	offers, err := n.w.runs.Offers(ctx, storage.Read{}, tenantID, queue)
+	tools := make([]mcp.Tool, len(offers))
+	for i, o := range offers {
+		tools[i] = mcp.Tool(o)
+	}
+	return tools, err
+}
+
+// openOutsideAgents returns the kind of tools a2a, and starts the leader's task that follows their calls.
+func (n *Node) openOutsideAgents() *tool.A2A {
+	kind := &tool.A2A{Client: n.w.toolClient, Usable: n.gate(feature.A2ATools)}
+	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
+		return n.w.runs.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
+	}
+	poller := run.NewTaskPoller(n.w.store, n.w.commands.run, kind, n.log.Named("run"))
+	n.down.close("tasks of outside agents", poller.Close)
+	return kind
+}
+
+func (n *Node) openCatalog() {
+	w := &n.w
+	w.catalog = agent.New(agent.Options{
+		Store:             w.store,
+		Commands:          w.commands.agent,
+		Builtins:          tool.Builtins(),
+		Kinds:             slices.Collect(maps.Keys(n.o.ToolKinds)),
+		CheckTool:         w.tools.Check,
+		PrepareTool:       w.toolAuth.Prepare,
+		CheckOutputSchema: n.checkOutputSchema,
+		ToolWarnings:      w.tools.Warnings,
+		Offers:            w.tools.Offers,
+		Card:              w.tools.Card,
+		Logger:            n.log,
+	})
+}
+
+func (n *Node) openHub() {
+	w := &n.w
+	w.hub = event.New(event.Options{
+		Store:        w.store,
+		Organization: n.o.Organization,
+		Heartbeat:    heartbeat,
+		Memory:       n.hubMemory(),
+	})
+	n.down.close("event hub", w.hub.Close)
+}
+
+func (n *Node) openSessions() {
+	w := &n.w
+	n.planCapacity()
+	w.sessions = queue.New(queue.Options{
+		Store:    w.store,
+		Commands: w.commands.queue,
+		StackID:  n.dir.id.StackID,
+		Region:   n.o.Region,
+		Workers:  w.maxRuns,
+		TTL:      n.o.SessionTTL,
+		Boot:     w.bootClock,
+		Logger:   n.log.Named("queue"),
+		Adaptive: w.runMemory != nil,
+	})
+}
+
+func (n *Node) openRuns() {
+	w := &n.w
+	w.placer = n.newPlacer()
+	w.runs = run.New(run.Options{
+		Store:             w.store,
+		Commands:          w.commands.run,
+		QueueCommands:     w.commands.queue,
+		ClusterID:         n.dir.id.ClusterID,
+		StackID:           n.dir.id.StackID,
+		Organization:      n.o.Organization,
+		Region:            n.o.Region,
+		Session:           n.ownSession(),
+		Policy:            w.gateway,
+		Rulesets:          w.policy,
+		Placer:            w.placer,
+		Files:             w.files,
+		FilePolicy:        w.gateway,
+		CheckValue:        n.checkValue,
+		Principals:        w.directory,
+		Peerings:          forward.Grants{},
+		InputValue:        w.tools.InputValue,
+		CheckAnswer:       w.tools.CheckAnswer,
+		CheckToolInput:    n.checkEditedInput,
+		StillServed:       n.stillServed,
+		CheckOutputSchema: n.checkOutputSchema,
+		Resumed:           w.running.Resumed,
+		Logger:            n.log.Named("run"),
+	})
+	n.down.close("runs", w.runs.Close)
+}
+
+func (n *Node) openDeleter() {
+	w := &n.w
+	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
+		Store:    w.store,
+		Commands: w.commands.tenancy,
+		EndRuns:  w.runs.EndAll,
+		Logger:   n.log.Named("tenancy"),
+		AwaitsAudit: func(tenantID string, sequence uint64) bool {
+			return w.postgres != nil && w.postgres.AwaitsAudit(tenantID, sequence)
+		},
+	})
+	n.down.close("deletion of tenants", deleter.Close)
+}
+
+func (n *Node) openSchedules() {
+	w := &n.w
+	w.schedules = schedule.New(schedule.Options{
+		Store:      w.store,
+		Commands:   w.commands.schedule,
+		Runs:       w.runs,
+		Principals: w.directory,
+		Logger:     n.log.Named("schedule"),
+	})
+	n.down.close("schedules", w.schedules.Close)
+}
+
+func (n *Node) openLoop() {
+	w := &n.w
+	w.runtime = loop.New(loop.Options{
+		StackID:   n.dir.id.StackID,
+		Runs:      w.runs,
+		Waits:     w.runs,
+		Leases:    w.sessions,
+		Agents:    w.catalog,
+		Tenants:   w.directory,
+		Gateway:   w.gateway,
+		Tools:     w.tools,
+		Deltas:    w.hub.Delta,
+		Workers:   n.o.Workers,
+		Observer:  w.metrics,
+		Logger:    n.log.Named("loop"),
+		Memory:    w.runMemory,
+		Unstarted: w.sessions.Unstarted(),
+	})
+}
+
+func (n *Node) openForwarding() {
+	w := &n.w
+	w.forwarder = forward.New(forward.Options{
+		Runs:        w.runs,
+		Leases:      w.sessions,
+		Peers:       n.federation.peers,
+		Peerings:    n.cluster.peerings,
+		Wire:        wire{n.federation.links},
+		Files:       w.runs,
+		CheckOutput: w.runs.CheckOutput,
+		Confirm:     n.federation.peers.Confirm,
+		Recovering:  w.ledger.Recovering,
+		ClusterID:   n.dir.id.ClusterID,
+		StackID:     n.dir.id.StackID,
+		Deltas:      w.hub.Delta,
+		Now:         w.running.Now,
+		Observer:    w.metrics,
+		Logger:      n.log.Named("forward"),
+	})
+	notifier := forward.NewNotifier(forward.NotifierOptions{
+		Store:  w.store,
+		News:   w.runs,
+		Peers:  n.federation.peers,
+		Wire:   wire{n.federation.links},
+		Logger: n.log.Named("notify"),
+	})
+	n.down.close("notifier", notifier.Close)
+}
