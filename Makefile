@@ -66,7 +66,7 @@ PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
 SLOW    = cluster federation mcpconformance clients conformance deploy onenode faults released browser tools monitoring llamacpp bench
 SUITES  = $(filter-out $(SLOW:%=./tests/%/...),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
 # Packages that start processes or clusters, which `quick` leaves out.
-STARTERS = /(cmd/agentos|node|node/fleet|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
+STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
 
 # $(call run-tests,COMMANDS) runs them with the seed and the built binary. Tests whose tools are missing are left out
 # (tests/harness/needs.go), except in CI. go test doesn't show that, so they add a line to a file.

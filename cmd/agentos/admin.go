@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/unixsocket"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/fleet"
 )
 
 func (a *app) adminCommand() *cobra.Command {

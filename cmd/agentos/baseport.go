@@ -8,9 +8,9 @@ import (
 	"os"
 	"regexp"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/fleet"
 )
 
 // portNote precedes the base port that nuke keeps in the environment file, which distinguishes it from one that a person has set.

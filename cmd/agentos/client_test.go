@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/node/fleet"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/ports"
 )

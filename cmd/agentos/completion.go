@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
 // completionPatience is how long a node may take to say what there is. Who waits longer types on.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
 const contextsFile = "contexts.json"

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/textfile"
-	"github.com/nexixai/agentos/node/fleet"
 )
 
 // Roles for which a deployment stores keys.

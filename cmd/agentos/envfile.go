@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/fleet"
 )
 
 // more are the variables that the environment file may contain in addition to the settings of nodes.

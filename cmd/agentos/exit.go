@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/fleet"
 )
 
 // Exit codes. docs/cli.md documents them, and a test keeps the two consistent.

@@ -1,5 +1,5 @@
 // Command agentos runs AgentOS nodes and sends requests to them. main only parses arguments and exits. The daemon is
-// package node, a deployment of several nodes is package node/fleet, and all requests to a running node go through
+// package node, a deployment of several nodes is package fleet, and all requests to a running node go through
 // package api/client.
 //
 // Standard output carries data; messages go to standard error. The exit codes are listed in docs/cli.md.

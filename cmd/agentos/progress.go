@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
 // progress shows the events of a fleet on standard error: on a terminal in one line, which is gone when the action is done, and

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
 func (a *app) redeployCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
 const retentionName = "run-retention"

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/process"
-	"github.com/nexixai/agentos/node/fleet"
 )
 
 // kill ends a node like a power failure would, and waits until it is gone.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/nexixai/agentos/node/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/ports"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/fleet"
 )
 
 func (a *app) upCommand() *cobra.Command {

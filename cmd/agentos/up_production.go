@@ -12,9 +12,9 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/production"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/textfile"
-	"github.com/nexixai/agentos/node/production"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust"
 )

@@ -67,6 +67,9 @@ func direction(dir, imported string, test bool) string {
 	if !ours || test && slices.Contains(shared, inner) {
 		return ""
 	}
+	if o, ok := sharedOrder(dir, inner); ok {
+		return o.direction(dir, inner, test)
+	}
 	from, to := layer(dir), layer(inner)
 	switch {
 	case from < 0 || to < 0:
@@ -79,7 +82,7 @@ func direction(dir, imported string, test bool) string {
 	case to == from && from > 0 && !test && strings.HasPrefix(inner, dir+"/"):
 		return "a parent must not import its child, which is written in the parent's terms"
 	case strings.HasPrefix(inner, "cmd/"):
-		return "nothing imports a command"
+		return "nothing outside of a command imports it or its packages"
 	}
 	return ""
 }
@@ -110,6 +113,13 @@ func TestDirection_refuses(t *testing.T) {
 		{"api", "tenancy", false, false},
 		{"attic", "storage", false, true},
 		{"node", "cmd/agentos", false, true},
+		{"node", "cmd/agentos/internal/fleet", true, true},
+		{"cmd/other", "cmd/agentos/internal/fleet", false, true},
+		{"cmd/agentos", "cmd/agentos/internal/fleet", false, false},
+		{"cmd/agentos/internal/fleet", "cmd/agentos", false, true},
+		{"cmd/agentos/internal/fleet", "cmd/agentos/internal/production", false, true},
+		{"cmd/agentos/internal/fleet", "cmd/agentos/internal/production", true, false},
+		{"cmd/agentos", "cmd/agentos/internal/unlisted", false, true},
 		{"tests/onenode", "api/client", true, true},
 		{"tests/onenode", "tests/harness", true, false},
 		{"model/provider/openai", "tests/vendors", true, false},

@@ -24,6 +24,7 @@ type file struct {
 	path    string // relative to the module's directory, with slashes
 	dir     string
 	test    bool
+	lines   int
 	imports []string
 	ast     *ast.File
 }
@@ -52,6 +53,7 @@ var parsed = sync.OnceValues(func() (files []file, err error) {
 			return err
 		}
 		f := file{path: name, dir: path.Dir(name), test: strings.HasSuffix(name, "_test.go"), ast: tree}
+		f.lines = names.File(tree.Pos()).LineCount()
 		for _, spec := range tree.Imports {
 			if imported, err := strconv.Unquote(spec.Path.Value); err == nil {
 				f.imports = append(f.imports, imported)

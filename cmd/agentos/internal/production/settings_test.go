@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/production"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/production"
 )
 
 // prepareFrom prepares two nodes from a file of answers whose third line begins with more.

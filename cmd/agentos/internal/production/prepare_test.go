@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/production"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/node/production"
 )
 
 var answers = production.Answers{

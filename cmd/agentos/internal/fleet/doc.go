@@ -11,6 +11,4 @@
 //	lock                 held while an action changes the deployment
 //	keys/                API keys, one per file, mode 0600
 //	nodes/STACK_ID/      node.log, process.json and data/ of one node
-//
-// It imports node, api/client, agent, tenancy, peer/cluster and internal/….
 package fleet
