@@ -51,7 +51,7 @@ func (a *app) auditListCommand() *cobra.Command {
 				},
 			}
 			if oneALine {
-				return a.auditLines(cmd.Context(), records, p)
+				return records.showLines(cmd.Context(), a, p)
 			}
 			return records.show(cmd.Context(), a, p)
 		},
@@ -96,29 +96,6 @@ func (a *app) auditRole() string {
 		return rolePlatformAdmin
 	}
 	return roleTenantAdmin
-}
-
-func (a *app) auditLines(ctx context.Context, records listing[client.AuditRecord], p page) error {
-	items, _, err := records.request(ctx, a, p)
-	if err != nil {
-		return err
-	}
-	var b bytes.Buffer
-	for _, i := range items {
-		if err := line(&b, i.raw); err != nil {
-			return err
-		}
-	}
-	_, err = a.out.Write(b.Bytes())
-	return err
-}
-
-// line appends a JSON value to b as one line, otherwise unchanged.
-func line(b *bytes.Buffer, v json.RawMessage) error {
-	if err := json.Compact(b, v); err != nil {
-		return err
-	}
-	return b.WriteByte('\n')
 }
 
 // verdict is the result of verifying one chain.
@@ -226,13 +203,9 @@ func (a *app) verifyFile(name, ca string) ([]verdict, error) {
 		Records []json.RawMessage `json:"records"`
 	}
 	if json.Unmarshal(raw, &list) == nil && list.Records != nil { // the output of --output json
-		var b bytes.Buffer
-		for _, r := range list.Records {
-			if err := line(&b, r); err != nil {
-				return nil, err
-			}
+		if raw, err = appendLines(nil, list.Records...); err != nil {
+			return nil, err
 		}
-		raw = b.Bytes()
 	}
 	v := verifyText(name, raw, nil, fingerprints(ca)...)
 	if v.OK && v.Records == 0 { // every chain starts with a record: the creation of its tenant, or of its node
@@ -282,16 +255,14 @@ func verifyChain(ctx context.Context, c *conn, chain, ca string) (v verdict, err
 
 func readChain(ctx context.Context, c *conn, chain, ca string) (verdict, error) {
 	cas := fingerprints(ca)
-	var text bytes.Buffer
+	var text []byte
 	var head *audit.Head
 	for page, err := range c.Audit(client.AuditFilter{TenantID: chain}).Pages(ctx) {
 		if err != nil {
 			return verdict{}, err
 		}
-		for _, r := range page.Raw {
-			if err := line(&text, r); err != nil {
-				return verdict{}, err
-			}
+		if text, err = appendLines(text, page.Raw...); err != nil {
+			return verdict{}, err
 		}
 		if err := page.Beside("head", &head); err != nil {
 			return verdict{}, err
@@ -304,5 +275,5 @@ func readChain(ctx context.Context, c *conn, chain, ca string) (verdict, error) 
 			cas = append(fingerprints(present), former...)
 		}
 	}
-	return verifyText(chain, text.Bytes(), head, cas...), nil
+	return verifyText(chain, text, head, cas...), nil
 }

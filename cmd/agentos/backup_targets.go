@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 func (a *app) backupTargetsCommand() *cobra.Command {
@@ -46,7 +47,9 @@ back to verify it.`,
 		targets.delete(a, &cobra.Command{
 			Use: "delete TARGET", Short: "Delete a backup target; its backups stay", Example: "  agentos backup targets delete nightly",
 		}, (*client.Client).DeleteBackupTarget),
-		a.backupTargetsRunCommand(&targets),
+		targets.change(a, &cobra.Command{
+			Use: "run TARGET", Short: "Write a backup now, and wait for it", Example: "  agentos backup targets run nightly",
+		}, runBackup),
 	)
 }
 
@@ -65,28 +68,18 @@ A directory must be shared by all nodes that can become leader, for example as a
 stored encrypted; leave --s3-secret-file out to keep it.`,
 		Example: `  agentos backup targets put nightly --dir /mnt/backups --at 02:30 --keep-last 30
   agentos backup targets put offsite --s3-endpoint https://s3.example.com --s3-bucket backups --s3-access-key AKIA... --s3-secret-file s3.secret`,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			t.EverySeconds = int64(every / time.Second)
 			if cmd.Flags().Changed("keep-last") {
 				t.KeepLast = &keepLast
 			}
-			var err error
-			if s3.SecretKey, s3.SessionToken, err = secrets.read(); err != nil {
-				return err
-			}
+			s3.SecretKey, s3.SessionToken, err = secrets.read()
 			if s3 != (client.BackupS3{}) {
 				t.S3 = &s3
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error {
-				stored, err := c.PutBackupTarget(cmd.Context(), args[0], t)
-				if err != nil {
-					return err
-				}
-				return targets.show(a, c, stored)
-			})
+			return err
 		},
 	}
-	cmd.Args = exactly(1, targets.id)
 	flags := cmd.Flags()
 	flags.StringVar(&t.Directory, "dir", "", "directory on the nodes' machines")
 	flags.StringVar(&s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT]")
@@ -101,45 +94,27 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
 	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
 	flags.IntVar(&t.KeepDays, "keep-days", 0, "how many days to keep backups")
-	return cmd
+	return targets.change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
+		return c.PutBackupTarget(ctx, name, t)
+	})
 }
 
-func (a *app) backupTargetsRunCommand(targets *resource[client.BackupTarget]) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "run TARGET", Short: "Write a backup now, and wait for it", Example: "  agentos backup targets run nightly",
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
-			t, err := c.RunBackupTarget(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			if t, err = awaitBackup(cmd.Context(), c, *t.RequestedAt, args[0]); err != nil {
-				return err
-			}
-			return targets.show(a, c, t)
-		}),
+// runBackup requests a backup, and waits until an attempt that began after the request has ended.
+func runBackup(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
+	t, err := c.RunBackupTarget(ctx, name)
+	if err != nil {
+		return nil, err
 	}
-	cmd.Args = exactly(1, targets.id)
-	return cmd
-}
-
-// awaitBackup waits until an attempt that was begun after a time has ended.
-func awaitBackup(ctx context.Context, c *conn, after time.Time, name string) (*client.BackupTarget, error) {
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		t, err := c.GetBackupTarget(ctx, name)
-		switch {
+	for after := *t.RequestedAt; ; {
+		switch t, err = c.GetBackupTarget(ctx, name); {
 		case err != nil:
 			return nil, err
 		case t.LastFailure != nil && t.LastFailure.Time.After(after):
 			return nil, fmt.Errorf("the backup failed: %s", plain(t.LastFailure.Reason))
 		case t.LastBackup != nil && !t.LastBackup.Time.Before(after):
 			return t, nil
-		}
-		select {
-		case <-ctx.Done():
+		case !retry.Wait(ctx, nil, 500*time.Millisecond):
 			return nil, ctx.Err()
-		case <-tick.C:
 		}
 	}
 }

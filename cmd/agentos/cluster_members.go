@@ -8,8 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
 )
 
 // changePatience is how long a command waits until its change to the members has taken effect.

@@ -100,11 +100,13 @@ func atMost(n int, what string) cobra.PositionalArgs {
 
 func none(cmd *cobra.Command, args []string) error { return exactly(0, "")(cmd, args) }
 
-// needs refuses a command without a value for the flag.
-func needs(flag string) func(*cobra.Command, []string) error {
+// needs refuses a command without a value for each of the flags.
+func needs(flags ...string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
-		if f := cmd.Flags().Lookup(flag); f.Value.String() == "" {
-			return usage("%s needs --%s", cmd.CommandPath(), flag)
+		for _, flag := range flags {
+			if cmd.Flags().Lookup(flag).Value.String() == "" {
+				return usage("%s needs --%s", cmd.CommandPath(), flag)
+			}
 		}
 		return nil
 	}

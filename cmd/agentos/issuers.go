@@ -69,12 +69,8 @@ validates the token as it would for a request, and does nothing else with it.`,
 			if err != nil {
 				return err
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error {
-				e, err := c.ExplainToken(cmd.Context(), strings.TrimSpace(string(token)))
-				if err != nil {
-					return err
-				}
-				return a.print(c, func(t *table) { explanationRows(t, e) })
+			return fetch(a, rolePlatformAdmin, explanationRows, func(c *conn) (*client.TokenExplanation, error) {
+				return c.ExplainToken(cmd.Context(), strings.TrimSpace(string(token)))
 			})
 		},
 	}

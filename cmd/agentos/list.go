@@ -49,6 +49,8 @@ type listing[T any] struct {
 	beside map[string]any
 	// optional is like beside, for members that earlier releases lack.
 	optional map[string]any
+	// amend, if set, changes the items before they are printed as a table.
+	amend func([]T) []T
 	// end, if set, is called after the table.
 	end func()
 }
@@ -57,22 +59,20 @@ type listing[T any] struct {
 func (l listing[T]) command(a *app, cmd *cobra.Command) *cobra.Command {
 	var p page
 	p.flags(cmd)
-	cmd.Args = none
+	if cmd.Args == nil {
+		cmd.Args = none
+	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return l.show(cmd.Context(), a, p) }
 	return cmd
 }
 
 // show requests a list and prints it: as one table, or as one JSON object with all requested items.
 func (l listing[T]) show(ctx context.Context, a *app, p page) error {
-	items, next, err := l.request(ctx, a, p)
+	items, raw, next, err := l.request(ctx, a, p)
 	if err != nil {
 		return err
 	}
 	if a.output == "json" {
-		raw := make([]json.RawMessage, len(items))
-		for i, item := range items {
-			raw[i] = item.raw
-		}
 		body := map[string]any{l.plural: raw, "next_cursor": nil}
 		if next != "" {
 			body["next_cursor"] = next
@@ -80,6 +80,9 @@ func (l listing[T]) show(ctx context.Context, a *app, p page) error {
 		maps.Copy(body, l.beside)
 		maps.Copy(body, l.optional)
 		return a.json(body)
+	}
+	if l.amend != nil {
+		items = l.amend(items)
 	}
 	if err := l.print(a, items); err != nil {
 		return err
@@ -94,7 +97,7 @@ func (l listing[T]) show(ctx context.Context, a *app, p page) error {
 }
 
 // print prints the items as a table. On a terminal, a list without items is a message.
-func (l listing[T]) print(a *app, items []item[T]) error {
+func (l listing[T]) print(a *app, items []T) error {
 	v := view[T]{l.heads, l.row, l.narrow}
 	if screenWidth(a.out) > 0 {
 		if len(items) == 0 {
@@ -112,22 +115,33 @@ func (l listing[T]) print(a *app, items []item[T]) error {
 	t := newTable(a.out, v.heads...)
 	t.narrow = v.narrow
 	for _, item := range items {
-		v.row(t, item.value)
+		v.row(t, item)
 	}
 	return t.flush()
 }
 
-// request requests the items to show. next is the cursor to continue from, "" at the end.
-func (l listing[T]) request(ctx context.Context, a *app, p page) (items []item[T], next string, err error) {
+// showLines requests a list, and prints each item as one line of JSON.
+func (l listing[T]) showLines(ctx context.Context, a *app, p page) error {
+	_, raw, _, err := l.request(ctx, a, p)
+	if err != nil {
+		return err
+	}
+	return a.jsonLines(raw...)
+}
+
+// request requests the items to show, decoded and as received.
+// next is the cursor to continue from, "" at the end.
+func (l listing[T]) request(ctx context.Context, a *app, p page) (items []T, raw []json.RawMessage, next string, err error) {
 	if p.limit < 1 || p.limit > client.MaxLimit {
-		return nil, "", usage("--limit is %d, which is not between 1 and %d", p.limit, client.MaxLimit)
+		return nil, nil, "", usage("--limit is %d, which is not between 1 and %d", p.limit, client.MaxLimit)
 	}
 	if p.all && p.cursor != "" {
-		return nil, "", usage("--all and --cursor can't be used together")
+		return nil, nil, "", usage("--all and --cursor can't be used together")
 	}
 	if p.all || a.output == "json" {
 		l.hide = nil
 	}
+	raw = []json.RawMessage{}
 	err = a.with(l.role, func(c *conn) error {
 		from := l.from(c.Client)
 		pages := from.Pages(ctx)
@@ -140,7 +154,7 @@ func (l listing[T]) request(ctx context.Context, a *app, p page) (items []item[T
 			}
 			for i := range page.Items {
 				if l.hide == nil || !l.hide(&page.Items[i]) {
-					items = append(items, item[T]{page.Items[i], page.Raw[i]})
+					items, raw = append(items, page.Items[i]), append(raw, page.Raw[i])
 				}
 			}
 			for name, into := range l.beside {
@@ -158,9 +172,9 @@ func (l listing[T]) request(ctx context.Context, a *app, p page) (items []item[T
 		return nil
 	})
 	if !p.all && len(items) > p.limit { // only a table can hide items, and it doesn't show the cursor
-		items, next = items[:p.limit], "more"
+		items, raw, next = items[:p.limit], raw[:p.limit], "more"
 	}
-	return items, next, err
+	return items, raw, next, err
 }
 
 // enough returns the first page, and further ones while the caller needs more because some items are hidden.
@@ -176,10 +190,4 @@ func (l listing[T]) enough(ctx context.Context, from *client.List[T], p page) it
 			cursor = page.Next
 		}
 	}
-}
-
-// item is one item of a list, decoded and as received.
-type item[T any] struct {
-	value T
-	raw   json.RawMessage
 }

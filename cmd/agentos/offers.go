@@ -75,24 +75,16 @@ func (a *app) offersShowCommand() *cobra.Command {
 		Example: "  agentos offers show globex/agt_summarizer", Args: exactly(1, "one offer, as ORGANISATION/AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isOfferID(args[0]) {
-				return a.with(rolePlatformAdmin, func(c *conn) error {
-					o, err := c.GetOffer(cmd.Context(), args[0])
-					if err != nil {
-						return err
-					}
-					return a.print(c, func(t *table) { offerRows(t, o) })
+				return fetch(a, rolePlatformAdmin, offerRows, func(c *conn) (*client.Offer, error) {
+					return c.GetOffer(cmd.Context(), args[0])
 				})
 			}
 			organization, agentID, err := offerName(args[0])
 			if err != nil {
 				return err
 			}
-			return a.with(roleUser, func(c *conn) error {
-				e, err := c.GetCatalogEntry(cmd.Context(), organization, agentID)
-				if err != nil {
-					return err
-				}
-				return a.print(c, func(t *table) { entryRows(t, e) })
+			return fetch(a, roleUser, entryRows, func(c *conn) (*client.CatalogEntry, error) {
+				return c.GetCatalogEntry(cmd.Context(), organization, agentID)
 			})
 		},
 	}

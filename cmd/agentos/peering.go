@@ -19,15 +19,8 @@ import (
 
 // peeringCall completes a command that makes one call for a peering, and prints the result.
 func (a *app) peeringCall(cmd *cobra.Command, call func(*client.Client, context.Context, string) (*client.Peering, error)) *cobra.Command {
-	cmd.Args = exactly(1, "one organisation or peering id")
-	cmd.RunE = a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
-		p, err := call(c.Client, cmd.Context(), args[0])
-		if err != nil {
-			return err
-		}
-		return a.showPeering(cmd.Context(), c, p)
-	})
-	return cmd
+	peerings := resource[client.Peering]{id: "one organisation or peering id", write: rolePlatformAdmin, printer: a.showPeering}
+	return peerings.change(a, cmd, call)
 }
 
 // showPeering prints a peering, which is c's last response.
@@ -315,7 +308,8 @@ func grantTerms(g *client.Grant) string {
 }
 
 func (a *app) peeringAddressesCommand() *cobra.Command {
-	return &cobra.Command{
+	var addresses []string
+	return a.peeringCall(&cobra.Command{
 		Use:   "addresses PEERING HOST:PORT|URL...",
 		Short: "Set the addresses of the other organisation's nodes",
 		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, one of a load
@@ -326,16 +320,12 @@ itself. The nodes at these addresses must still present a certificate of that or
 			if len(args) < 2 {
 				return usage("%s needs an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
 			}
+			addresses = args[1:]
 			return nil
 		},
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
-			p, err := c.PutAddresses(cmd.Context(), args[0], args[1:])
-			if err != nil {
-				return err
-			}
-			return a.showPeering(cmd.Context(), c, p)
-		}),
-	}
+	}, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
+		return c.PutAddresses(ctx, name, addresses)
+	})
 }
 
 func (a *app) peeringRevokeCommand() *cobra.Command {

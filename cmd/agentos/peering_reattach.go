@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
@@ -24,20 +26,18 @@ can't connect yet, for example while the peering is suspended. A wrong id then l
 With the peering's current cluster id, the command only replaces a stopped ledger with a new one. Both sides must run
 it.`,
 		Example: "  agentos peering reattach globex --cluster clu_01M88ES9KKSZH2BFJ05704HH47",
-		Args:    exactly(1, "one organisation or peering id"),
+
 		PreRunE: needs("cluster"),
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
-			p, err := c.ReattachPeering(cmd.Context(), args[0], r)
-			if err != nil {
-				return err
-			}
-			a.say("next, test it: agentos peers check %s", plain(p.Organization))
-			return a.showPeering(cmd.Context(), c, p)
-		}),
 	}
 	cmd.Flags().StringVar(&r.ClusterID, "cluster", "", `id of its cluster, as "agentos restore" or "agentos cluster status" prints it there`)
 	cmd.Flags().BoolVar(&r.Unseen, "unseen", false, "accept an id that the other organisation hasn't shown to this node")
-	return cmd
+	return a.peeringCall(cmd, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
+		p, err := c.ReattachPeering(ctx, name, r)
+		if err == nil {
+			a.say("next, test it: agentos peers check %s", plain(p.Organization))
+		}
+		return p, err
+	})
 }
 
 // partnerRows prints what the operator of a restored cluster has to send its partners.

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/carrier"
-	"github.com/spf13/cobra"
 )
 
 func (a *app) peersCommand() *cobra.Command {

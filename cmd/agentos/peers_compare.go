@@ -7,8 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
 )
 
 // usable says whether runs can go to a peer now: it is admitted and reachable, and the agreement with it suffices.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -28,6 +29,27 @@ func (a *app) json(v any) error {
 	}
 	_, err := fmt.Fprint(a.out, safe.String())
 	return err
+}
+
+// jsonLines writes each value as one line, otherwise unchanged.
+func (a *app) jsonLines(values ...json.RawMessage) error {
+	text, err := appendLines(nil, values...)
+	if err == nil {
+		_, err = a.out.Write(text)
+	}
+	return err
+}
+
+// appendLines appends each JSON value to text as one line, otherwise unchanged.
+func appendLines(text []byte, values ...json.RawMessage) ([]byte, error) {
+	b := bytes.NewBuffer(text)
+	for _, v := range values {
+		if err := json.Compact(b, v); err != nil {
+			return nil, err
+		}
+		b.WriteByte('\n')
+	}
+	return b.Bytes(), nil
 }
 
 // cell formats a value for a table.

@@ -61,22 +61,13 @@ func (a *app) listReceipts(ctx context.Context, role string, f client.ReceiptFil
 			s := &r.Summary
 			t.row(s.RunID, s.AgentID, s.Origin, s.Executor, s.Status, receiptCost(s), receiptState(s), s.CompletedAt)
 		},
+		amend: func(all []client.Receipt) []client.Receipt {
+			for _, line := range unsigned {
+				all = append(all, client.Receipt{Summary: line})
+			}
+			slices.SortStableFunc(all, func(x, y client.Receipt) int { return cmp.Compare(y.Summary.RunID, x.Summary.RunID) })
+			return all
+		},
 	}
-	if a.output == "json" {
-		return list.show(ctx, a, p)
-	}
-	items, next, err := list.request(ctx, a, p)
-	if err != nil {
-		return err
-	}
-	for _, line := range unsigned {
-		items = append(items, item[client.Receipt]{value: client.Receipt{Summary: line}})
-	}
-	slices.SortStableFunc(items, func(x, y item[client.Receipt]) int {
-		return cmp.Compare(y.value.Summary.RunID, x.value.Summary.RunID)
-	})
-	if err = list.print(a, items); err == nil && next != "" {
-		a.say("there is more; --all shows it")
-	}
-	return err
+	return list.show(ctx, a, p)
 }

@@ -17,6 +17,8 @@ type resource[T any] struct {
 	id          string // what the commands' argument is, such as "one agent id"
 	read, write string // the roles whose keys read and change it
 	print       func(*table, *T)
+	// printer, if set, replaces print for an object whose output is more than one table.
+	printer func(context.Context, *conn, *T) error
 }
 
 // group returns cmd, which only contains the commands subs.
@@ -42,6 +44,17 @@ func (a *app) connected(role string, run func(cmd *cobra.Command, c *conn, args 
 	}
 }
 
+// fetch makes one call with a key of this role, and prints the object that it returns.
+func fetch[T any](a *app, role string, rows func(*table, *T), call func(*conn) (*T, error)) error {
+	return a.with(role, func(c *conn) error {
+		v, err := call(c)
+		if err != nil {
+			return err
+		}
+		return a.print(c, func(t *table) { rows(t, v) })
+	})
+}
+
 // get prints the object that the argument names.
 func (r resource[T]) get(a *app, cmd *cobra.Command, get func(*client.Client, context.Context, string) (*T, error)) *cobra.Command {
 	return r.call(a, cmd, r.read, get)
@@ -53,19 +66,24 @@ func (r resource[T]) change(a *app, cmd *cobra.Command, change func(*client.Clie
 }
 
 func (r resource[T]) call(a *app, cmd *cobra.Command, role string, call func(*client.Client, context.Context, string) (*T, error)) *cobra.Command {
-	cmd.Args = exactly(1, r.id)
+	if cmd.Args == nil {
+		cmd.Args = exactly(1, r.id)
+	}
 	cmd.RunE = a.connected(role, func(cmd *cobra.Command, c *conn, args []string) error {
 		v, err := call(c.Client, cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
-		return r.show(a, c, v)
+		return r.show(cmd.Context(), a, c, v)
 	})
 	return cmd
 }
 
 // show prints the object that a node has returned.
-func (r resource[T]) show(a *app, c *conn, v *T) error {
+func (r resource[T]) show(ctx context.Context, a *app, c *conn, v *T) error {
+	if r.printer != nil {
+		return r.printer(ctx, c, v)
+	}
 	return a.print(c, func(t *table) { r.print(t, v) })
 }
 
@@ -94,7 +112,7 @@ func (r resource[T]) put(a *app, cmd *cobra.Command, clear func(*T), put func(*c
 			if err != nil {
 				return err
 			}
-			return r.show(a, c, stored)
+			return r.show(cmd.Context(), a, c, stored)
 		})
 	}
 	fileFlag(cmd, &file, "JSON or YAML file")

@@ -89,22 +89,18 @@ verified.`,
 		if keep > 0 && keep < aDay && !sure {
 			return usage("--keep %v deletes all audit records of %s that are older than that, at once and for ever; add --yes-really if you mean it", keep, plain(a.tenant))
 		}
-		return a.with(a.auditRole(), func(c *conn) error {
-			var p *client.AuditRetention
-			var err error
-			if change {
-				var ms *int64
-				if keep != 0 {
-					ms = new(keep.Milliseconds())
-				}
-				p, err = c.PutAuditRetention(cmd.Context(), a.tenant, client.AuditRetention{RetentionMS: ms})
-			} else {
-				p, err = c.GetAuditRetention(cmd.Context(), a.tenant)
+		rows := func(t *table, p *client.AuditRetention) {
+			t.row("audit records of "+p.Chain+" kept", keptFor(p.RetentionMS))
+		}
+		return fetch(a, a.auditRole(), rows, func(c *conn) (*client.AuditRetention, error) {
+			if !change {
+				return c.GetAuditRetention(cmd.Context(), a.tenant)
 			}
-			if err != nil {
-				return err
+			var ms *int64
+			if keep != 0 {
+				ms = new(keep.Milliseconds())
 			}
-			return a.print(c, func(t *table) { t.row("audit records of "+p.Chain+" kept", keptFor(p.RetentionMS)) })
+			return c.PutAuditRetention(cmd.Context(), a.tenant, client.AuditRetention{RetentionMS: ms})
 		})
 	}
 	return cmd

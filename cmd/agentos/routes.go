@@ -32,7 +32,7 @@ cluster.`,
 		},
 		list.command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
 		routes.get(a, &cobra.Command{Use: "show ROUTE", Short: "Show one route", Example: "  agentos routes show rte_globex"}, (*client.Client).GetRoute),
-		a.routesPutCommand(routes),
+		a.routesPutCommand(),
 		routes.delete(a, &cobra.Command{
 			Use: "delete ROUTE", Short: "Delete a route; runs that it has placed stay where they are", Example: "  agentos routes delete rte_globex",
 		}, (*client.Client).DeleteRoute),
@@ -123,7 +123,7 @@ type routeFlags struct {
 	lostAfter                        time.Duration
 }
 
-func (a *app) routesPutCommand(routes resource[client.Route]) *cobra.Command {
+func (a *app) routesPutCommand() *cobra.Command {
 	var f routeFlags
 	cmd := &cobra.Command{
 		Use:   "put ROUTE (--to TARGET | --file FILE | --on-lost ACTION)",
@@ -153,7 +153,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 				if err != nil {
 					return err
 				}
-				err = routes.show(a, c, put)
+				err = a.print(c, func(t *table) { routeRows(t, put) })
 				if err == nil {
 					a.warnOfRoute(cmd.Context(), c, put)
 					a.warnOfRedaction(cmd.Context(), c, put.Redact)

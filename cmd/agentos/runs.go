@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -12,40 +13,39 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
+// runResource describes the commands that print a run. id says what their argument is.
+func runResource(a *app, id string) resource[client.Run] {
+	printer := func(_ context.Context, c *conn, r *client.Run) error { return a.printRun(c, r) }
+	return resource[client.Run]{id: id, read: roleUser, write: roleUser, printer: printer}
+}
+
 func (a *app) runsCommand() *cobra.Command {
+	runs := runResource(a, "one run id")
 	return group(
 		&cobra.Command{
 			Use: "runs", Short: "Create, watch, list and cancel runs",
 			Example: "  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos runs list --status running",
 		},
 		a.runsCreateCommand(), a.runsListCommand(), a.runsWatchCommand(), a.runsContextCommand(), a.runsForgetCommand(),
-		&cobra.Command{
-			Use: "get RUN", Short: "Show one run", Example: "  agentos runs get run_01J... --output json", Args: exactly(1, "one run id"),
-			RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-				r, err := c.GetRun(cmd.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				return a.printRun(c, r)
-			}),
-		},
-		&cobra.Command{
-			Use: "cancel RUN", Short: "Request the cancellation of a run", Example: "  agentos runs cancel run_01J...", Args: exactly(1, "one run id"),
-			RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-				r, err := c.CancelRun(cmd.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				if r.ID != args[0] {
-					a.say("%s was replaced, so its replacement %s is canceled", plain(args[0]), plain(r.ID))
-				}
-				if !r.Final() && r.Waiting != nil && r.Waiting.For == "peer" {
-					a.say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
-						plain(r.Placement.Organization), r.Status, cell(r.Deadline))
-				}
-				return a.printRun(c, r)
-			}),
-		},
+		runs.get(a, &cobra.Command{
+			Use: "get RUN", Short: "Show one run", Example: "  agentos runs get run_01J... --output json",
+		}, (*client.Client).GetRun),
+		runs.change(a, &cobra.Command{
+			Use: "cancel RUN", Short: "Request the cancellation of a run", Example: "  agentos runs cancel run_01J...",
+		}, func(c *client.Client, ctx context.Context, runID string) (*client.Run, error) {
+			r, err := c.CancelRun(ctx, runID)
+			if err != nil {
+				return nil, err
+			}
+			if r.ID != runID {
+				a.say("%s was replaced, so its replacement %s is canceled", plain(runID), plain(r.ID))
+			}
+			if !r.Final() && r.Waiting != nil && r.Waiting.For == "peer" {
+				a.say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
+					plain(r.Placement.Organization), r.Status, cell(r.Deadline))
+			}
+			return r, nil
+		}),
 	)
 }
 

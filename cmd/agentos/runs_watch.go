@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -90,10 +89,7 @@ func (a *app) watch(ctx context.Context, c *conn, runID string) error {
 		return err
 	}
 	if a.output == "json" {
-		var b bytes.Buffer
-		if err = line(&b, c.body()); err == nil {
-			_, err = a.out.Write(b.Bytes())
-		}
+		err = a.jsonLines(c.body())
 	} else {
 		err = a.printOutcome(r)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"time"
@@ -31,17 +32,10 @@ func (a *app) schedulesCommand() *cobra.Command {
 		all.delete(a, &cobra.Command{Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news"}, (*client.Client).DeleteSchedule),
 		all.change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
 		all.change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
-		&cobra.Command{
+		runResource(a, all.id).change(a, &cobra.Command{
 			Use: "trigger SCHEDULE", Short: "Create a run of a schedule now", Long: "Create a run of a schedule now, even if the schedule is paused, and regardless of its --overlap setting.",
-			Example: "  agentos schedules trigger sch_news", Args: exactly(1, all.id),
-			RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-				r, err := c.TriggerSchedule(cmd.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				return a.printRun(c, r)
-			}),
-		},
+			Example: "  agentos schedules trigger sch_news",
+		}, (*client.Client).TriggerSchedule),
 	)
 }
 
@@ -57,42 +51,12 @@ func (a *app) schedulesPutCommand(all *resource[client.Schedule]) *cobra.Command
 	var f runFlags
 	var catchUp time.Duration
 	cmd := &cobra.Command{
-		Use: "put SCHEDULE --agent AGENT --text TEXT --cron LINE", Short: "Create a schedule, or replace it", Args: exactly(1, all.id),
+		Use: "put SCHEDULE --agent AGENT --text TEXT --cron LINE", Short: "Create a schedule, or replace it",
 		Long: `Create a schedule, or replace the one with this id. The cron expression has five fields: minute, hour,
 day of the month, month and day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to
 you.`,
 		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
-		PreRunE: func(cmd *cobra.Command, args []string) error {
-			for _, flag := range []string{"agent", "text", "cron"} {
-				if err := needs(flag)(cmd, args); err != nil {
-					return err
-				}
-			}
-			return nil
-		},
-		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-			req, err := a.request(f)
-			if err != nil {
-				return err
-			}
-			if req.Input.Text, err = a.readText(f.text); err != nil {
-				return err
-			}
-			if v.RunRequest, err = json.Marshal(struct {
-				AgentID string `json:"agent_id"`
-				client.RunCreate
-			}{f.agent, req}); err != nil {
-				return err
-			}
-			if cmd.Flags().Changed("catch-up") {
-				v.CatchUpMS = new(catchUp.Milliseconds())
-			}
-			stored, err := c.PutSchedule(cmd.Context(), args[0], v)
-			if err != nil {
-				return err
-			}
-			return all.show(a, c, stored)
-		}),
+		PreRunE: needs("agent", "text", "cron"),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.agent, "agent", "", "agent to run")
@@ -104,7 +68,25 @@ you.`,
 	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the cron expression, such as Europe/Berlin; UTC when left out")
 	flags.StringVar(&v.Overlap, "overlap", "", "what to do while the last run has not ended: skip, enqueue, cancel or allow")
 	flags.DurationVar(&catchUp, "catch-up", time.Hour, "how late a run may be created after an outage")
-	return cmd
+	return all.change(a, cmd, func(c *client.Client, ctx context.Context, id string) (*client.Schedule, error) {
+		req, err := a.request(f)
+		if err != nil {
+			return nil, err
+		}
+		if req.Input.Text, err = a.readText(f.text); err != nil {
+			return nil, err
+		}
+		if v.RunRequest, err = json.Marshal(struct {
+			AgentID string `json:"agent_id"`
+			client.RunCreate
+		}{f.agent, req}); err != nil {
+			return nil, err
+		}
+		if cmd.Flags().Changed("catch-up") {
+			v.CatchUpMS = new(catchUp.Milliseconds())
+		}
+		return c.PutSchedule(ctx, id, v)
+	})
 }
 
 func scheduleRows(t *table, v *client.Schedule) {

@@ -22,25 +22,20 @@ func (a *app) tenantsDeleteCommand() *cobra.Command {
 runs are canceled first. Deletion continues in the background; "agentos tenants deletions" shows the progress. It can't
 be undone, and the id can't be reused. Other organisations keep their copies of forwarded runs.`,
 		Example: "  agentos tenants disable tnt_mine\n  agentos tenants delete tnt_mine --yes-really",
-		Args:    exactly(1, "one tenant id"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
 				return usage("deleting %s can't be undone; add --yes-really if you mean it", plain(args[0]))
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error {
-				d, err := c.DeleteTenant(cmd.Context(), args[0])
-				if err != nil {
-					return err
-				}
-				return a.print(c, func(t *table) {
-					t.row("tenant", d.TenantID)
-					t.row("status", d.Status)
-				})
-			})
+			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
-	return cmd
+	rows := func(t *table, d *client.TenantDeletion) {
+		t.row("tenant", d.TenantID)
+		t.row("status", d.Status)
+	}
+	deletions := resource[client.TenantDeletion]{id: "one tenant id", write: rolePlatformAdmin, print: rows}
+	return deletions.change(a, cmd, (*client.Client).DeleteTenant)
 }
 
 func (a *app) tenantsDeletionsCommand() *cobra.Command {

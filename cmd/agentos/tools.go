@@ -23,7 +23,7 @@ func (a *app) toolsCommand() *cobra.Command {
 		},
 		a.toolsAddCommand(),
 		a.toolsRefreshCommand(),
-		a.toolsLoginCommand(),
+		a.toolsLoginCommand(tools),
 		list.command(a, &cobra.Command{Use: "list", Short: "List the built-in tools and the tenant's own", Example: "  agentos tools list"}),
 		tools.get(a, &cobra.Command{Use: "get TOOL", Short: "Show one tool", Example: "  agentos tools get tool.http.fetch"}, (*client.Client).GetTool),
 		tools.put(a, &cobra.Command{

@@ -133,36 +133,31 @@ func readHeaders(name string) (map[string]string, error) {
 }
 
 func (a *app) toolsRefreshCommand() *cobra.Command {
-	return &cobra.Command{
+	refreshes := resource[client.RefreshedTool]{id: "one tool id", write: roleTenantAdmin, print: refreshRows}
+	return refreshes.change(a, &cobra.Command{
 		Use: "refresh TOOL", Short: "Refresh an MCP server's tools or an external agent's card, and show the difference",
 		Long: `Fetch and pin an MCP server's current tool definitions, and show the difference. Until then, runs use
 the pinned definitions, so that a server can't change its tools unnoticed. For an external agent, pin its current card.`,
 		Example: "  agentos tools refresh tool.crm",
-		Args:    exactly(1, "one tool id"),
-		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
-			done, err := c.RefreshTool(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			return a.print(c, func(t *table) {
-				changes := done.Changes
-				for _, what := range []struct {
-					name string
-					ids  []string
-				}{{"added", changes.Added}, {"removed", changes.Removed}, {"changed", changes.Changed}} {
-					for _, id := range what.ids {
-						t.row(what.name, id)
-					}
-				}
-				if len(changes.Added)+len(changes.Removed)+len(changes.Changed) == 0 {
-					t.row("unchanged", done.Tool.ID)
-				}
-				if done.Tool.Card != nil {
-					cardRows(t, done.Tool.Card)
-					t.row("description", done.Tool.Description)
-				}
-				leftOutRows(t, &done.Tool)
-			})
-		}),
+	}, (*client.Client).RefreshTool)
+}
+
+func refreshRows(t *table, done *client.RefreshedTool) {
+	changes := done.Changes
+	for _, what := range []struct {
+		name string
+		ids  []string
+	}{{"added", changes.Added}, {"removed", changes.Removed}, {"changed", changes.Changed}} {
+		for _, id := range what.ids {
+			t.row(what.name, id)
+		}
 	}
+	if len(changes.Added)+len(changes.Removed)+len(changes.Changed) == 0 {
+		t.row("unchanged", done.Tool.ID)
+	}
+	if done.Tool.Card != nil {
+		cardRows(t, done.Tool.Card)
+		t.row("description", done.Tool.Description)
+	}
+	leftOutRows(t, &done.Tool)
 }

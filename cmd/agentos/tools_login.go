@@ -71,7 +71,7 @@ func suggestOAuth(err error) error {
 	return &codedError{code: code, err: err, hint: "give --oauth login if the server uses OAuth, or its key in --header-file"}
 }
 
-func (a *app) toolsLoginCommand() *cobra.Command {
+func (a *app) toolsLoginCommand(tools resource[client.Tool]) *cobra.Command {
 	var port uint16
 	var noBrowser bool
 	cmd := &cobra.Command{
@@ -80,21 +80,15 @@ func (a *app) toolsLoginCommand() *cobra.Command {
 stores the tokens and refreshes them. Every run of the tenant that may call the tool then acts with
 the access that you grant.`,
 		Example: "  agentos tools login crm\n  agentos tools login crm --port 8976 --no-browser",
-		Args:    exactly(1, "one tool id"),
-		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
-			t, err := a.loginToTool(cmd.Context(), c, "tool."+strings.TrimPrefix(args[0], "tool."), port, !noBrowser)
-			if err != nil {
-				return err
-			}
-			return a.print(c, func(rows *table) { toolRows(rows, t) })
-		}),
 	}
 	cmd.Flags().Uint16Var(&port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
-	return cmd
+	return tools.change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Tool, error) {
+		return a.loginToTool(ctx, c, "tool."+strings.TrimPrefix(name, "tool."), port, !noBrowser)
+	})
 }
 
-func (a *app) loginToTool(ctx context.Context, c *conn, toolID string, port uint16, open bool) (*client.Tool, error) {
+func (a *app) loginToTool(ctx context.Context, c *client.Client, toolID string, port uint16, open bool) (*client.Tool, error) {
 	var login *client.ToolLogin
 	back, err := a.awaitRedirect(ctx, port, open, func(redirect string) (address, state string, err error) {
 		if login, err = c.BeginToolLogin(ctx, toolID, redirect); err != nil {

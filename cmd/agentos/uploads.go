@@ -25,9 +25,9 @@ func (a *app) filesCommand() *cobra.Command {
 			Use: "files", Short: "Upload images, documents and texts for runs",
 			Example: "  agentos files add invoice.pdf\n  agentos files list",
 		},
-		a.filesAddCommand(&files),
+		a.filesAddCommand(),
 		list.command(a, &cobra.Command{Use: "list", Short: "List files, the oldest first", Example: "  agentos files list"}),
-		a.filesGetCommand(&files),
+		a.filesGetCommand(),
 		files.delete(a, &cobra.Command{Use: "delete FILE", Short: "Delete a file", Example: "  agentos files delete file_01J..."}, (*client.Client).DeleteFile),
 	)
 }
@@ -44,7 +44,7 @@ func fileRows(t *table, f *client.File) {
 	t.row("expires", f.ExpiresAt)
 }
 
-func (a *app) filesAddCommand(files *resource[client.File]) *cobra.Command {
+func (a *app) filesAddCommand() *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use: "add PATH", Short: "Upload a file",
@@ -57,12 +57,8 @@ Uploading the same file again prints the existing one.`,
 			if err != nil {
 				return err
 			}
-			return a.with(roleUser, func(c *conn) error {
-				f, err := c.CreateFile(cmd.Context(), one.name, one.content)
-				if err != nil {
-					return err
-				}
-				return files.show(a, c, f)
+			return fetch(a, roleUser, fileRows, func(c *conn) (*client.File, error) {
+				return c.CreateFile(cmd.Context(), one.name, one.content)
 			})
 		},
 	}
@@ -70,11 +66,11 @@ Uploading the same file again prints the existing one.`,
 	return cmd
 }
 
-func (a *app) filesGetCommand(files *resource[client.File]) *cobra.Command {
+func (a *app) filesGetCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use: "get FILE", Short: "Show one file, or save it", Example: "  agentos files get file_01J...\n  agentos files get file_01J... --out invoice.pdf",
-		Args: exactly(1, files.id),
+		Args: exactly(1, "one file id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to, err := openOut(out)
 			if err != nil {
@@ -87,7 +83,7 @@ func (a *app) filesGetCommand(files *resource[client.File]) *cobra.Command {
 					return err
 				}
 				if to == nil {
-					return files.show(a, c, f)
+					return a.print(c, func(t *table) { fileRows(t, f) })
 				}
 				content, err := c.FileContent(cmd.Context(), args[0])
 				if err != nil {

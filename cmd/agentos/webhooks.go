@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 
@@ -46,27 +47,21 @@ The signing secret is printed once, when the webhook is created. Requests are si
 		Example: `  agentos webhooks put whk_crm --url https://crm.example.com/hook
   agentos webhooks put whk_ops --url https://ops.example.com/hook --event failed --event waiting --agent agt_desk`,
 		PreRunE: needs("url"),
-		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) (err error) {
-			if w.Labels, err = labelFlags(labels); err != nil {
-				return err
-			}
-			for i, kind := range w.Events {
-				w.Events[i] = "agentos.run." + strings.TrimPrefix(kind, "agentos.run.")
-			}
-			stored, err := c.PutWebhook(cmd.Context(), args[0], w)
-			if err != nil {
-				return err
-			}
-			return hooks.show(a, c, stored)
-		}),
 	}
-	cmd.Args = exactly(1, hooks.id)
 	flags := cmd.Flags()
 	flags.StringVar(&w.URL, "url", "", "URL that receives the events")
 	flags.StringArrayVar(&w.Events, "event", nil, "send only these events: completed, failed, canceled or waiting; may be repeated")
 	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "send only events of this agent's runs; may be repeated")
 	flags.StringArrayVar(&labels, "label", nil, "send only events of runs with this label, KEY=VALUE; may be repeated")
-	return cmd
+	return hooks.change(a, cmd, func(c *client.Client, ctx context.Context, id string) (_ *client.Webhook, err error) {
+		if w.Labels, err = labelFlags(labels); err != nil {
+			return nil, err
+		}
+		for i, kind := range w.Events {
+			w.Events[i] = "agentos.run." + strings.TrimPrefix(kind, "agentos.run.")
+		}
+		return c.PutWebhook(ctx, id, w)
+	})
 }
 
 func webhookRows(t *table, v *client.Webhook) {
@@ -102,12 +97,10 @@ func (a *app) deliveriesCommand() *cobra.Command {
 			t.row(v.ID, strings.TrimPrefix(v.Type, "agentos.run."), v.Data.RunID, v.Status, len(v.Attempts), last, v.NextAt)
 		},
 	}
-	cmd := list.command(a, &cobra.Command{
+	return list.command(a, &cobra.Command{
 		Use: "deliveries WEBHOOK", Short: "List a webhook's recent deliveries, newest first", Example: "  agentos webhooks deliveries whk_crm",
-		PreRun: func(_ *cobra.Command, args []string) { webhookID = args[0] },
+		Args: exactly(1, "one webhook id"), PreRun: func(_ *cobra.Command, args []string) { webhookID = args[0] },
 	})
-	cmd.Args = exactly(1, "one webhook id")
-	return cmd
 }
 
 func (a *app) redeliverCommand() *cobra.Command {
