@@ -15,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/unixsocket"
 	"github.com/nexixai/agentos/node"
@@ -50,34 +49,25 @@ the platform's audit log records platform.recover. Other platform administrators
 				return err
 			}
 			defer file.discard()
-			c, err := a.dialSocket(cmd, dir)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			r, err := c.RecoverAdmin(cmd.Context(), revoke)
-			if err != nil {
-				return err
-			}
-			secret := r.Key.Secret
-			shown, unwritten := file.put(secret)
-			if shown != secret {
-				r.Key.Secret = shown
-				if c.answer.Body, err = withoutSecret(c.answer.Body); err != nil {
+			return a.withSocket(cmd, dir, func(c *conn) error {
+				r, err := c.RecoverAdmin(cmd.Context(), revoke)
+				if err != nil {
 					return err
 				}
-			}
-			err = a.print(c, func(t *table) {
-				t.row("key", r.Key.ID)
-				t.row("tenant", r.Key.TenantID)
-				t.row("principal", r.Key.PrincipalID)
-				t.row("secret", r.Key.Secret)
-				t.row("revoked", r.Revoked)
+				secret := r.Key.Secret
+				unwritten := c.saveKey(file, &r.Key)
+				err = a.print(c, func(t *table) {
+					t.row("key", r.Key.ID)
+					t.row("tenant", r.Key.TenantID)
+					t.row("principal", r.Key.PrincipalID)
+					t.row("secret", r.Key.Secret)
+					t.row("revoked", r.Revoked)
+				})
+				for _, k := range r.Others {
+					a.say("still valid: %s of %s in %s, created %s; to revoke it: agentos keys revoke %s --tenant %s", k.ID, k.PrincipalID, k.TenantID, k.CreatedAt.Format(time.DateOnly), k.ID, k.TenantID)
+				}
+				return errors.Join(unwritten, err, a.replaceAdminKey(cmd.Context(), cmp.Or(dir, a.getenv(node.EnvName("data-dir"), "")), secret, r.Revoked))
 			})
-			for _, k := range r.Others {
-				a.say("still valid: %s of %s in %s, created %s; to revoke it: agentos keys revoke %s --tenant %s", k.ID, k.PrincipalID, k.TenantID, k.CreatedAt.Format(time.DateOnly), k.ID, k.TenantID)
-			}
-			return errors.Join(unwritten, err, a.replaceAdminKey(cmd.Context(), cmp.Or(dir, a.getenv(node.EnvName("data-dir"), "")), secret, r.Revoked))
 		},
 	}
 	dataDirFlag(cmd, &dir)
@@ -110,30 +100,22 @@ serve as a container's health check.`,
 		Example: "  agentos admin status --data-dir data",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.dialSocket(cmd, dir)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			r, err := c.Ready(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if a.output == "json" {
-				err = a.json(r)
-			} else {
-				t := newTable(a.out)
-				t.row("status", r.Status)
-				names := slices.Sorted(maps.Keys(r.Dependencies))
-				for _, name := range names {
-					t.row(name, r.Dependencies[name])
+			return a.withSocket(cmd, dir, func(c *conn) error {
+				r, err := c.Ready(cmd.Context())
+				if err != nil {
+					return err
 				}
-				err = t.flush()
-			}
-			if err == nil && !r.Ready() {
-				err = &codedError{code: exitUnreachable, err: fmt.Errorf("the node takes no work: %s", r.Status), hint: "agentos cluster status --data-dir " + quoted(dir) + " shows the other members"}
-			}
-			return err
+				err = a.show(r, func(t *table) {
+					t.row("status", r.Status)
+					for _, name := range slices.Sorted(maps.Keys(r.Dependencies)) {
+						t.row(name, r.Dependencies[name])
+					}
+				})
+				if err == nil && !r.Ready() {
+					err = &codedError{code: exitUnreachable, err: fmt.Errorf("the node takes no work: %s", r.Status), hint: "agentos cluster status --data-dir " + quoted(dir) + " shows the other members"}
+				}
+				return err
+			})
 		},
 	}
 	dataDirFlag(cmd, &dir)
@@ -144,27 +126,23 @@ func dataDirFlag(cmd *cobra.Command, dir *string) {
 	cmd.Flags().StringVar(dir, "data-dir", "", "data directory of the running node (AGENTOS_DATA_DIR)")
 }
 
-// dialSocket connects to the node that runs on a data directory, through the socket in it.
-func (a *app) dialSocket(cmd *cobra.Command, dir string) (*conn, error) {
+// withSocket calls do with a connection to the node that runs on a data directory, through its socket.
+func (a *app) withSocket(cmd *cobra.Command, dir string, do func(*conn) error) error {
 	if dir == "" {
 		dir = a.getenv(node.EnvName("data-dir"), "")
 	}
 	if dir == "" {
-		return nil, usage("%s needs --data-dir", cmd.CommandPath())
+		return usage("%s needs --data-dir", cmd.CommandPath())
 	}
 	name := filepath.Join(dir, node.SocketName)
 	probe, err := unixsocket.Dial(cmd.Context(), name)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return nil, &codedError{code: exitForbidden, err: fmt.Errorf("%s: only the user that the node runs as may use it", name), hint: "run this as that user, or as root"}
+		return &codedError{code: exitForbidden, err: fmt.Errorf("%s: only the user that the node runs as may use it", name), hint: "run this as that user, or as root"}
 	case err != nil:
-		return nil, &codedError{code: exitUnreachable, err: fmt.Errorf("no node answers at %s: %w", name, err), hint: "start the node on this directory first: " + startCommand(cmd.Flags(), dir)}
+		return &codedError{code: exitUnreachable, err: fmt.Errorf("no node answers at %s: %w", name, err), hint: "start the node on this directory first: " + startCommand(cmd.Flags(), dir)}
 	}
 	probe.Close()
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return unixsocket.Dial(ctx, name) }}
-	c := &conn{}
-	c.call.Answer = &c.answer
-	return c, c.open(client.Options{
-		BaseURL: "http://localhost", HTTP: &http.Client{Transport: transport}, UserAgent: "agentos/" + version, Retries: -1, Timeout: 30 * time.Second,
-	})
+	return a.withTransport(transport, do)
 }

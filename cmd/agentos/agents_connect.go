@@ -77,10 +77,8 @@ func (o *connectFlags) read(agentID string) (err error) {
 	case o.maxWait < 0 || o.maxWait.Milliseconds() > agent.MaxWaitMS:
 		return usage("--max-wait is at most 720h")
 	}
-	if o.headerFile != "" {
-		if o.config.Headers, err = readHeaders(o.headerFile); err != nil {
-			return err
-		}
+	if o.config.Headers, err = readHeaders(o.headerFile); err != nil {
+		return err
 	}
 	if o.keyFile != "" {
 		key, err := os.ReadFile(o.keyFile)

@@ -151,11 +151,7 @@ func (a *app) printVerdicts(found []verdict) error {
 			broken = errors.Join(broken, errors.New(v.Error))
 		}
 	}
-	var err error
-	if a.output == "json" {
-		err = a.json(map[string]any{"ok": broken == nil, "chains": found})
-	} else {
-		t := newTable(a.out, "chain", "result", "records", "deleted before")
+	err := a.show(map[string]any{"ok": broken == nil, "chains": found}, func(t *table) {
 		for _, v := range found {
 			result := "whole"
 			if !v.OK {
@@ -167,8 +163,7 @@ func (a *app) printVerdicts(found []verdict) error {
 			}
 			t.row(v.Chain, result, v.Records, deleted)
 		}
-		err = t.flush()
-	}
+	}, "chain", "result", "records", "deleted before")
 	return errors.Join(err, broken)
 }
 

@@ -29,34 +29,29 @@ doesn't contain.`,
 				return err
 			}
 			defer file.discard()
-			c, err := a.dial(rolePlatformAdmin)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			began := time.Now()
-			var size int64
-			last := began
-			index, err := c.Backup(cmd.Context(), file, func(done, all int64) {
-				if size = all; time.Since(last) > time.Second {
-					last = time.Now()
-					a.say("backup: %d of %d MiB", done>>20, all>>20)
+			return a.with(rolePlatformAdmin, func(c *conn) error {
+				began := time.Now()
+				var size int64
+				last := began
+				index, err := c.Backup(cmd.Context(), file, func(done, all int64) {
+					if size = all; time.Since(last) > time.Second {
+						last = time.Now()
+						a.say("backup: %d of %d MiB", done>>20, all>>20)
+					}
+				})
+				if err == nil {
+					err = file.commit()
 				}
+				if err != nil {
+					return err
+				}
+				result := map[string]any{"file": out, "index": index, "bytes": size, "duration_ms": time.Since(began).Milliseconds()}
+				return a.show(result, func(t *table) {
+					t.row("file", out)
+					t.row("index", index)
+					t.row("bytes", size)
+				})
 			})
-			if err == nil {
-				err = file.commit()
-			}
-			if err != nil {
-				return err
-			}
-			if a.output == "json" {
-				return a.json(map[string]any{"file": out, "index": index, "bytes": size, "duration_ms": time.Since(began).Milliseconds()})
-			}
-			t := newTable(a.out)
-			t.row("file", out)
-			t.row("index", index)
-			t.row("bytes", size)
-			return t.flush()
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "the file to write")
@@ -105,25 +100,23 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 			if err != nil {
 				return badBackup("restore", err, b.Name)
 			}
-			if a.output == "json" {
-				return a.json(struct {
-					*node.Restored
-					DataDir string `json:"data_dir"`
-				}{restored, config.Options.DataDir})
-			}
-			t := newTable(a.out)
-			t.row("cluster", restored.ClusterID)
-			t.row("index", restored.Index)
-			if gone := config.Options.Deletions; len(gone) > 0 {
-				ids := make([]string, len(gone))
-				for i := range gone {
-					ids[i] = gone[i].TenantID
+			result := struct {
+				*node.Restored
+				DataDir string `json:"data_dir"`
+			}{restored, config.Options.DataDir}
+			return a.show(result, func(t *table) {
+				t.row("cluster", restored.ClusterID)
+				t.row("index", restored.Index)
+				if gone := config.Options.Deletions; len(gone) > 0 {
+					ids := make([]string, len(gone))
+					for i := range gone {
+						ids[i] = gone[i].TenantID
+					}
+					t.row("stay deleted", fault.Enumerate(ids))
 				}
-				t.row("stay deleted", fault.Enumerate(ids))
-			}
-			partnerRows(t, restored)
-			t.row("next", startCommand(cmd.Flags(), config.Options.DataDir))
-			return t.flush()
+				partnerRows(t, restored)
+				t.row("next", startCommand(cmd.Flags(), config.Options.DataDir))
+			})
 		},
 	}
 	settingFlags(cmd.Flags())

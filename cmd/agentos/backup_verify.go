@@ -138,26 +138,23 @@ func (a *app) printBackup(b *backup.Backup, r *node.BackupReport) error {
 			since = append(since, d.TenantID)
 		}
 	}
-	if a.output == "json" {
-		return a.json(map[string]any{"backup": b.Name, "report": r, "deleted_since": since})
-	}
-	t := newTable(a.out)
-	t.row("backup", b.Name)
-	if r.Note != nil {
-		t.row("made", r.Note.CreatedAt)
-		t.row("by", r.Note.StackID+", version "+r.Note.Version)
-	}
-	t.row("organisation", r.Organization)
-	t.row("cluster", r.ClusterID)
-	t.row("store version", r.StoreVersion)
-	t.row("index", r.Index)
-	t.row("hash", r.Hash)
-	t.row("tenants", r.Tenants)
-	if len(since) > 0 {
-		t.row("deleted since", strings.Join(since, ", "))
-	}
-	t.row("agents", r.Agents)
-	t.row("runs", r.Runs)
-	t.row("audit records", r.AuditRecords)
-	return t.flush()
+	return a.show(map[string]any{"backup": b.Name, "report": r, "deleted_since": since}, func(t *table) {
+		t.row("backup", b.Name)
+		if r.Note != nil {
+			t.row("made", r.Note.CreatedAt)
+			t.row("by", r.Note.StackID+", version "+r.Note.Version)
+		}
+		t.row("organisation", r.Organization)
+		t.row("cluster", r.ClusterID)
+		t.row("store version", r.StoreVersion)
+		t.row("index", r.Index)
+		t.row("hash", r.Hash)
+		t.row("tenants", r.Tenants)
+		if len(since) > 0 {
+			t.row("deleted since", strings.Join(since, ", "))
+		}
+		t.row("agents", r.Agents)
+		t.row("runs", r.Runs)
+		t.row("audit records", r.AuditRecords)
+	})
 }

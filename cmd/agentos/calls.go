@@ -191,17 +191,22 @@ func callsNeeded(r *client.Run) string {
 				warned = true
 			}
 		}
-		switch {
-		case c.Peer != "":
-			text += ", given at " + plain(c.Peer)
-		case c.Needs == "approval":
-			text += "; agentos calls approve " + r.ID + " " + c.ID
-		case c.Needs == "answer":
-			text += "; agentos calls answer " + r.ID + " " + c.ID + " 'ANSWER'"
-		}
-		needs = append(needs, text)
+		needs = append(needs, text+howToResolve(r.ID, c))
 	}
 	return strings.Join(needs, ", and ")
+}
+
+// howToResolve says where a call is approved or answered, or by which command.
+func howToResolve(runID string, c client.WaitingCall) string {
+	switch ids := plain(runID) + " " + plain(c.ID); {
+	case c.Peer != "":
+		return ", given at " + plain(c.Peer)
+	case c.Needs == "approval":
+		return "; agentos calls approve " + ids
+	case c.Needs == "answer":
+		return "; agentos calls answer " + ids + " 'ANSWER'"
+	}
+	return ""
 }
 
 func (a *app) printCall(c *conn, v *client.OpenCall) error {

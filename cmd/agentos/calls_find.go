@@ -77,15 +77,7 @@ func childNeeds(children []client.ChildRun) (needs []string) {
 		child := &children[i]
 		for _, c := range child.CallsForPeople() {
 			text := need(c) + " for " + plain(c.ToolID) + " of " + plain(child.AgentID)
-			switch ids := plain(child.ID) + " " + plain(c.ID); {
-			case c.Peer != "":
-				text += ", given at " + plain(c.Peer)
-			case c.Needs == "approval":
-				text += "; agentos calls approve " + ids
-			default:
-				text += "; agentos calls answer " + ids + " 'ANSWER'"
-			}
-			needs = append(needs, text)
+			needs = append(needs, text+howToResolve(child.ID, c))
 		}
 		needs = append(needs, childNeeds(child.Children)...)
 	}

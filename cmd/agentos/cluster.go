@@ -81,41 +81,38 @@ be rolled back, as the called node sees it. This works without a leader. The exi
 		Example: "  agentos cluster status\n  agentos cluster status --data-dir data\n  agentos cluster status --org globex --output json",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dial := func() (*conn, error) { return a.dial(rolePlatformAdmin) }
+			show := func(c *conn) error { return a.showCluster(cmd.Context(), c, a.printCluster) }
 			if dir != "" {
-				dial = func() (*conn, error) { return a.dialSocket(cmd, dir) }
+				return a.withSocket(cmd, dir, show)
 			}
-			at, err := dial()
-			if err != nil {
-				return err
-			}
-			defer at.close()
-			return a.showCluster(cmd.Context(), at, func(c *client.Cluster) {
-				leader := "none"
-				if c.Leader != nil {
-					leader = *c.Leader
-				}
-				t := newTable(a.out)
-				t.row("cluster", c.ID)
-				t.row("store version", c.StoreVersion)
-				t.row("upgrade", upgradeState(c))
-				t.row("leader", leader)
-				t.row("term", c.Term)
-				t.row("applied", c.AppliedIndex)
-				t.row("can sign certificates", c.CanSign)
-				caRows(t, c.CA)
-				_ = t.flush()
-				fmt.Fprintln(a.out)
-				a.members(c)
-				a.sayUpgrade(c)
-				if c.RunStorage != nil {
-					a.sayStorageOf("runs", c.RunStorage, "")
-				}
-			})
+			return a.with(rolePlatformAdmin, show)
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a running node to call, instead of the deployment's")
 	return cmd
+}
+
+func (a *app) printCluster(c *client.Cluster) {
+	leader := "none"
+	if c.Leader != nil {
+		leader = *c.Leader
+	}
+	t := newTable(a.out)
+	t.row("cluster", c.ID)
+	t.row("store version", c.StoreVersion)
+	t.row("upgrade", upgradeState(c))
+	t.row("leader", leader)
+	t.row("term", c.Term)
+	t.row("applied", c.AppliedIndex)
+	t.row("can sign certificates", c.CanSign)
+	caRows(t, c.CA)
+	_ = t.flush()
+	fmt.Fprintln(a.out)
+	a.members(c)
+	a.sayUpgrade(c)
+	if c.RunStorage != nil {
+		a.sayStorageOf("runs", c.RunStorage, "")
+	}
 }
 
 // members prints one line per member.

@@ -109,18 +109,16 @@ func (a *app) printInit(made *cluster.InitResponse, file *outFile) error {
 	if key == "" {
 		key = "no longer at " + made.StackID + ": it was moved away from " + node.PlatformKeyName + " in its data directory"
 	}
-	if a.output == "json" {
-		return errors.Join(unwritten, a.json(map[string]any{
-			"cluster_id": made.ClusterID, "organization": made.Organization, "stack_id": made.StackID, "ca_fingerprint": made.CAFingerprint, "admin_key": key,
-		}))
+	result := map[string]any{
+		"cluster_id": made.ClusterID, "organization": made.Organization, "stack_id": made.StackID, "ca_fingerprint": made.CAFingerprint, "admin_key": key,
 	}
-	t := newTable(a.out)
-	t.row("cluster", made.ClusterID)
-	t.row("organisation", made.Organization)
-	t.row("created by", made.StackID)
-	t.row("CA fingerprint", made.CAFingerprint)
-	t.row("admin key", key)
-	return errors.Join(unwritten, t.flush())
+	return errors.Join(unwritten, a.show(result, func(t *table) {
+		t.row("cluster", made.ClusterID)
+		t.row("organisation", made.Organization)
+		t.row("created by", made.StackID)
+		t.row("CA fingerprint", made.CAFingerprint)
+		t.row("admin key", key)
+	}))
 }
 
 // confirmInit confirms to the node that the key has arrived, so that it gives it to nobody else. That succeeds when the cluster works.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // changePatience is how long a command waits until its change to the members has taken effect.
@@ -20,8 +21,7 @@ const changePatience = 60 * time.Second
 func await(ctx context.Context, c *conn, what string, done func(*client.Cluster) bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, changePatience, fmt.Errorf("%s was requested, and did not happen within %v", what, changePatience))
 	defer cancel()
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
+
 	for {
 		now, err := c.Cluster(ctx)
 		if err == nil && done(now) {
@@ -30,10 +30,8 @@ func await(ctx context.Context, c *conn, what string, done func(*client.Cluster)
 		if _, away := errors.AsType[*url.Error](err); away && ctx.Err() == nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Wait(ctx, nil, 200*time.Millisecond) {
 			return context.Cause(ctx)
-		case <-tick.C:
 		}
 	}
 }
@@ -103,20 +101,18 @@ gives up its vote and its leadership when other members can take them over. --un
 		Example: "  agentos cluster drain stk_acme_node_03\n  agentos cluster drain stk_acme_node_03 --undo",
 		Args:    exactly(1, "one node"),
 		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+			change, state := c.DrainMember, "draining"
 			if undo {
-				if err := c.UndrainMember(cmd.Context(), args[0]); err != nil {
-					return err
-				}
-				if err := awaitState(cmd.Context(), c, args[0], "active"); err != nil {
-					return err
-				}
+				change, state = c.UndrainMember, "active"
+			}
+			if err := change(cmd.Context(), args[0]); err != nil {
+				return err
+			}
+			if err := awaitState(cmd.Context(), c, args[0], state); err != nil {
+				return err
+			}
+			if undo {
 				return a.done("takes runs again", args[0])
-			}
-			if err := c.DrainMember(cmd.Context(), args[0]); err != nil {
-				return err
-			}
-			if err := awaitState(cmd.Context(), c, args[0], "draining"); err != nil {
-				return err
 			}
 			if now, err := c.Cluster(cmd.Context()); err == nil && !slices.ContainsFunc(now.Members, takesRuns) {
 				a.say("warning: no node of the cluster takes new runs now; %s --undo %s lets this one take runs again", cmd.CommandPath(), args[0])

@@ -80,14 +80,12 @@ password.`,
 			}
 			var unwritten error
 			s.Secret, unwritten = file.put(s.Secret)
-			if a.output == "json" {
-				return errors.Join(unwritten, a.json(map[string]any{"secret_id": s.ID, "secret": s.Secret, "nodes": s.Nodes}))
-			}
-			t := newTable(a.out)
-			t.row("secret", s.Secret)
-			t.row("secret id", s.ID)
-			t.row("nodes", strings.Join(s.Nodes, ", "))
-			return errors.Join(unwritten, t.flush())
+			result := map[string]any{"secret_id": s.ID, "secret": s.Secret, "nodes": s.Nodes}
+			return errors.Join(unwritten, a.show(result, func(t *table) {
+				t.row("secret", s.Secret)
+				t.row("secret id", s.ID)
+				t.row("nodes", strings.Join(s.Nodes, ", "))
+			}))
 		},
 	}
 	cmd.Flags().StringSliceVar(&nodes, "nodes", nil, "stack ids of the nodes that may join with it")
@@ -126,19 +124,16 @@ that the new node can authenticate the cluster. It is shown once: treat it like 
 			}
 			var unwritten error
 			tok.Token, unwritten = file.put(tok.Token)
-			if a.output == "json" {
-				return errors.Join(unwritten, a.json(tok))
-			}
-			t := newTable(a.out)
-			t.row("token", tok.Token)
-			t.row("token id", tok.ID)
-			t.row("expires", tok.ExpiresAt)
-			t.row("uses", tok.Uses)
-			t.row("CA fingerprint", tok.CAFingerprint)
-			for _, addr := range tok.Addresses {
-				t.row("join through", addr)
-			}
-			return errors.Join(unwritten, t.flush())
+			return errors.Join(unwritten, a.show(tok, func(t *table) {
+				t.row("token", tok.Token)
+				t.row("token id", tok.ID)
+				t.row("expires", tok.ExpiresAt)
+				t.row("uses", tok.Uses)
+				t.row("CA fingerprint", tok.CAFingerprint)
+				for _, addr := range tok.Addresses {
+					t.row("join through", addr)
+				}
+			}))
 		},
 	}
 	cmd.Flags().Var(newSecondsFlag(&ttl, time.Hour), "ttl", "how long it is valid, at most 720h")

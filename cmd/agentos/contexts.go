@@ -167,17 +167,15 @@ func (a *app) contextsListCommand() *cobra.Command {
 				c, _ := all.get(name)
 				list = append(list, c)
 			}
-			if a.output == "json" {
-				return a.json(struct {
-					Current  string         `json:"current"`
-					Contexts []namedContext `json:"contexts"`
-				}{all.Current, list})
-			}
-			t := newTable(a.out, "context", "current", "api", "admin", "tenant")
-			for _, c := range list {
-				t.row(c.Name, c.Name == all.Current, c.APIURL, c.AdminURL, c.Tenant)
-			}
-			return t.flush()
+			result := struct {
+				Current  string         `json:"current"`
+				Contexts []namedContext `json:"contexts"`
+			}{all.Current, list}
+			return a.show(result, func(t *table) {
+				for _, c := range list {
+					t.row(c.Name, c.Name == all.Current, c.APIURL, c.AdminURL, c.Tenant)
+				}
+			}, "context", "current", "api", "admin", "tenant")
 		},
 	}
 }

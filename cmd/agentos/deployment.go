@@ -60,12 +60,21 @@ func (a *app) fleet(d deployment, shape func(*fleet.Options) error) (*fleet.Flee
 	return f, err
 }
 
-// reported prints the path of an action's report for people. The one for programs lies beside it.
-func (a *app) reported(r *fleet.Report) {
-	if len(r.Files) > 0 {
-		a.say("report: %s", a.near(r.Files[0]))
+// act opens the deployment, performs an action on it, and names the action's report.
+func (a *app) act(d deployment, shape func(*fleet.Options) error, do action) (*fleet.Fleet, *fleet.Report, error) {
+	f, err := a.fleet(d, shape)
+	if err != nil {
+		return nil, nil, err
 	}
+	r, err := do(f)
+	if r != nil && len(r.Files) > 0 {
+		a.say("report: %s", a.near(r.Files[0])) // the one for programs lies beside it
+	}
+	return f, r, err
 }
+
+// action changes or checks a deployment. It may return a report along with an error.
+type action func(*fleet.Fleet) (*fleet.Report, error)
 
 // near shortens a path below the working directory to a relative one, for people. Programs get the whole path.
 func (a *app) near(path string) string {

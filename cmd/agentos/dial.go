@@ -45,12 +45,9 @@ type conn struct {
 // turn is how long a watcher keeps calling an unreachable node before it switches to another.
 const turn = 2 * time.Second
 
-// dial finds the node and a key of this role, unless flags or the environment name others.
-func (a *app) dial(role string) (*conn, error) { return a.dialPatient(role, client.DefaultPatience) }
-
-// dialPatient is dial for a command that follows a stream. patience is how long it waits for an unreachable node; 0 means without
-// end.
-func (a *app) dialPatient(role string, patience time.Duration) (*conn, error) {
+// dial finds the node and a key of this role, unless flags or the environment name others. patience is
+// how long a stream waits for an unreachable node; 0 means without end.
+func (a *app) dial(role string, patience time.Duration) (*conn, error) {
 	switch {
 	case patience < 0:
 		return nil, usage("--patience has to be 0 or more")
@@ -250,6 +247,32 @@ func (c *conn) close() { c.base.Close() }
 
 // body returns the body of the last response as received.
 func (c *conn) body() json.RawMessage { return c.answer.Body }
+
+// omit removes a member from the last response, such as a secret that went to a file.
+func (c *conn) omit(member string) (err error) {
+	var body map[string]json.RawMessage
+	if err = json.Unmarshal(c.answer.Body, &body); err == nil {
+		delete(body, member)
+		c.answer.Body, err = json.Marshal(body)
+	}
+	return err
+}
+
+// saveKey writes the secret of k, the key in the last response, to file. If that succeeds, the secret
+// is removed from both k and the response; otherwise it stays, so that it is printed.
+func (c *conn) saveKey(file *outFile, k *client.Key) (err error) {
+	secret := k.Secret
+	if k.Secret, err = file.put(secret); k.Secret == secret {
+		return err
+	}
+	var body map[string]any
+	if err = json.Unmarshal(c.answer.Body, &body); err == nil {
+		key, _ := body["key"].(map[string]any)
+		delete(key, "secret")
+		c.answer.Body, err = json.Marshal(body)
+	}
+	return err
+}
 
 // print prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
 func (a *app) print(c *conn, rows func(*table), heads ...string) error {

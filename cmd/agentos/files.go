@@ -29,7 +29,16 @@ const maxText = 64 << 20
 
 // readBounded is readFile for input that has to fit in a request: a device without an end must not fill the memory first.
 func (a *app) readBounded(name string) ([]byte, error) {
-	in, what := a.in, sourceOf(name)
+	raw, err := a.readAtMost(name, maxText+1)
+	if len(raw) > maxText {
+		return nil, usage("%s is longer than %d MiB", sourceOf(name), maxText>>20)
+	}
+	return textfile.Decode(raw), err
+}
+
+// readAtMost reads up to n bytes of a file as they are, or of standard input for "-".
+func (a *app) readAtMost(name string, n int64) ([]byte, error) {
+	in := a.in
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
@@ -38,14 +47,11 @@ func (a *app) readBounded(name string) ([]byte, error) {
 		defer file.Close()
 		in = file
 	}
-	raw, err := io.ReadAll(io.LimitReader(in, maxText+1))
+	raw, err := io.ReadAll(io.LimitReader(in, n))
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", what, err)
+		return nil, fmt.Errorf("read %s: %w", sourceOf(name), err)
 	}
-	if len(raw) > maxText {
-		return nil, usage("%s is longer than %d MiB", what, maxText>>20)
-	}
-	return textfile.Decode(raw), nil
+	return raw, nil
 }
 
 // readText returns the value of a flag, or standard input for "-".

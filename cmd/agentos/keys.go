@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -88,13 +87,7 @@ func (a *app) newSecret(file *outFile, make func(*conn) (*client.Key, error)) er
 		if k.Secret == "" { // a replayed response doesn't contain it
 			return fmt.Errorf("the key %s was made, but the response with its secret was lost; rotate it again", k.ID)
 		}
-		shown, unwritten := file.put(k.Secret)
-		if shown != k.Secret {
-			k.Secret = shown
-			if c.answer.Body, err = withoutSecret(c.answer.Body); err != nil {
-				return err
-			}
-		}
+		unwritten := c.saveKey(file, k)
 		return errors.Join(unwritten, a.print(c, func(t *table) {
 			t.row("key", k.ID)
 			t.row("tenant", k.TenantID)
@@ -104,17 +97,6 @@ func (a *app) newSecret(file *outFile, make func(*conn) (*client.Key, error)) er
 			t.row("secret", k.Secret)
 		}))
 	})
-}
-
-func withoutSecret(raw json.RawMessage) (json.RawMessage, error) {
-	var body map[string]any
-	if err := json.Unmarshal(raw, &body); err != nil {
-		return nil, err
-	}
-	if k, ok := body["key"].(map[string]any); ok {
-		delete(k, "secret")
-	}
-	return json.Marshal(body)
 }
 
 func (a *app) keysRotateCommand() *cobra.Command {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 var errNotReady = errors.New("not every node is ready")
@@ -78,8 +80,7 @@ func (a *app) logs(ctx context.Context, files map[string]string, last int, follo
 		}
 		sources = append(sources, &source{id: id, file: file})
 	}
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
+
 	for {
 		for _, s := range sources {
 			raw, err := io.ReadAll(s.file)
@@ -96,13 +97,8 @@ func (a *app) logs(ctx context.Context, files map[string]string, last int, follo
 				return err
 			}
 		}
-		if !follow {
+		if !follow || !retry.Wait(ctx, nil, 200*time.Millisecond) {
 			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
 		}
 	}
 }

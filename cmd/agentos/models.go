@@ -80,7 +80,7 @@ output once it is complete.`,
 				req.Messages = append(req.Messages, client.Message{Role: "system", Content: system})
 			}
 			req.Messages = append(req.Messages, client.Message{Role: "user", Content: text})
-			return a.chat(cmd, req)
+			return a.with(roleUser, func(c *conn) error { return a.chat(cmd, c, req) })
 		},
 	}
 	cmd.Flags().StringVar(&req.Model, "model", "tier:fast", "tier:fast, tier:balanced, tier:premium, or a model's id")
@@ -90,12 +90,7 @@ output once it is complete.`,
 	return cmd
 }
 
-func (a *app) chat(cmd *cobra.Command, req client.ChatRequest) error {
-	c, err := a.dial(roleUser)
-	if err != nil {
-		return err
-	}
-	defer c.close()
+func (a *app) chat(cmd *cobra.Command, c *conn, req client.ChatRequest) error {
 	if a.output == "json" {
 		if _, err := c.Chat(cmd.Context(), req); err != nil {
 			return err

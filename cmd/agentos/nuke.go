@@ -54,18 +54,11 @@ continues with them. If there is no deployment, it says so, and the exit code is
 }
 
 // end performs an action that ends the deployment's processes, and prints what is gone and what stays. hard says that its data goes too.
-func (a *app) end(d deployment, hard bool, do func(*fleet.Fleet) (*fleet.Report, error)) error {
-	f, err := a.fleet(d, func(o *fleet.Options) error {
+func (a *app) end(d deployment, hard bool, do action) error {
+	f, r, err := a.act(d, func(o *fleet.Options) error {
 		o.Ending = true
 		return nil
-	})
-	if err != nil {
-		return err
-	}
-	r, err := do(f)
-	if r != nil {
-		a.reported(r)
-	}
+	}, do)
 	if err != nil {
 		return err
 	}

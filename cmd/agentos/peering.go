@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -103,30 +102,27 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 				return err
 			}
 			defer file.discard()
-			c, err := a.dial(rolePlatformAdmin)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			inv, err := c.InvitePeerAt(cmd.Context(), peeringID, ttl, url)
-			if err != nil {
-				return err
-			}
-			text, unwritten := file.put(inv.Token)
-			if text != inv.Token {
-				if c.answer.Body, err = without(c.answer.Body, "token"); err != nil {
+			return a.with(rolePlatformAdmin, func(c *conn) error {
+				inv, err := c.InvitePeerAt(cmd.Context(), peeringID, ttl, url)
+				if err != nil {
 					return err
 				}
-			}
-			err = errors.Join(unwritten, a.print(c, func(t *table) {
-				t.row("invitation", text)
-				t.row("peering", inv.Peering.ID)
-				t.row("expires", inv.ExpiresAt)
-				t.row("our fingerprint", inv.Peering.Fingerprints.Ours)
-			}))
-			fmt.Fprintf(a.err, "agentos: the other organisation runs:\n  agentos peering accept --token-file FILE --expect-fingerprint %s\n", inv.Peering.Fingerprints.Ours)
-			a.say("then share an agent with it: agentos offers add AGENT --to ORGANISATION/TENANT")
-			return err
+				text, unwritten := file.put(inv.Token)
+				if text != inv.Token {
+					if err := c.omit("token"); err != nil {
+						return err
+					}
+				}
+				err = errors.Join(unwritten, a.print(c, func(t *table) {
+					t.row("invitation", text)
+					t.row("peering", inv.Peering.ID)
+					t.row("expires", inv.ExpiresAt)
+					t.row("our fingerprint", inv.Peering.Fingerprints.Ours)
+				}))
+				fmt.Fprintf(a.err, "agentos: the other organisation runs:\n  agentos peering accept --token-file FILE --expect-fingerprint %s\n", inv.Peering.Fingerprints.Ours)
+				a.say("then share an agent with it: agentos offers add AGENT --to ORGANISATION/TENANT")
+				return err
+			})
 		},
 	}
 	cmd.Flags().Var(newSecondsFlag(&ttl, 24*time.Hour), "ttl", "how long it is valid, at most 720h")
@@ -134,16 +130,6 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 	cmd.Flags().StringVar(&url, "url", "", "URL of the ingress in front of this cluster's web listeners (--federation-web-listen)")
 	cmd.Flags().StringVar(&out, "out", "", "write the invitation to this new file (mode 0600) instead of printing it")
 	return cmd
-}
-
-// without returns a JSON object without one of its members.
-func without(raw json.RawMessage, member string) (json.RawMessage, error) {
-	var body map[string]json.RawMessage
-	if err := json.Unmarshal(raw, &body); err != nil {
-		return nil, err
-	}
-	delete(body, member)
-	return json.Marshal(body)
 }
 
 func (a *app) peeringAcceptCommand() *cobra.Command {
@@ -173,30 +159,27 @@ cluster invites it in turn, through the introducer.`,
 			if err != nil {
 				return err
 			}
-			c, err := a.dial(rolePlatformAdmin)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			p, err := c.AcceptPeerAt(cmd.Context(), token, fingerprint, url)
-			if remedy := a.printPath(err); remedy != "" {
-				code, _ := judge(err)
-				return &codedError{code: code, err: err, hint: remedy + ". The invitation stays valid until it expires"}
-			}
-			if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.Forbidden && f.Details["scope"] == nil {
-				return &codedError{code: exitForbidden, err: err, hint: "request a new invitation from its sender, and compare the fingerprints by another way"}
-			}
-			if f, ok := errors.AsType[*fault.Error](err); ok && f.Details["service"] == "federation" {
-				return &codedError{code: exitUnreachable, err: err, hint: "nothing is paired yet, and the invitation stays good until it expires: the other organisation has to make its federation listeners reachable from this node; then accept it again"}
-			}
-			if err != nil {
-				return err
-			}
-			if fingerprint == "" {
-				a.say("the fingerprint is not verified yet: compare %s with the other organisation's own; if it differs: agentos peering revoke %s --yes-really", p.Fingerprints.Theirs, p.ID)
-			}
-			a.say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares", plain(p.Organization))
-			return a.showPeering(cmd.Context(), c, p)
+			return a.with(rolePlatformAdmin, func(c *conn) error {
+				p, err := c.AcceptPeerAt(cmd.Context(), token, fingerprint, url)
+				if remedy := a.printPath(err); remedy != "" {
+					code, _ := judge(err)
+					return &codedError{code: code, err: err, hint: remedy + ". The invitation stays valid until it expires"}
+				}
+				if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.Forbidden && f.Details["scope"] == nil {
+					return &codedError{code: exitForbidden, err: err, hint: "request a new invitation from its sender, and compare the fingerprints by another way"}
+				}
+				if f, ok := errors.AsType[*fault.Error](err); ok && f.Details["service"] == "federation" {
+					return &codedError{code: exitUnreachable, err: err, hint: "nothing is paired yet, and the invitation stays good until it expires: the other organisation has to make its federation listeners reachable from this node; then accept it again"}
+				}
+				if err != nil {
+					return err
+				}
+				if fingerprint == "" {
+					a.say("the fingerprint is not verified yet: compare %s with the other organisation's own; if it differs: agentos peering revoke %s --yes-really", p.Fingerprints.Theirs, p.ID)
+				}
+				a.say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares", plain(p.Organization))
+				return a.showPeering(cmd.Context(), c, p)
+			})
 		},
 	}
 	cmd.Flags().StringVar(&request, "request", "", "accept the request of this organisation, instead of an invitation")

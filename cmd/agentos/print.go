@@ -31,6 +31,16 @@ func (a *app) json(v any) error {
 	return err
 }
 
+// show prints a result: v as JSON, or else the table that rows fills.
+func (a *app) show(v any, rows func(*table), heads ...string) error {
+	if a.output == "json" {
+		return a.json(v)
+	}
+	t := newTable(a.out, heads...)
+	rows(t)
+	return t.flush()
+}
+
 // jsonLines writes each value as one line, otherwise unchanged.
 func (a *app) jsonLines(values ...json.RawMessage) error {
 	text, err := appendLines(nil, values...)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -154,16 +153,7 @@ func notVerified(name string, err error) error {
 }
 
 func (a *app) verifyReceipt(name string, expect receipt.Expect) error {
-	in := a.in
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		in = f
-	}
-	raw, err := io.ReadAll(io.LimitReader(in, receipt.MaxReceiptBytes+1))
+	raw, err := a.readAtMost(name, receipt.MaxReceiptBytes+1)
 	if err != nil {
 		return err
 	}
@@ -240,17 +230,14 @@ func (a *app) printVerified(result any, authorities []receipt.Authority, rows fu
 	if slices.ContainsFunc(authorities, func(ca receipt.Authority) bool { return !ca.Expected }) {
 		defer a.say("warning: anybody can sign under a CA of their own; compare the fingerprints, or give --expect for both organisations")
 	}
-	if a.output == "json" {
-		return a.json(result)
-	}
-	t := newTable(a.out)
-	rows(t)
-	for _, ca := range authorities {
-		note := "not compared"
-		if ca.Expected {
-			note = "as expected"
+	return a.show(result, func(t *table) {
+		rows(t)
+		for _, ca := range authorities {
+			note := "not compared"
+			if ca.Expected {
+				note = "as expected"
+			}
+			t.row("signed by", fmt.Sprintf("%s=%s (%s)", ca.Organization, ca.Fingerprint, note))
 		}
-		t.row("signed by", fmt.Sprintf("%s=%s (%s)", ca.Organization, ca.Fingerprint, note))
-	}
-	return t.flush()
+	})
 }

@@ -47,26 +47,16 @@ func (a *app) restartCommand() *cobra.Command {
 }
 
 // roll performs an action that restarts nodes, and prints their state afterwards.
-func (a *app) roll(d deployment, do func(*fleet.Fleet) (*fleet.Report, error)) error {
-	f, err := a.fleet(d, nil)
-	if err != nil {
-		return err
-	}
-	r, err := do(f)
-	if r != nil {
-		a.reported(r)
-	}
+func (a *app) roll(d deployment, do action) error {
+	_, r, err := a.act(d, nil, do)
 	if err != nil {
 		return err
 	}
 	a.saySkipped(r)
-	if a.output == "json" {
-		return a.json(r)
-	}
-	t := newTable(a.out)
-	for _, n := range r.Nodes {
-		t.row("node", n.StackID, fmt.Sprintf("%s, process %d, %s", n.State, n.PID, n.Version))
-	}
-	t.row("checks", passed(r))
-	return t.flush()
+	return a.show(r, func(t *table) {
+		for _, n := range r.Nodes {
+			t.row("node", n.StackID, fmt.Sprintf("%s, process %d, %s", n.State, n.PID, n.Version))
+		}
+		t.row("checks", passed(r))
+	})
 }

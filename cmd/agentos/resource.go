@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,22 @@ func group(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
 
 // with calls do with a connection to a node, for which it uses a key of this role.
 func (a *app) with(role string, do func(*conn) error) error {
-	c, err := a.dial(role)
+	c, err := a.dial(role, client.DefaultPatience)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return do(c)
+}
+
+// withTransport calls do with a connection that needs no key, such as one to a node's socket.
+func (a *app) withTransport(transport http.RoundTripper, do func(*conn) error) error {
+	c := &conn{}
+	c.call.Answer = &c.answer
+	err := c.open(client.Options{
+		BaseURL: "http://localhost", HTTP: &http.Client{Transport: transport}, UserAgent: "agentos/" + version,
+		Retries: -1, Timeout: 30 * time.Second,
+	})
 	if err != nil {
 		return err
 	}

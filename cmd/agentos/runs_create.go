@@ -159,7 +159,7 @@ func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 	if err != nil {
 		return err
 	}
-	c, err := a.dialPatient(roleUser, f.patience)
+	c, err := a.dial(roleUser, f.patience)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ seen within --patience. If the run is replaced because its peer is lost, the com
 		Example: "  agentos runs watch run_01J...\n  agentos runs watch run_01J... --output json | jq .event.type",
 		Args:    exactly(1, "one run id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.dialPatient(roleUser, patience)
+			c, err := a.dial(roleUser, patience)
 			if err != nil {
 				return err
 			}
@@ -273,7 +273,7 @@ func detail(kind string, raw json.RawMessage) string {
 	}
 	var text string
 	switch kind {
-	case "run.created":
+	case "run.created", "run.completed", "run.failed":
 		text = p.Status
 	case "run.started":
 		text = fmt.Sprintf("at %s, attempt %d", p.StackID, p.Attempt)
@@ -324,10 +324,7 @@ func detail(kind string, raw json.RawMessage) string {
 		if slices.Contains(p.Policy.Reasons, "tool_call_redacted") {
 			text += "; a tool call contains a redaction mark instead of a value"
 		}
-	case "run.completed":
-		text = p.Status
-	case "run.failed":
-		text = p.Status
+
 	case "run.canceled", "run.cancel_requested":
 		text = strings.TrimSpace("by " + p.By)
 	default:

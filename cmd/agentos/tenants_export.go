@@ -79,14 +79,11 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 			if n := lines["unreadable"]; n > 0 {
 				a.say("warning: the export lacks unreadable records (%d); unreadable.jsonl names them", n)
 			}
-			if a.output == "json" {
-				return a.json(map[string]any{"directory": dir, "lines": lines})
-			}
-			t := newTable(a.out, "file", "lines")
-			for _, f := range exportFiles {
-				t.row(filepath.Join(dir, f.file), lines[f.member])
-			}
-			return t.flush()
+			return a.show(map[string]any{"directory": dir, "lines": lines}, func(t *table) {
+				for _, f := range exportFiles {
+					t.row(filepath.Join(dir, f.file), lines[f.member])
+				}
+			}, "file", "lines")
 		},
 	}
 	cmd.Flags().StringVar(&dir, "out", "", "directory to create; an existing DIR/ with a trailing slash gets a subdirectory named after the tenant")

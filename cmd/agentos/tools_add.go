@@ -10,7 +10,6 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/secret"
 )
 
 // serverConfig is the config of an MCP server, as it is put.
@@ -100,26 +99,23 @@ func (c serverConfig) encode(headerFile string) (_ json.RawMessage, err error) {
 	if (c.URL == "") == (c.Queue == "") {
 		return nil, usage("give either --mcp or --queue, or --agent")
 	}
-	if headerFile != "" {
-		if c.Headers, err = readHeaders(headerFile); err != nil {
-			return nil, err
-		}
+	if c.Headers, err = readHeaders(headerFile); err != nil {
+		return nil, err
 	}
 	return json.Marshal(c)
 }
 
-// readHeaders reads the headers for a server from a file.
+// readHeaders reads the headers for a server from a file. It returns nil for "".
 func readHeaders(name string) (map[string]string, error) {
-	source, err := secret.Parse(name)
-	if err != nil {
-		return nil, usage("%w", err)
+	if name == "" {
+		return nil, nil
 	}
-	raw, err := source.Read()
+	raw, err := readSecret(name)
 	if err != nil {
 		return nil, err
 	}
 	headers := make(map[string]string)
-	for line := range strings.Lines(string(raw)) {
+	for line := range strings.Lines(raw) {
 		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}

@@ -44,13 +44,14 @@ func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 		}
 		return nil, usage("give --oauth login or --oauth client-credentials")
 	}
-	if c.ClientSecret, err = readOptionalSecret(o.secretFile); err == nil {
-		c.PrivateKey, err = readOptionalSecret(o.keyFile)
+	if c.ClientSecret, err = readSecret(o.secretFile); err == nil {
+		c.PrivateKey, err = readSecret(o.keyFile)
 	}
 	return &c, err
 }
 
-func readOptionalSecret(name string) (string, error) {
+// readSecret reads the secret that name refers to, or returns "" for "".
+func readSecret(name string) (string, error) {
 	if name == "" {
 		return "", nil
 	}

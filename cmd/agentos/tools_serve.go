@@ -219,10 +219,8 @@ func (a *app) startServer(ctx context.Context, f *serveFlags) (*program.Server, 
 		a.say("the MCP server is back")
 	}}
 	var err error
-	if f.headerFile != "" {
-		if o.Headers, err = readHeaders(f.headerFile); err != nil {
-			return nil, err
-		}
+	if o.Headers, err = readHeaders(f.headerFile); err != nil {
+		return nil, err
 	}
 	if f.mcp != "" {
 		if o.Command, err = program.Words(f.mcp); err != nil {
@@ -277,13 +275,13 @@ func (a *app) defineServed(ctx context.Context, c *client.Client, f *serveFlags,
 			return &codedError{code: exitConflict, err: fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), hint: "choose another id with --tool"}
 		}
 		a.sayIgnored(there, &t)
-	case isCode(err, fault.NotFound):
+	case fault.Is(err, fault.NotFound):
 		there, err = c.PutTool(ctx, f.tool, t)
 		if err == nil {
 			a.say("defined %s", f.tool)
 		}
 	}
-	if isCode(err, fault.Forbidden) { // a key of a worker, which only makes calls
+	if fault.Is(err, fault.Forbidden) { // a key of a worker, which only makes calls
 		a.say("serving the queue %s", f.queue)
 		return nil
 	}
@@ -339,11 +337,6 @@ func (a *app) warnOfEntitlement(ctx context.Context, c *client.Client, t *client
 	}
 	a.say("warning: the tenant may not use %s yet; a platform administrator lets it use all tools:", t.ID)
 	fmt.Fprintf(a.err, "  echo '{\"entitlements\": {\"tool_ids_allowed\": null}}' | agentos tenants update %s --file -\n", tenant.ID)
-}
-
-func isCode(err error, code fault.Code) bool {
-	e, ok := errors.AsType[*client.Error](err)
-	return ok && e.Code == code
 }
 
 // reportWork tells the user what the worker does.

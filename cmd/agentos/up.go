@@ -48,22 +48,17 @@ On a terminal it prompts for missing values. Run it again once the nodes are run
 					return usage("--%s is %d, which is not 1 or more", name, n)
 				}
 			}
-			f, err := a.fleet(d, func(o *fleet.Options) error {
+			f, r, err := a.act(d, func(o *fleet.Options) error {
 				o.Mode, o.BasePort, o.Nodes, o.Orgs = node.Mode(mode), basePort, nodes, orgs
 				return a.shape(o)
-			})
-			if err != nil {
-				return err
-			}
-			for _, what := range f.Kept() {
-				a.say("warning: the deployment in %s keeps %s: AGENTOS_BASE_PORT and AGENTOS_MODE apply to a new deployment only (give another --state-dir, or remove this one first: agentos nuke --yes-really --hard)", f.StateDir(), what)
-			}
-			r, err := f.Up(cmd.Context())
-			if r != nil {
-				a.reported(r)
-				if f.Exists() { // not earlier, so that a refused command leaves nothing behind
-					err = errors.Join(err, writeEnvFile(a.envFile()))
+			}, func(f *fleet.Fleet) (*fleet.Report, error) {
+				for _, what := range f.Kept() {
+					a.say("warning: the deployment in %s keeps %s: AGENTOS_BASE_PORT and AGENTOS_MODE apply to a new deployment only (give another --state-dir, or remove this one first: agentos nuke --yes-really --hard)", f.StateDir(), what)
 				}
+				return f.Up(cmd.Context())
+			})
+			if r != nil && f.Exists() { // not earlier, so that a refused command leaves nothing behind
+				err = errors.Join(err, writeEnvFile(a.envFile()))
 			}
 			if err != nil {
 				return err

@@ -1,10 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -114,31 +113,19 @@ type upload struct {
 
 // readUpload reads a file as it is, or standard input for "-". name replaces that of the path, if it isn't "".
 func (a *app) readUpload(path, name string) (upload, error) {
-	in, what := a.in, sourceOf(path)
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return upload{}, err
-		}
-		defer file.Close()
-		in = file
-		if name == "" {
-			name = filepath.Base(path)
-		}
-	}
-	if name == "" {
+	if name == "" && path == "-" {
 		return upload{}, usage("a file from standard input needs a --name")
 	}
-	content, err := io.ReadAll(io.LimitReader(in, maxUpload+1))
-	switch {
+	content, err := a.readAtMost(path, maxUpload+1)
+	switch what := sourceOf(path); {
 	case err != nil:
-		return upload{}, fmt.Errorf("read %s: %w", what, err)
+		return upload{}, err
 	case len(content) == 0:
 		return upload{}, usage("%s is empty", what)
 	case len(content) > maxUpload:
 		return upload{}, usage("%s is longer than %d MiB, the most that a file may have", what, maxUpload>>20)
 	}
-	return upload{name, content}, nil
+	return upload{cmp.Or(name, filepath.Base(path)), content}, nil
 }
 
 // attach uploads files, and returns the parts of a message that refer to them.

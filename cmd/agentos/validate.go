@@ -25,17 +25,10 @@ need them are skipped after 15 s, and don't fail.`,
 		Example: "  agentos validate\n  agentos validate --verbose\n  agentos validate --output json",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			f, err := a.fleet(d, nil)
-			if err != nil {
-				return err
-			}
-			r, err := f.Validate(cmd.Context())
+			_, r, err := a.act(d, nil, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Validate(cmd.Context()) })
 			if r != nil {
-				a.reported(r)
 				a.saySkipped(r)
-				if printErr := a.printChecks(r, verbose); printErr != nil && err == nil {
-					err = printErr
-				}
+				err = cmp.Or(err, a.printChecks(r, verbose))
 			}
 			return a.summed(err)
 		},
