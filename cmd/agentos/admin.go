@@ -112,7 +112,8 @@ serve as a container's health check.`,
 					}
 				})
 				if err == nil && !r.Ready() {
-					err = &codedError{code: exitUnreachable, err: fmt.Errorf("the node takes no work: %s", r.Status), hint: "agentos cluster status --data-dir " + quoted(dir) + " shows the other members"}
+					err = failure(exitUnreachable, fmt.Errorf("the node takes no work: %s", r.Status),
+						"agentos cluster status --data-dir "+quoted(dir)+" shows the other members")
 				}
 				return err
 			})
@@ -138,9 +139,10 @@ func (a *app) withSocket(cmd *cobra.Command, dir string, do func(*conn) error) e
 	probe, err := unixsocket.Dial(cmd.Context(), name)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return &codedError{code: exitForbidden, err: fmt.Errorf("%s: only the user that the node runs as may use it", name), hint: "run this as that user, or as root"}
+		return failure(exitForbidden, fmt.Errorf("%s: only the user that the node runs as may use it", name), "run this as that user, or as root")
 	case err != nil:
-		return &codedError{code: exitUnreachable, err: fmt.Errorf("no node answers at %s: %w", name, err), hint: "start the node on this directory first: " + startCommand(cmd.Flags(), dir)}
+		return failure(exitUnreachable, fmt.Errorf("no node answers at %s: %w", name, err),
+			"start the node on this directory first: "+startCommand(cmd.Flags(), dir))
 	}
 	probe.Close()
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return unixsocket.Dial(ctx, name) }}

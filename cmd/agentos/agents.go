@@ -8,6 +8,11 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
+// agentsCommands returns the top-level commands of this group.
+func agentsCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{a.agentsCommand(), a.toolsCommand(), a.memoryCommand()}
+}
+
 func (a *app) agentsCommand() *cobra.Command {
 	agents := resource[client.Agent]{noun: "agent", id: "one agent id", read: roleUser, write: roleTenantAdmin, print: agentRows}
 	list := listing[client.Agent]{

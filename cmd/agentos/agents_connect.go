@@ -95,7 +95,7 @@ func (o *connectFlags) read(agentID string) (err error) {
 
 // connectAgent puts the tool and then the agent. It replaces only what an earlier connect has made.
 func (a *app) connectAgent(cmd *cobra.Command, c *conn, agentID string, o *connectFlags) error {
-	ctx, call := cmd.Context(), c.call
+	ctx, call := cmd.Context(), client.Call{}
 	toolID := "tool." + strings.TrimPrefix(agentID, "agt_")
 	v, err := c.GetAgent(ctx, agentID)
 	switch {
@@ -106,7 +106,7 @@ func (a *app) connectAgent(cmd *cobra.Command, c *conn, agentID string, o *conne
 	case v.OnlyTool != toolID:
 		return fault.New(fault.Conflict, "There is another agent %s; delete it, or choose another id.", agentID)
 	default:
-		call.IfMatch = c.answer.Header.Get("ETag")
+		call.IfMatch = c.etag()
 	}
 	former, err := c.GetTool(ctx, toolID)
 	if err == nil && former.Kind != agent.KindA2A {
@@ -114,7 +114,7 @@ func (a *app) connectAgent(cmd *cobra.Command, c *conn, agentID string, o *conne
 	}
 	stored, err := a.replaceTool(cmd, c, toolID, o.tool)
 	if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
-		return &codedError{code: exitUnreachable, err: err, hint: "start the agent, or correct --a2a; the nodes have to reach it"}
+		return failure(exitUnreachable, err, "start the agent, or correct --a2a; the nodes have to reach it")
 	} else if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (a *app) connectAgent(cmd *cobra.Command, c *conn, agentID string, o *conne
 		defaults.MaxWaitMS = new(o.maxWait.Milliseconds())
 		v.RunDefaults, _ = json.Marshal(defaults) // it was decoded from JSON
 	}
-	if _, err := c.base.With(call).PutAgent(ctx, agentID, *v); err != nil {
+	if _, err := c.With(call).PutAgent(ctx, agentID, *v); err != nil {
 		return err
 	}
 	if err := a.print(c, func(t *table) { t.row("agent", agentID); toolRows(t, stored) }); err != nil {

@@ -31,6 +31,14 @@ type app struct {
 	in       io.Reader
 	out, err io.Writer
 	env      func(string) (string, bool)
+	// Version is the version that the linker has set, which requests carry.
+	Version string
+	// Build describes this binary.
+	Build node.Build
+	// StoreVersion returns the highest store version that this binary supports; 0 means the code's own.
+	StoreVersion func() (int, error)
+	// Commands returns the commands below the root, except for those of this package.
+	Commands func(*app) []*cobra.Command
 
 	output   string // table or json
 	stateDir string
@@ -43,9 +51,7 @@ type app struct {
 	context  contextChoice
 	// calledContext is the name of the context with which a node was called, if any.
 	calledContext string
-	// pinged is the peer that the node is to contact immediately. The request is then not retried, and messages about its delay
-	// name the peer instead of the node.
-	pinged string
+	pinged        string // see ExpectPeer
 
 	byToken bool // whether the last call was made with a sign-in, not with a key
 	daemon  bool // whether the command runs a node
@@ -103,47 +109,8 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 	flags.StringVar(&a.caFile, "ca-file", "", "certificates to trust for https, PEM, instead of the system's (AGENTOS_CA_FILE)")
 	flags.StringVar(&a.context.name, "context", "", "context to use, instead of the current one (AGENTOS_CONTEXT)")
 	root.SetFlagErrorFunc(a.wrongFlag)
-	root.AddCommand(
-		a.nodeCommand(),
-		a.upCommand(),
-		a.statusCommand(),
-		a.validateCommand(),
-		a.logsCommand(),
-		a.redeployCommand(),
-		a.restartCommand(),
-		a.downCommand(),
-		a.nukeCommand(),
-		a.runsCommand(),
-		a.callsCommand(),
-		a.webhooksCommand(),
-		a.schedulesCommand(),
-		a.filesCommand(),
-		a.agentsCommand(),
-		a.toolsCommand(),
-		a.memoryCommand(),
-		a.tenantsCommand(),
-		a.contextsCommand(),
-		a.loginCommand(),
-		a.logoutCommand(),
-		a.whoamiCommand(),
-		a.keysCommand(),
-		a.issuersCommand(),
-		a.modelsCommand(),
-		a.policyCommand(),
-		a.usageCommand(),
-		a.auditCommand(),
-		a.clusterCommand(),
-		a.adminCommand(),
-		a.peeringCommand(),
-		a.peersCommand(),
-		a.offersCommand(),
-		a.receiptsCommand(),
-		a.routesCommand(),
-		a.backupCommand(),
-		a.restoreCommand(),
-		a.versionCommand(),
-		a.testAlertCommand(),
-	)
+	root.AddCommand(a.contextsCommand(), a.loginCommand(), a.logoutCommand(), a.whoamiCommand())
+	root.AddCommand(a.Commands(a)...)
 	a.standardCommands(root)
 	refuseStrangers(root)
 	eitherVerb(root)
@@ -154,7 +121,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 
 // standardCommands adapts the commands that cobra adds: they get examples, and reject arguments that they would ignore.
 func (a *app) standardCommands(root *cobra.Command) {
-	root.Version = build().Version
+	root.Version = a.Build.Version
 	root.SetVersionTemplate("agentos {{.Version}}\n")
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -260,6 +227,13 @@ func (a *app) globals(cmd *cobra.Command) error {
 func (a *app) connectionFlags() map[string]*string {
 	return map[string]*string{"api-url": &a.apiURL, "key-file": &a.keyFile, "ca-file": &a.caFile}
 }
+
+// expectPeer declares that the command's request makes the node contact a peer at once. The request
+// is then not retried, and messages about its delay name the peer instead of the node.
+func (a *app) expectPeer(name string) { a.pinged = name }
+
+// becomeDaemon declares that the command runs a node, which exits even if standard error is blocked.
+func (a *app) becomeDaemon() { a.daemon = true }
 
 // say writes one message for the user to standard error.
 func (a *app) say(format string, args ...any) {

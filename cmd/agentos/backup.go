@@ -149,16 +149,16 @@ func startCommand(flags *pflag.FlagSet, dir string) string {
 // badBackup adds an exit code and a hint to the error of an operation on a backup.
 func badBackup(operation string, err error, from string) error {
 	err = fmt.Errorf("%s: %w", operation, err)
-	code, hint := judge(err)
+
 	switch refused, _ := errors.AsType[*fault.Error](err); {
 	case errors.Is(err, node.ErrBackup):
-		hint = "compare " + from + " with the copy that it came from, or take another backup: agentos backup --out FILE"
+		return withHint(err, "compare "+from+" with the copy that it came from, or take another backup: agentos backup --out FILE")
 	case refused != nil && refused.Code == fault.Forbidden:
-		hint = "--seal-key-file names the seal key of the cluster that the backup was made of"
+		return withHint(err, "--seal-key-file names the seal key of the cluster that the backup was made of")
 	case refused != nil && refused.Code == fault.UnsupportedCapability:
-		hint = "agentos version shows the highest store version that a binary supports"
+		return withHint(err, "agentos version shows the highest store version that a binary supports")
 	}
-	return &codedError{code: code, err: err, hint: hint}
+	return err
 }
 
 func (a *app) clusterRecoverCommand() *cobra.Command {
@@ -177,7 +177,7 @@ start those nodes on their old data again; they can rejoin with empty data direc
 			if !sure {
 				return usage("recovering leaves every other member behind for good; add --yes-really if you mean it")
 			}
-			highest, err := stampedStoreVersion()
+			highest, err := a.StoreVersion()
 			if err != nil {
 				return err
 			}

@@ -99,7 +99,7 @@ tenants that were deleted after the backup. A restore deletes them again.`,
   agentos backup verify s3://backups/acme/ --s3-endpoint https://s3.example.com --s3-access-key AKIA... --s3-secret-file s3.secret --seal-key-file seal.key`,
 		Args: exactly(1, "one backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			highest, err := stampedStoreVersion()
+			highest, err := a.StoreVersion()
 			if err != nil {
 				return err
 			}

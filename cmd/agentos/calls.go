@@ -86,7 +86,7 @@ func (a *app) decideCommand(decision, short string) *cobra.Command {
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, outcome)
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.output" {
-				return &codedError{code: exitUsage, err: errors.New("the call needs an answer, and no decision"), hint: "agentos calls answer " + runID + " " + callID + " 'ANSWER'"}
+				return failure(exitUsage, errors.New("the call needs an answer, and no decision"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
 			}
 			if err != nil {
 				return err
@@ -133,7 +133,7 @@ question has a schema, the answer must match it.
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.decision" {
-				return &codedError{code: exitUsage, err: errors.New("the call needs an approval, and no answer"), hint: "agentos calls approve " + runID + " " + callID}
+				return failure(exitUsage, errors.New("the call needs an approval, and no answer"), "agentos calls approve "+runID+" "+callID)
 			}
 			if err != nil {
 				return err

@@ -40,10 +40,8 @@ func findCall(ctx context.Context, c *conn, args []string, needs, command string
 	var problem string
 	switch calls := page.Items; {
 	case len(calls) == 0:
-		return "", "", &codedError{
-			code: exitNotFound, err: fmt.Errorf("no call of this run waits for an %s that is given here", needs),
-			hint: "agentos runs get " + args[0],
-		}
+		return "", "", failure(exitNotFound, fmt.Errorf("no call of this run waits for an %s that is given here", needs),
+			"agentos runs get "+args[0])
 	case len(calls) > 1 || page.Next != "":
 		problem = "several calls wait for an " + needs + "; name one"
 	case !calls[0].First:
@@ -55,7 +53,7 @@ func findCall(ctx context.Context, c *conn, args []string, needs, command string
 		problem += fmt.Sprintf("\n%s %s\n  "+command,
 			plain(v.ToolID), cut(plain(readableJSON(string(v.Input))), 200), plain(v.RunID), plain(v.ID))
 	}
-	return "", "", &codedError{code: exitUsage, err: errors.New(problem), hint: "agentos calls list --run " + args[0]}
+	return "", "", failure(exitUsage, errors.New(problem), "agentos calls list --run "+args[0])
 }
 
 // requester returns the organisation and the user for whom a call is made. Both are "" if the node

@@ -12,6 +12,13 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
+// clusterCommands returns the top-level commands of this group.
+func clusterCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		a.nodeCommand(), a.clusterCommand(), a.adminCommand(), a.backupCommand(), a.restoreCommand(),
+	}
+}
+
 func (a *app) clusterCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
@@ -22,7 +29,9 @@ func (a *app) clusterCommand() *cobra.Command {
 		a.clusterInitCommand(), a.clusterStatusCommand(),
 		&cobra.Command{
 			Use: "members", Short: "List the members", Example: "  agentos cluster members", Args: none,
-			RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error { return a.showCluster(cmd.Context(), c, a.members) }),
+			RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
+				return a.showCluster(cmd.Context(), c, (*app).members)
+			}),
 		},
 		a.clusterSecretCommand(),
 		group(&cobra.Command{Use: "token", Short: "Create tokens that let nodes join", Example: "  agentos cluster token create --uses 2"}, a.clusterTokenCreateCommand()),
@@ -81,7 +90,7 @@ be rolled back, as the called node sees it. This works without a leader. The exi
 		Example: "  agentos cluster status\n  agentos cluster status --data-dir data\n  agentos cluster status --org globex --output json",
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			show := func(c *conn) error { return a.showCluster(cmd.Context(), c, a.printCluster) }
+			show := func(c *conn) error { return a.showCluster(cmd.Context(), c, (*app).printCluster) }
 			if dir != "" {
 				return a.withSocket(cmd, dir, show)
 			}
@@ -97,7 +106,7 @@ func (a *app) printCluster(c *client.Cluster) {
 	if c.Leader != nil {
 		leader = *c.Leader
 	}
-	t := newTable(a.out)
+	t := a.newTable()
 	t.row("cluster", c.ID)
 	t.row("store version", c.StoreVersion)
 	t.row("upgrade", upgradeState(c))
@@ -117,8 +126,8 @@ func (a *app) printCluster(c *client.Cluster) {
 
 // members prints one line per member.
 func (a *app) members(c *client.Cluster) {
-	t := newTable(a.out, "stack", "role", "status", "state", "region", "applied", "lag", "last contact", "free disk", "version", "store", "cluster", "api")
-	if t.narrow.leave = []string{"store", "version", "region", "cluster", "applied", "last contact", "lag", "free disk"}; t.screen > 0 {
+	t := a.newTable("stack", "role", "status", "state", "region", "applied", "lag", "last contact", "free disk", "version", "store", "cluster", "api")
+	if t.narrow.leave = []string{"store", "version", "region", "cluster", "applied", "last contact", "lag", "free disk"}; t.onTerminal() {
 		t.heads[0] = "NODE"
 	}
 	for _, m := range c.Members {
@@ -152,7 +161,7 @@ func (a *app) members(c *client.Cluster) {
 	}
 }
 
-func (a *app) showCluster(ctx context.Context, c *conn, table func(*client.Cluster)) error {
+func (a *app) showCluster(ctx context.Context, c *conn, table func(*app, *client.Cluster)) error {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return err
@@ -160,13 +169,13 @@ func (a *app) showCluster(ctx context.Context, c *conn, table func(*client.Clust
 	if a.output == "json" {
 		err = a.json(c.body())
 	} else {
-		table(cluster)
+		table(a, cluster)
 	}
 	for _, w := range cluster.Warnings {
 		a.say("warning: %s", w)
 	}
 	if err == nil && cluster.Leader == nil {
-		err = &codedError{code: exitUnreachable, err: errNoLeader, hint: "reads go on; writes wait until more than half of the voters are back"}
+		err = failure(exitUnreachable, errNoLeader, "reads go on; writes wait until more than half of the voters are back")
 	}
 	return err
 }

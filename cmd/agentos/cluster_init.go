@@ -59,10 +59,9 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 				return err
 			}
 			defer file.discard()
-			addr, made, err := initCluster(cmd.Context(), secret, cluster.InitRequest{Addresses: join, Without: without})
+			addr, made, err := initCluster(cmd.Context(), secret, join, without)
 			if err != nil {
-				code, _ := judge(err)
-				return &codedError{code: code, err: err} // whose message says what to do
+				return withHint(err, "") // whose message says what to do
 			}
 			if err := a.printInit(made, file); err != nil {
 				return err
@@ -79,7 +78,8 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 
 // initCluster calls the nodes in turn until one has created the cluster, and returns its address. A node that created it earlier
 // answers again if its answer was lost, so all are called. The error is that of a node which gave a reason, if any did.
-func initCluster(ctx context.Context, secret trust.JoinSecret, req cluster.InitRequest) (addr string, made *cluster.InitResponse, err error) {
+func initCluster(ctx context.Context, secret trust.JoinSecret, join, without []string) (addr string, made *cluster.InitResponse, err error) {
+	req := cluster.InitRequest{Addresses: join, Without: without}
 	var reason, unreachable error
 	var all []string
 	for _, configured := range req.Addresses {
@@ -130,7 +130,7 @@ func (a *app) confirmInit(ctx context.Context, secret trust.JoinSecret, addr str
 		return err == nil || fault.Is(err, fault.Conflict) // an earlier confirmation, whose answer was lost
 	}
 	if retry.Poll(ctx, 500*time.Millisecond, confirmed) != nil {
-		return &codedError{code: exitUnreachable, err: context.Cause(ctx), hint: "the printed key is valid as soon as the node is ready"}
+		return failure(exitUnreachable, context.Cause(ctx), "the printed key is valid as soon as the node is ready")
 	}
 	return nil
 }

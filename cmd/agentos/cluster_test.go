@@ -17,7 +17,7 @@ func TestClusterStatus_disk(t *testing.T) {
 			"run_storage": {"bytes": 209715200, "kept_for_ever": [{"tenant_id": "tnt_mine", "bytes": 104857600}]}}}`)
 	}))
 	defer node.Close()
-	a := newApp()
+	a := testApp()
 	var out, said strings.Builder
 	a.out, a.err = &out, &said
 	if code := a.run(t.Context(), []string{"cluster", "status", "--api-url", node.URL, "--key-file", someKey(t)}); code != exitOK {

@@ -189,6 +189,14 @@ func (a *app) complete(cmd *cobra.Command) {
 	}
 }
 
+// completeTargets lets a shell complete a flag that takes the target of a route.
+func (a *app) completeTargets(cmd *cobra.Command, flag string) {
+	_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		found, directive := a.suggest(cmd, peerNames(true, true), nil)
+		return append(found, "local"), directive
+	})
+}
+
 // suggest asks a completer. It is quick, and silent whatever goes wrong.
 func (a *app) suggest(cmd *cobra.Command, what completer, args []string) ([]string, cobra.ShellCompDirective) {
 	if what == nil {

@@ -47,7 +47,7 @@ func (c *contexts) get(name string) (namedContext, error) {
 	if len(c.Contexts) > 0 {
 		hint = "the contexts are " + plain(strings.Join(c.names(), ", "))
 	}
-	return found, &codedError{code: exitNotFound, err: fmt.Errorf("there is no context %q", name), hint: hint}
+	return found, failure(exitNotFound, fmt.Errorf("there is no context %q", name), hint)
 }
 
 // contextChoice is how a command line selects its context.
@@ -81,6 +81,9 @@ func (a *app) chooseContext(flags *pflag.FlagSet) error {
 	return nil
 }
 
+// contextGiven reports whether the command line has --context.
+func (a *app) contextGiven() bool { return a.tree.PersistentFlags().Changed("context") }
+
 // selectedContext returns the context that applies to this command line, or nil. The file is read
 // only here, so that a damaged one doesn't affect commands that call no node.
 func (a *app) selectedContext() (*namedContext, error) {
@@ -105,8 +108,8 @@ func (a *app) hintAtContexts(err error) error {
 	if !errors.Is(err, fleet.ErrNoDeployment) || !a.context.current || a.readConfig(contextsFile, &all) != nil || len(all.Contexts) == 0 {
 		return err
 	}
-	return &codedError{code: exitNotFound, err: err, hint: "no context is current: give --context NAME, or run agentos contexts use NAME; " +
-		"the contexts are " + plain(strings.Join(all.names(), ", "))}
+	return failure(exitNotFound, err, "no context is current: give --context NAME, or run agentos contexts use NAME; "+
+		"the contexts are "+plain(strings.Join(all.names(), ", ")))
 }
 
 // fill completes what flags have left open, for a command that needs the given role. as is the
@@ -132,9 +135,6 @@ func (c *namedContext) errNoKey(role string) error {
 	if role == rolePlatformAdmin {
 		flag = "--admin-key-file"
 	}
-	return &codedError{
-		code: exitNotFound,
-		err:  fmt.Errorf("the context %s has no key for this command", c.Name),
-		hint: fmt.Sprintf("add one with agentos contexts set %s %s FILE, or sign in with agentos login", c.Name, flag),
-	}
+	return failure(exitNotFound, fmt.Errorf("the context %s has no key for this command", c.Name),
+		fmt.Sprintf("add one with agentos contexts set %s %s FILE, or sign in with agentos login", c.Name, flag))
 }

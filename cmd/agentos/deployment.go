@@ -11,6 +11,14 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
+// deployCommands returns the top-level commands of this group.
+func deployCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		a.upCommand(), a.statusCommand(), a.validateCommand(), a.logsCommand(), a.redeployCommand(),
+		a.restartCommand(), a.downCommand(), a.nukeCommand(), a.testAlertCommand(),
+	}
+}
+
 // deployment holds the flags of the commands that act on a whole deployment.
 type deployment struct {
 	reportDir string
@@ -26,11 +34,9 @@ func (a *app) envFile() string { return filepath.Clean(a.stateDir) + ".env" }
 
 // fleet opens the deployment.
 func (a *app) fleet(d deployment, shape func(*fleet.Options) error) (*fleet.Fleet, error) {
-	if a.tree != nil && a.tree.PersistentFlags().Changed("context") {
-		return nil, &codedError{
-			code: exitUsage, err: errors.New("this command acts on the deployment of agentos up, not on a context"),
-			hint: "agentos cluster status shows the cluster of a context",
-		}
+	if a.contextGiven() {
+		return nil, failure(exitUsage, errors.New("this command acts on the deployment of agentos up, not on a context"),
+			"agentos cluster status shows the cluster of a context")
 	}
 	env, err := a.readEnvFile()
 	if err != nil {
@@ -42,7 +48,7 @@ func (a *app) fleet(d deployment, shape func(*fleet.Options) error) (*fleet.Flee
 			return nil, usage("%s names %s, which a deployment decides for each of its nodes; take it out", a.envFile(), name)
 		}
 	}
-	o := fleet.Options{StateDir: a.stateDir, ReportDir: d.reportDir, Env: env, Build: build(), Progress: a.progress().print}
+	o := fleet.Options{StateDir: a.stateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: a.progress().print}
 	if shape != nil {
 		if err := shape(&o); err != nil {
 			return nil, err

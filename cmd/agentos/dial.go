@@ -32,8 +32,8 @@ type conn struct {
 	*client.Client
 	base   *client.Client
 	answer client.Answer
-	// call holds the settings for every call: the tenant, if one was named.
-	call client.Call
+	// tenantID is the tenant in which every call acts, if one was named.
+	tenantID string
 	// patience is how long a watcher waits in total; a negative value means without end. elsewhere switches to another node of
 	// the deployment; it is nil if there is no other, or if the node was named explicitly.
 	patience  time.Duration
@@ -55,13 +55,13 @@ func (a *app) dial(role string, patience time.Duration) (*conn, error) {
 		patience = -1
 	}
 	c := &conn{patience: patience}
-	c.call.Answer = &c.answer
+
 	at, err := a.target(role)
 	if err != nil {
 		return nil, err
 	}
 	if role != rolePlatformAdmin { // who names a tenant in order to administer it, while all other roles act in it
-		c.call.TenantID = at.tenant
+		c.tenantID = at.tenant
 	}
 	o, err := a.clientOptions(at)
 	if err != nil {
@@ -146,7 +146,7 @@ func (a *app) target(role string) (target, error) {
 			tenant = ""
 		}
 		if at.keyFile, err = org.Key(tenant, role); err != nil {
-			return at, &codedError{code: exitNotFound, err: err, hint: "give a key with --key-file, or make one with agentos keys issue"}
+			return at, failure(exitNotFound, err, "give a key with --key-file, or make one with agentos keys issue")
 		}
 	}
 	return at, nil
@@ -154,7 +154,7 @@ func (a *app) target(role string) (target, error) {
 
 // clientOptions returns the options for calls that a person waits for.
 func (a *app) clientOptions(at target) (o *client.Options, err error) {
-	o = &client.Options{BaseURL: at.apiURL, UserAgent: "agentos/" + version, Retries: 2, Timeout: 20 * time.Second}
+	o = &client.Options{BaseURL: at.apiURL, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second}
 	if a.byToken = at.signedIn != nil; a.byToken {
 		o.Key, err = a.token(at.signedIn)
 	} else {
@@ -204,8 +204,9 @@ func (c *conn) open(o client.Options) error {
 	if c.base != nil {
 		c.base.Close()
 	}
-	c.base, c.Client = base, base.With(c.call)
-	c.aside.Store(base.With(client.Call{TenantID: c.call.TenantID}))
+	c.base = base
+	c.Client = c.With(client.Call{})
+	c.aside.Store(base)
 	return nil
 }
 
@@ -244,6 +245,24 @@ func trusted(caFile string) (*x509.CertPool, error) {
 }
 
 func (c *conn) close() { c.base.Close() }
+
+// With returns a client whose calls have further settings, such as a precondition. They act in c's
+// tenant, and set c's last response.
+func (c *conn) With(call client.Call) *client.Client {
+	call.TenantID, call.Answer = c.tenantID, &c.answer
+	return c.base.With(call)
+}
+
+// baseClient returns a client whose calls name no tenant, and leave c's last response unchanged.
+func (c *conn) baseClient() *client.Client { return c.base }
+
+// concurrent returns a client that may be used while c is in use. It stores its responses in answer.
+func (c *conn) concurrent(answer *client.Answer) *client.Client {
+	return c.aside.Load().With(client.Call{TenantID: c.tenantID, Answer: answer})
+}
+
+// etag returns the ETag of the last response.
+func (c *conn) etag() string { return c.answer.Header.Get("ETag") }
 
 // body returns the body of the last response as received.
 func (c *conn) body() json.RawMessage { return c.answer.Body }
@@ -285,7 +304,7 @@ func (a *app) print(c *conn, rows func(*table), heads ...string) error {
 	if a.output == "json" {
 		return a.json(c.body())
 	}
-	t := newTable(a.out, heads...)
+	t := a.newTable(heads...)
 	rows(t)
 	if t.screen > 0 && t.heads != nil && len(t.rows) == 0 {
 		a.say("there is nothing to show")

@@ -26,7 +26,7 @@ func TestDial_delayed(t *testing.T) {
 		_, _ = io.WriteString(w, `{"runs":[],"next_cursor":null}`)
 	}))
 	defer node.Close()
-	a := newApp()
+	a := testApp()
 	heard, voice := io.Pipe()
 	defer voice.Close()
 	a.err = voice
@@ -56,7 +56,7 @@ func TestDial_otherName(t *testing.T) {
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a := newApp()
+	a := testApp()
 	var said strings.Builder
 	a.err = &said
 	code := a.run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t), "--ca-file", ca})
@@ -83,7 +83,7 @@ func TestApp_describe(t *testing.T) {
 		"There is no such route; see GET /v1/federation/routes for those there are.":                    "There is no such route; see 'agentos routes list' for those there are (not_found)",
 		`There is no model "m" that this tenant may use; see GET /v1/models for those there are.`:       `There is no model "m" that this tenant may use; see 'agentos models list' for those there are (not_found)`,
 	} {
-		if got := newApp().describe(fault.New(fault.NotFound, "%s", said)); got != want {
+		if got := new(app).describe(fault.New(fault.NotFound, "%s", said)); got != want {
 			t.Errorf("%s\n got %s\nwant %s", said, got, want)
 		}
 	}

@@ -37,14 +37,14 @@ func TestCommands_documented(t *testing.T) {
 
 // TestCommands_help: every command has a description and an example, and rejects wrong usage with exit code 2.
 func TestCommands_help(t *testing.T) {
-	each(newApp().root(), func(cmd *cobra.Command) {
+	each(testApp().root(), func(cmd *cobra.Command) {
 		if cmd.Short == "" || cmd.Example == "" {
 			t.Errorf("%s has no short text or no example", cmd.CommandPath())
 		}
 		if strings.HasSuffix(cmd.Short, ".") {
 			t.Errorf("%s: a short text ends without a full stop", cmd.CommandPath())
 		}
-		a := newApp()
+		a := testApp()
 		if code := a.run(t.Context(), append(strings.Fields(cmd.CommandPath())[1:], "--no-such-flag")); code != exitUsage {
 			t.Errorf("%s --no-such-flag: exit code %d, want %d", cmd.CommandPath(), code, exitUsage)
 		}
@@ -54,8 +54,8 @@ func TestCommands_help(t *testing.T) {
 	})
 }
 
-func newApp() *app {
-	return &app{in: strings.NewReader(""), out: new(bytes.Buffer), err: new(bytes.Buffer), env: func(string) (string, bool) { return "", false }}
+func testApp() *app {
+	return newApp(strings.NewReader(""), new(bytes.Buffer), new(bytes.Buffer), func(string) (string, bool) { return "", false })
 }
 
 // each visits the commands meant for users.
@@ -100,7 +100,7 @@ idempotency key, so that a retry creates no second one.
 	for _, c := range exitCodes {
 		fmt.Fprintf(&b, "| %d | %s |\n", c.code, c.meaning)
 	}
-	root := newApp().root()
+	root := testApp().root()
 	b.WriteString("\n## Flags of every command\n\n")
 	flags(&b, root.PersistentFlags())
 	each(root, func(cmd *cobra.Command) {

@@ -20,7 +20,7 @@ var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", 
 func (a *app) readEnvFile() (map[string]string, error) {
 	vars, err := node.ReadEnvFile(a.envFile())
 	if err != nil {
-		return nil, &codedError{code: exitUsage, err: err, hint: "each line of it is NAME=VALUE, or a comment"}
+		return nil, failure(exitUsage, err, "each line of it is NAME=VALUE, or a comment")
 	}
 	known := map[string]bool{}
 	for _, s := range node.Settings() {
@@ -28,7 +28,7 @@ func (a *app) readEnvFile() (map[string]string, error) {
 	}
 	for name := range vars {
 		if strings.HasPrefix(strings.ToUpper(name), "AGENTOS_") && !known[name] && !slices.Contains(more, name) {
-			return nil, &codedError{code: exitUsage, err: fmt.Errorf("%s names %s, which is not a setting", a.envFile(), name), hint: "docs/configuration.md lists every setting"}
+			return nil, failure(exitUsage, fmt.Errorf("%s names %s, which is not a setting", a.envFile(), name), "docs/configuration.md lists every setting")
 		}
 	}
 	return vars, nil

@@ -68,6 +68,17 @@ func (e *codedError) Error() string { return e.err.Error() }
 // Unwrap returns the cause.
 func (e *codedError) Unwrap() error { return e.err }
 
+// failure returns err with an exit code, and with a hint at what to do next, which may be "".
+func failure(code int, err error, hint string) error {
+	return &codedError{code: code, err: err, hint: hint}
+}
+
+// withHint returns err with its own exit code and another hint.
+func withHint(err error, hint string) error {
+	code, _ := judge(err)
+	return failure(code, err, hint)
+}
+
 // usage returns an error for wrong usage of the command line.
 func usage(format string, args ...any) error {
 	return &codedError{code: exitUsage, err: fmt.Errorf(format, args...)}

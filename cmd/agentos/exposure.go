@@ -70,7 +70,7 @@ func (a *app) warnOfRedaction(ctx context.Context, c *conn, policyID string) {
 	if policyID == "" {
 		return
 	}
-	r, err := c.base.GetRuleset(ctx, policyID)
+	r, err := c.baseClient().GetRuleset(ctx, policyID)
 	if err == nil && (r.ReportOnly || len(r.Redact)+len(r.Custom) == 0) {
 		a.say("warning: the ruleset %s redacts nothing, so everything is sent as it is", plain(policyID))
 	}

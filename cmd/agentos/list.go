@@ -112,12 +112,17 @@ func (l listing[T]) print(a *app, items []T) error {
 			v = *l.screen
 		}
 	}
-	t := newTable(a.out, v.heads...)
+	t := a.newTable(v.heads...)
 	t.narrow = v.narrow
 	for _, item := range items {
 		v.row(t, item)
 	}
 	return t.flush()
+}
+
+// showAll is Show for a command that has no flags for pages.
+func (l listing[T]) showAll(ctx context.Context, a *app) error {
+	return l.show(ctx, a, page{all: true, limit: 1})
 }
 
 // showLines requests a list, and prints each item as one line of JSON.

@@ -28,7 +28,7 @@ func TestRunsList_probes(t *testing.T) {
 		"--cursor more --limit 1 --output json":    "run_mine",
 		"--all --output json --agent agt_whatever": "run_probe run_mine",
 	} {
-		a := newApp()
+		a := testApp()
 		code := a.run(t.Context(), append([]string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t)}, strings.Fields(args)...))
 		out := a.out.(*bytes.Buffer).String()
 		for _, id := range []string{"run_probe", "run_mine"} {
@@ -46,7 +46,7 @@ func TestRunsList_waiting(t *testing.T) {
 	}))
 	defer node.Close()
 	for output, want := range map[string]string{"table": "waiting", "json": `"running"`} {
-		a := newApp()
+		a := testApp()
 		code := a.run(t.Context(), []string{"runs", "list", "--status", "waiting", "--api-url", node.URL, "--key-file", someKey(t), "--output", output})
 		if out := a.out.(*bytes.Buffer).String(); code != 0 || !strings.Contains(out, want) || output == "table" && strings.Contains(out, "running") {
 			t.Errorf("as %s: exit code %d\n%s%s", output, code, out, a.err)

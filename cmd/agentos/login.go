@@ -82,7 +82,7 @@ func (a *app) chooseIssuer(ctx context.Context, at target, name string) (one cli
 	if err != nil {
 		return one, err
 	}
-	c, err := client.New(client.Options{BaseURL: at.apiURL, RootCAs: roots, UserAgent: "agentos/" + version, Retries: 2, Timeout: 20 * time.Second})
+	c, err := client.New(client.Options{BaseURL: at.apiURL, RootCAs: roots, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second})
 	if err != nil {
 		return one, usage("%w", err)
 	}
@@ -100,7 +100,8 @@ func (a *app) chooseIssuer(ctx context.Context, at target, name string) (one cli
 	}
 	switch {
 	case len(all) == 0:
-		return one, &codedError{code: exitNotFound, err: fmt.Errorf("%s knows no issuer with which people can sign in", at.apiURL), hint: "an administrator adds one with agentos issuers put"}
+		return one, failure(exitNotFound, fmt.Errorf("%s knows no issuer with which people can sign in", at.apiURL),
+			"an administrator adds one with agentos issuers put")
 	case name == "":
 		return one, usage("there are several issuers; name one of %s", strings.Join(names, ", "))
 	}

@@ -80,7 +80,7 @@ func (a *app) token(s *signedIn) (string, error) {
 		return nil
 	})
 	if err != nil {
-		return "", &codedError{code: exitForbidden, err: fmt.Errorf("you are signed in no longer: %w", err), hint: "agentos login"}
+		return "", failure(exitForbidden, fmt.Errorf("you are signed in no longer: %w", err), "agentos login")
 	}
 	return token, nil
 }

@@ -56,7 +56,7 @@ func (a *app) logsCommand() *cobra.Command {
 
 // noNode adds the exit code and the hint for a node that the deployment doesn't have.
 func noNode(err error) error {
-	return &codedError{code: exitNotFound, err: err, hint: "agentos status shows which nodes there are"}
+	return failure(exitNotFound, err, "agentos status shows which nodes there are")
 }
 
 func (a *app) logs(ctx context.Context, files map[string]string, last int, follow bool) error {

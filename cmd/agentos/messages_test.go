@@ -33,7 +33,7 @@ func told(t *testing.T, answers map[string]string, args ...string) (stdout, stde
 		_, _ = io.WriteString(w, answer)
 	}))
 	defer node.Close()
-	a := newApp()
+	a := testApp()
 	code = a.run(t.Context(), append(args, "--api-url", node.URL, "--key-file", someKey(t)))
 	return a.out.(*bytes.Buffer).String(), a.err.(*bytes.Buffer).String(), code
 }

@@ -10,6 +10,11 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
+// modelsCommands returns the top-level commands of this group.
+func modelsCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{a.modelsCommand(), a.policyCommand(), a.usageCommand()}
+}
+
 func (a *app) modelsCommand() *cobra.Command {
 	list := a.modelsListCommand()
 	cmd := group(
@@ -55,7 +60,7 @@ func (a *app) modelsListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the models that the tenant may use", Example: "  agentos models list", Args: none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return list.show(cmd.Context(), a, page{all: true, limit: 1})
+			return list.showAll(cmd.Context(), a)
 		},
 	}
 }

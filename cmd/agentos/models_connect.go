@@ -88,14 +88,15 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 			return a.with(rolePlatformAdmin, func(c *conn) error {
 				got, err := c.PutBackend(cmd.Context(), args[0], b, tenants)
 				if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), args[0]) {
-					return &codedError{code: exitUsage, err: fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", args[0]), hint: cmd.CommandPath() + " " + args[0] + " --url http://127.0.0.1:8000/v1"}
+					return failure(exitUsage, fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", args[0]),
+						cmd.CommandPath()+" "+args[0]+" --url http://127.0.0.1:8000/v1")
 				}
 				if f := fault.Of(err); err != nil && f.Details["service"] == args[0] {
 					hint := "start the model server, or correct --url"
 					if f.Details["reason"] == "not_ready" {
 						hint = "the server is running: wait, and repeat this command"
 					}
-					return &codedError{code: exitUnreachable, err: err, hint: hint}
+					return failure(exitUnreachable, err, hint)
 				}
 				if err == nil {
 					err = a.print(c, func(t *table) { backendRows(t, got) })

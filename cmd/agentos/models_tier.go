@@ -61,7 +61,7 @@ tier without it removes it.`,
 				for _, t := range all.Items {
 					if len(args) == 0 || args[0] == t.Tier {
 						models := strings.Join(t.Models, ", ") + describeCanary(t.Canary)
-						if models == "" && table.screen > 0 { // an empty column would be left out
+						if models == "" && table.onTerminal() { // an empty column would be left out
 							models = "none is connected"
 						}
 						table.row(t.Tier, models, chooser(t))

@@ -50,9 +50,9 @@ func (a *app) loadSettings(flags *pflag.FlagSet) (*node.Config, error) {
 	}
 	config, err := node.Load(node.Sources{Flags: given, Env: a.env, EnvFile: vars, File: file})
 	if err != nil {
-		return nil, &codedError{code: exitUsage, err: err, hint: "docs/configuration.md lists every setting"}
+		return nil, failure(exitUsage, err, "docs/configuration.md lists every setting")
 	}
-	config.Options.Build, config.Options.OwnsProcess = build(), true
-	config.Options.StoreVersion, err = stampedStoreVersion()
+	config.Options.Build, config.Options.OwnsProcess = a.Build, true
+	config.Options.StoreVersion, err = a.StoreVersion()
 	return config, err
 }

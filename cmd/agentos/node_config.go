@@ -25,7 +25,7 @@ func (a *app) nodeConfigCommand() *cobra.Command {
 				return config.YAML(a.out)
 			}
 			if err := config.Options.Validate(); err != nil {
-				return &codedError{code: exitUsage, err: err, hint: "docs/configuration.md lists every setting"}
+				return failure(exitUsage, err, "docs/configuration.md lists every setting")
 			}
 			if a.output == "json" {
 				return a.json(map[string]any{"valid": true})

@@ -42,10 +42,10 @@ func (a *app) runNode(cmd *cobra.Command, config *node.Config) error {
 	// Go ends a process whose standard output or error is a broken pipe, unless it handles the signal.
 	// Child processes would inherit signal.Ignore.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	a.daemon = true
+	a.becomeDaemon()
 	n, err := node.New(config.Options)
 	if err != nil {
-		return &codedError{code: exitUsage, err: err, hint: "agentos node config --check, and docs/configuration.md"}
+		return failure(exitUsage, err, "agentos node config --check, and docs/configuration.md")
 	}
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)

@@ -25,7 +25,7 @@ stopped, and nothing is removed.`,
 		Args:    none,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !really {
-				return &codedError{code: exitUsage, err: fmt.Errorf("nuke ends the deployment in %s; add --yes-really if you mean it", a.stateDir), hint: "agentos nuke --yes-really"}
+				return failure(exitUsage, fmt.Errorf("nuke ends the deployment in %s; add --yes-really if you mean it", a.stateDir), "agentos nuke --yes-really")
 			}
 			return a.end(d, hard, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Nuke(cmd.Context(), hard) })
 		},

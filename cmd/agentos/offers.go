@@ -40,7 +40,7 @@ func (a *app) offersListCommand() *cobra.Command {
 		},
 		row: func(t *table, e client.CatalogEntry) {
 			empty = false
-			d := cmp.Or(e.Details, &client.OfferDetails{Description: staleNote(&e, t)})
+			d := cmp.Or(e.Details, &client.OfferDetails{Description: staleNote(&e)})
 			t.row(e.Organization+"/"+e.AgentID, d.Kind, e.State, prices(e.Terms, e.Announced), cmp.Or(d.Description, d.Name))
 		},
 	}
@@ -173,24 +173,22 @@ func hintAtOffer(ctx context.Context, c *conn, agentID string, err error) error 
 	}
 	const hint = "a tenant administrator accepts the offer once: agentos offers use %s; then run it with --agent %s"
 	if _, bare, named := strings.Cut(agentID, "/"); named {
-		return &codedError{
-			code: exitNotFound, err: fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
-			hint: fmt.Sprintf(hint, quoted(agentID), quoted(bare)),
-		}
+		return failure(exitNotFound, fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
+			fmt.Sprintf(hint, quoted(agentID), quoted(bare)))
 	}
-	ctx, cancel := context.WithTimeout(ctx, titlesPatience)
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	for e, failed := range c.Catalog().All(ctx) {
 		if failed == nil && e.AgentID == agentID && e.State == "available" {
-			return &codedError{code: exitNotFound, err: err, hint: fmt.Sprintf(hint, quoted(e.Organization+"/"+agentID), quoted(agentID))}
+			return failure(exitNotFound, err, fmt.Sprintf(hint, quoted(e.Organization+"/"+agentID), quoted(agentID)))
 		}
 	}
 	return err
 }
 
 // staleNote says how old an entry is whose seller did not answer.
-func staleNote(e *client.CatalogEntry, t *table) string {
-	return "(" + e.Organization + " doesn't answer; last seen " + ago(e.SeenAt, t.now) + ")"
+func staleNote(e *client.CatalogEntry) string {
+	return "(" + e.Organization + " doesn't answer; last seen " + ago(e.SeenAt, time.Now()) + ")"
 }
 
 func termsRows(t *table, terms client.Terms, announced *client.AnnouncedTerms, journal string) {
@@ -225,7 +223,7 @@ func offerRows(t *table, o *client.Offer) {
 func entryRows(t *table, e *client.CatalogEntry) {
 	t.row("offer", e.Organization+"/"+e.AgentID)
 	if d := e.Details; d == nil {
-		t.row("description", staleNote(e, t))
+		t.row("description", staleNote(e))
 	} else {
 		t.row("kind", d.Kind)
 		t.row("name", d.Name)

@@ -158,12 +158,12 @@ func hintAtMissing(err error, tenantID string) error {
 	case "offer.tool_id":
 		list = "tools list --tenant " + quoted(tenantID)
 	}
-	return &codedError{code: exitNotFound, err: err, hint: "agentos " + list + " shows what there is"}
+	return failure(exitNotFound, err, "agentos "+list+" shows what there is")
 }
 
 // offerLimits returns the quotas of an offer's grant, or nil, and warns if its budget is below the cap.
 func (a *app) offerLimits(ctx context.Context, c *conn, o *client.Offer) *client.GrantQuotas {
-	p, err := c.base.GetPeering(ctx, o.PeeringID)
+	p, err := c.baseClient().GetPeering(ctx, o.PeeringID)
 	if err != nil {
 		return nil // the offer is stored all the same
 	}

@@ -52,7 +52,7 @@ func openOut(name string) (*outFile, error) {
 // openNewOut is openOut for a new secret: it refuses to replace a file, which may contain another secret.
 func openNewOut(name string) (*outFile, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-		return nil, &codedError{code: exitConflict, err: fmt.Errorf("%s exists already and may hold a key", name), hint: "choose a file that does not exist yet with --out"}
+		return nil, failure(exitConflict, fmt.Errorf("%s exists already and may hold a key", name), "choose a file that does not exist yet with --out")
 	}
 	return openOut(name)
 }

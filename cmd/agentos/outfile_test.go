@@ -40,7 +40,7 @@ func mustWrite(t *testing.T, args []string, out string, asked func()) (code int,
 		_, _ = io.WriteString(w, `{"key":{"key_id":"key_1","secret":"`+made+`"},"join_token":{"token":"`+made+`"},"token":"`+made+`","peering":{}}`)
 	}))
 	defer node.Close()
-	a := newApp()
+	a := testApp()
 	code = a.run(t.Context(), append(args, "--out", out, "--api-url", node.URL, "--key-file", someKey(t)))
 	return code, a.out.(*bytes.Buffer).String(), a.err.(*bytes.Buffer).String()
 }
@@ -68,7 +68,7 @@ func TestExport_out(t *testing.T) {
 	defer node.Close()
 	dir := t.TempDir()
 	for out, want := range map[string]string{dir + "/": dir + "/tnt_a", dir + "/new/": dir + "/new", dir + "/plain": dir + "/plain"} {
-		a := newApp()
+		a := testApp()
 		code := a.run(t.Context(), []string{"tenants", "export", "tnt_a", "--out", out, "--api-url", node.URL, "--key-file", someKey(t)})
 		if _, err := os.Stat(filepath.Join(want, "tenant.jsonl")); code != 0 || err != nil {
 			t.Errorf("--out %s: exit code %d, %v, %s", out, code, err, a.err)

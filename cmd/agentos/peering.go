@@ -18,7 +18,8 @@ import (
 
 // peeringCall completes a command that makes one call for a peering, and prints the result.
 func (a *app) peeringCall(cmd *cobra.Command, call func(*client.Client, context.Context, string) (*client.Peering, error)) *cobra.Command {
-	peerings := resource[client.Peering]{id: "one organisation or peering id", write: rolePlatformAdmin, printer: a.showPeering}
+	printer := func(ctx context.Context, c *conn, p *client.Peering) error { return a.showPeering(ctx, c, p) }
+	peerings := resource[client.Peering]{id: "one organisation or peering id", write: rolePlatformAdmin, printer: printer}
 	return peerings.change(a, cmd, call)
 }
 
@@ -162,14 +163,14 @@ cluster invites it in turn, through the introducer.`,
 			return a.with(rolePlatformAdmin, func(c *conn) error {
 				p, err := c.AcceptPeerAt(cmd.Context(), token, fingerprint, url)
 				if remedy := a.printPath(err); remedy != "" {
-					code, _ := judge(err)
-					return &codedError{code: code, err: err, hint: remedy + ". The invitation stays valid until it expires"}
+					return withHint(err, remedy+". The invitation stays valid until it expires")
 				}
 				if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.Forbidden && f.Details["scope"] == nil {
-					return &codedError{code: exitForbidden, err: err, hint: "request a new invitation from its sender, and compare the fingerprints by another way"}
+					return failure(exitForbidden, err, "request a new invitation from its sender, and compare the fingerprints by another way")
 				}
 				if f, ok := errors.AsType[*fault.Error](err); ok && f.Details["service"] == "federation" {
-					return &codedError{code: exitUnreachable, err: err, hint: "nothing is paired yet, and the invitation stays good until it expires: the other organisation has to make its federation listeners reachable from this node; then accept it again"}
+					return failure(exitUnreachable, err,
+						"nothing is paired yet, and the invitation stays good until it expires: the other organisation has to make its federation listeners reachable from this node; then accept it again")
 				}
 				if err != nil {
 					return err

@@ -125,12 +125,9 @@ func (ch grantChange) refuseWidening(ctx context.Context, c *conn, p *client.Pee
 		if !slices.ContainsFunc(offers, func(o client.Offer) bool { return offeredUnder(&o, &p.Exports[i]) }) {
 			continue
 		}
-		return &codedError{
-			code: exitConflict,
-			err: fmt.Errorf("the grant for %s has offers, and replacing it would add %s; nothing is changed",
-				plain(g.TenantID), plain(gains)),
-			hint: "change only the settings that you name: " + ch.addCommand(p, n),
-		}
+		return failure(exitConflict, fmt.Errorf("the grant for %s has offers, and replacing it would add %s; nothing is changed",
+			plain(g.TenantID), plain(gains)),
+			"change only the settings that you name: "+ch.addCommand(p, n))
 	}
 	return nil
 }
@@ -159,7 +156,7 @@ func (ch grantChange) addCommand(p *client.Peering, n int) string {
 
 // peeringOffers returns this cluster's offers to the partner of p. It leaves c's last response as it is.
 func peeringOffers(ctx context.Context, c *conn, p *client.Peering) (offers []client.Offer, err error) {
-	for o, err := range c.base.Offers().All(ctx) {
+	for o, err := range c.baseClient().Offers().All(ctx) {
 		if fault.Is(err, fault.NotFound) { // the node's release has no offers
 			return nil, nil
 		} else if err != nil {
@@ -205,9 +202,8 @@ func (a *app) changeGrants(ctx context.Context, c *conn, peering string, ch gran
 		if err := ch.refuseWidening(ctx, c, before); err != nil {
 			return nil, err
 		}
-		call := c.call
-		call.IfMatch = c.answer.Header.Get("ETag")
-		after, err := c.base.With(call).PutExports(ctx, before.ID, grants)
+		call := client.Call{IfMatch: c.etag()}
+		after, err := c.With(call).PutExports(ctx, before.ID, grants)
 		if fault.Is(err, fault.Conflict) && call.IfMatch != "" && attempt < attempts {
 			continue
 		}

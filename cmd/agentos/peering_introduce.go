@@ -112,9 +112,9 @@ func hintAtIntroduction(err error) error {
 	switch {
 	case !ok:
 	case f.Code == fault.Forbidden && f.Details["scope"] == nil:
-		return &codedError{code: exitForbidden, err: err, hint: "nothing is paired; talk to the other organisation directly"}
+		return failure(exitForbidden, err, "nothing is paired; talk to the other organisation directly")
 	case f.Details["service"] == "federation":
-		return &codedError{code: exitUnreachable, err: err, hint: "agentos peers check finds the cause, with the introducer's name"}
+		return failure(exitUnreachable, err, "agentos peers check finds the cause, with the introducer's name")
 	}
 	return err
 }
@@ -141,7 +141,7 @@ func (a *app) printRequests(requests []client.PeeringRequest) {
 		return
 	}
 	fmt.Fprintln(a.out)
-	t := newTable(a.out, "request from", "via", "trust domain", "expires")
+	t := a.newTable("request from", "via", "trust domain", "expires")
 	for _, r := range requests {
 		t.row(r.Organization, r.Via, r.TrustDomain, r.ExpiresAt)
 	}

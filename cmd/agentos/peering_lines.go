@@ -59,7 +59,7 @@ func withItems(found *client.Statements, items map[string][]receipt.Item) itemiz
 }
 
 func (a *app) itemsTable(items []receipt.Item) *table {
-	t := newTable(a.out, "run", "completed", "tenant", "agent", "status", "state", "tokens", "amount", "terms")
+	t := a.newTable("run", "completed", "tenant", "agent", "status", "state", "tokens", "amount", "terms")
 	t.narrow = narrow{leave: []string{"tenant", "status", "completed", "tokens"}, below: []string{"terms", "agent"}}
 	for _, i := range items {
 		state := receiptState(&client.ReceiptSummary{State: string(i.State), Dispute: i.Dispute})
@@ -118,7 +118,7 @@ func (a *app) adjust(ctx context.Context, c *conn, o statementOptions, runID str
 		})
 	}
 	err = fmt.Errorf("the statements for %s have no disputed line of %s", plain(found.Month), plain(runID))
-	return &codedError{code: exitNotFound, err: err, hint: "--month chooses another month"}
+	return failure(exitNotFound, err, "--month chooses another month")
 }
 
 // reportClosing says how far the last two months with a partner are signed, after a revocation.

@@ -122,7 +122,7 @@ func (a *app) statement(ctx context.Context, c *conn, o statementOptions) error 
 		nothing := fmt.Errorf("no runs with %s are recorded for %s", plain(cmp.Or(o.peering, "partners")), plain(found.Month))
 		if o.dir != "" {
 			nothing = fmt.Errorf("%w, so there is nothing signed to export, and no file is written", nothing)
-			return &codedError{code: exitNotFound, err: nothing, hint: "--month chooses another month"}
+			return failure(exitNotFound, nothing, "--month chooses another month")
 		}
 		a.say("%v", nothing)
 	}
@@ -199,7 +199,7 @@ func (a *app) printStatements(standings []receipt.Standing, former map[string]bo
 		}
 		if len(group) > 1 {
 			fmt.Fprintln(a.out)
-			t := newTable(a.out)
+			t := a.newTable()
 			t.row("total", fmt.Sprintf("%s, %s, in %d ledgers", group[0].Month, name, len(group)))
 			totalRows(t, group...)
 			if err := t.flush(); err != nil {
@@ -215,7 +215,7 @@ func (a *app) printLedgers(standings []receipt.Standing, former map[string]bool,
 		if i > 0 {
 			fmt.Fprintln(a.out)
 		}
-		t := newTable(a.out)
+		t := a.newTable()
 		statementRows(t, s)
 		if former[s.Ledger] {
 			t.row("ledger", "former: from before a restore, or of a revoked peering")
@@ -237,7 +237,7 @@ func (a *app) printLedgers(standings []receipt.Standing, former map[string]bool,
 }
 
 func (a *app) rowsTable(s receipt.Standing) *table {
-	t := newTable(a.out, "state", "month", "tenant", "host tenant", "agent", "runs", "tokens", "amount", "terms")
+	t := a.newTable("state", "month", "tenant", "host tenant", "agent", "runs", "tokens", "amount", "terms")
 	t.narrow = narrow{leave: []string{"host tenant", "tokens"}, below: []string{"terms"}}
 	for _, r := range s.Rows {
 		month := string(r.Month)

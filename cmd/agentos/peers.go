@@ -12,6 +12,11 @@ import (
 	"github.com/nexixai/agentos/peer/carrier"
 )
 
+// peersCommands returns the top-level commands of this group.
+func peersCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{a.peeringCommand(), a.peersCommand(), a.offersCommand(), a.receiptsCommand()}
+}
+
 func (a *app) peersCommand() *cobra.Command {
 	return group(
 		&cobra.Command{
@@ -72,7 +77,7 @@ missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
 			if a.output == "json" {
 				return a.json(c.body())
 			}
-			t := newTable(a.out)
+			t := a.newTable()
 			for _, f := range facts(p) {
 				t.row(f.name, f.value)
 			}
@@ -93,7 +98,7 @@ func (a *app) showMissing(p *client.KnownPeer) error {
 		return nil
 	}
 	fmt.Fprintln(a.out)
-	t := newTable(a.out, "missing", "why")
+	t := a.newTable("missing", "why")
 	for _, m := range p.Agreement.Missing {
 		t.row(m.Name, m.Reason)
 	}
@@ -109,7 +114,7 @@ peer doesn't respond, the error contains its address and the reason.`,
 		Example: "  agentos peers ping globex\n  agentos peers ping globex/stk_globex_node_01",
 		Args:    exactly(1, "one peer"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a.pinged = args[0]
+			a.expectPeer(args[0])
 			return a.with(roleUser, func(c *conn) error {
 				pong, err := c.PingPeer(cmd.Context(), args[0])
 				if err != nil {
@@ -148,7 +153,7 @@ func notInForce(ctx context.Context, c *conn, stackID string, err error) error {
 	default:
 		return err
 	}
-	return &codedError{code: exitUnreachable, err: fmt.Errorf("%s was not contacted: the peering with %s is %s", plain(stackID), plain(p.Organization), p.State), hint: hint}
+	return failure(exitUnreachable, fmt.Errorf("%s was not contacted: the peering with %s is %s", plain(stackID), plain(p.Organization), p.State), hint)
 }
 
 // getPeer returns the peer that an argument names, and warns if the name also applies to others.

@@ -37,7 +37,7 @@ The exit code is 1 if a step fails. Steps that the peer's release doesn't suppor
 				err = a.printCheck(result)
 			}
 			if err == nil && result.Failed > 0 {
-				err = &codedError{code: exitFailed, err: fmt.Errorf("%s failed", counted(result.Failed, "step"))}
+				err = failure(exitFailed, fmt.Errorf("%s failed", counted(result.Failed, "step")), "")
 			}
 			return err
 		}),

@@ -176,17 +176,15 @@ func (a *app) peersCompareCommand() *cobra.Command {
 
 // compare prints both sides of each line, as wide as the screen allows.
 func (a *app) compare(stackIDs []string, rows []pairOf) error {
-	t := newTable(a.out, "", "", "first", "second")
+	t := a.newTable("", "", "first", "second")
 	most := 36
-	if t.screen > 0 {
+	if t.onTerminal() {
 		names := 0
 		for _, r := range rows {
 			names = max(names, textWidth(r.name))
 		}
 		t.heads[2], t.heads[3] = plain(stackIDs[0]), plain(stackIDs[1])
-		most = max((t.screen-names-len("differs")-3*len(gap))/2, 16)
-	}
-	if t.screen > 0 {
+		most = max((screenWidth(a.out)-names-len("differs")-3*len(gap))/2, 16)
 		widest := 0
 		for i := range rows {
 			r := &rows[i]
@@ -207,7 +205,7 @@ func (a *app) compare(stackIDs []string, rows []pairOf) error {
 
 // compareBelow prints the second side below the first, where there is no room for two of the longest names beside each other.
 func (a *app) compareBelow(rows []pairOf) error {
-	t := newTable(a.out)
+	t := a.newTable()
 	names := 0
 	for _, r := range rows {
 		names = max(names, textWidth(r.name))
@@ -219,7 +217,7 @@ func (a *app) compareBelow(rows []pairOf) error {
 		}
 		name := r.name
 		for _, side := range sides {
-			for _, line := range fold(strings.Join(strings.Fields(side), " "), t.screen-names-len("differs")-2*len(gap)) {
+			for _, line := range fold(strings.Join(strings.Fields(side), " "), screenWidth(a.out)-names-len("differs")-2*len(gap)) {
 				t.row(name, mark, line)
 				name, mark = " ", " "
 			}

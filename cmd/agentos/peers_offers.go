@@ -23,11 +23,11 @@ func (a *app) showOffers(ctx context.Context, c *conn, p *client.KnownPeer) erro
 	titles := make(map[[2]string]string) // by tenant and agent
 	var asked []string
 	fmt.Fprintln(a.out)
-	t := newTable(a.out, "offer", "title", "price", "for tenant")
+	t := a.newTable("offer", "title", "price", "for tenant")
 	for _, o := range p.Capabilities.Offers {
 		if p.Reachable && !slices.Contains(asked, o.TenantID) {
 			asked = append(asked, o.TenantID)
-			for e, err := range c.base.With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
+			for e, err := range c.baseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
 				if err == nil && e.Organization == p.Organization && e.Details != nil {
 					titles[[2]string{o.TenantID, e.AgentID}] = e.Details.Name
 				}

@@ -18,7 +18,7 @@ func TestPeers_sideBySide(t *testing.T) {
 		return p
 	}
 	var out strings.Builder
-	table := newTable(&out)
+	table := (&app{out: &out}).newTable()
 	for _, row := range sideBySide([2]*client.KnownPeer{peer("sha256:"+strings.Repeat("a", 64), "fast", "balanced"), peer(strings.Repeat("one, ", 40), "balanced", "fast")}) {
 		if differs := row.left != row.right; differs != (row.name == "digest") {
 			t.Errorf("%s: %q and %q differ: %v", row.name, row.left, row.right, differs)

@@ -45,8 +45,10 @@ the node knows for it, or else the default price.`,
 					return err
 				}
 				return a.print(c, func(t *table) {
-					if t.row("model", "USD a million in", "out"); t.screen > 0 {
-						t.heads, t.rows = []string{"MODEL", "USD A MILLION IN", "OUT"}, nil
+					if t.onTerminal() {
+						t.heads = []string{"MODEL", "USD A MILLION IN", "OUT"}
+					} else {
+						t.row("model", "USD a million in", "out")
 					}
 					for _, name := range slices.Sorted(maps.Keys(p.Models)) {
 						t.row(name, number(p.Models[name].Input), number(p.Models[name].Output))

@@ -36,7 +36,7 @@ func (a *app) show(v any, rows func(*table), heads ...string) error {
 	if a.output == "json" {
 		return a.json(v)
 	}
-	t := newTable(a.out, heads...)
+	t := a.newTable(heads...)
 	rows(t)
 	return t.flush()
 }

@@ -149,7 +149,7 @@ func notVerified(name string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	return &codedError{code: exitFailed, err: fmt.Errorf("%s is not verified: %s", plain(name), plain(err.Error()))}
+	return failure(exitFailed, fmt.Errorf("%s is not verified: %s", plain(name), plain(err.Error())), "")
 }
 
 func (a *app) verifyReceipt(name string, expect receipt.Expect) error {
@@ -160,7 +160,7 @@ func (a *app) verifyReceipt(name string, expect receipt.Expect) error {
 	r, err := receipt.DecodeReceipt(raw)
 	if err != nil {
 		hint := "give a file of 'agentos receipts get --out', or the whole directory of 'agentos peering statement --export'"
-		return &codedError{code: exitFailed, err: notVerified(name, err), hint: hint}
+		return failure(exitFailed, notVerified(name, err), hint)
 	}
 	authorities, err := r.Verify(expect)
 	if err != nil {

@@ -41,9 +41,9 @@ func (a *app) with(role string, do func(*conn) error) error {
 // withTransport calls do with a connection that needs no key, such as one to a node's socket.
 func (a *app) withTransport(transport http.RoundTripper, do func(*conn) error) error {
 	c := &conn{}
-	c.call.Answer = &c.answer
+
 	err := c.open(client.Options{
-		BaseURL: "http://localhost", HTTP: &http.Client{Transport: transport}, UserAgent: "agentos/" + version,
+		BaseURL: "http://localhost", HTTP: &http.Client{Transport: transport}, UserAgent: "agentos/" + a.Version,
 		Retries: -1, Timeout: 30 * time.Second,
 	})
 	if err != nil {
@@ -114,17 +114,16 @@ func (r resource[T]) put(a *app, cmd *cobra.Command, clear func(*T), put func(*c
 		if err := a.readObject(cmd, file, r.noun, &v); err != nil {
 			return err
 		}
-		edition := editionOf(&v)
-		if unchanged && edition == "" {
-			return usage(`%s has no updated_at, which --if-unchanged compares; "get --output json" prints it`, sourceOf(file))
+		var call client.Call
+		if unchanged {
+			if call.IfMatch = editionOf(&v); call.IfMatch == "" {
+				return usage(`%s has no updated_at, which --if-unchanged compares; "get --output json" prints it`, sourceOf(file))
+			}
 		}
 		clear(&v)
 		return a.with(r.write, func(c *conn) error {
-			call := c.call
-			if unchanged {
-				call.IfMatch = edition
-			}
-			stored, err := put(c.base.With(call), cmd.Context(), args[0], v)
+
+			stored, err := put(c.With(call), cmd.Context(), args[0], v)
 			if err != nil {
 				return err
 			}

@@ -36,8 +36,8 @@ func keptFor(ms *int64) string {
 		return "for ever"
 	}
 	d := time.Duration(*ms) * time.Millisecond
-	if d > aDay && d%aDay == 0 {
-		return fmt.Sprintf("%d days", d/aDay)
+	if day := 24 * time.Hour; d > day && d%day == 0 {
+		return fmt.Sprintf("%d days", d/day)
 	}
 	return d.String()
 }

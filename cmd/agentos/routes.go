@@ -165,10 +165,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags := cmd.Flags()
 	fileFlag(cmd, &f.file, "JSON or YAML file")
 	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
-	_ = cmd.RegisterFlagCompletionFunc("to", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		found, directive := a.suggest(cmd, peerNames(true, true), nil)
-		return append(found, "local"), directive
-	})
+	a.completeTargets(cmd, "to")
 	flags.StringVar(&f.agent, "agent", "", "match runs of this agent")
 	flags.StringArrayVar(&f.labels, "label", nil, "match runs with this label, KEY=VALUE; may be repeated")
 	flags.StringVar(&f.tier, "tier", "", "match runs of this model tier")

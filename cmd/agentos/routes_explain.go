@@ -86,8 +86,8 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 	if e.Decision.RouteID != nil {
 		route = *e.Decision.RouteID
 	}
-	head := newTable(a.out)
-	if head.screen > 0 {
+	head := a.newTable()
+	if head.onTerminal() {
 		if e.Decision.Target == nil {
 			head.row("goes to", target)
 		}
@@ -104,7 +104,7 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 	if err := head.flush(); err != nil {
 		return err
 	}
-	t := newTable(a.out, "node", "organisation", "goes there", "check", "why")
+	t := a.newTable("node", "organisation", "goes there", "check", "why")
 	for _, candidate := range e.Candidates {
 		verdict, reasons := judged(&candidate)
 		for _, r := range reasons {

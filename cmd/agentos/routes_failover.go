@@ -59,9 +59,7 @@ func (a *app) putRoute(cmd *cobra.Command, c *conn, routeID string, v client.Rou
 			}
 		}
 	}
-	call := c.call
-	call.IfMatch = c.answer.Header.Get("ETag")
-	return c.base.With(call).PutRoute(cmd.Context(), routeID, v)
+	return c.With(client.Call{IfMatch: c.etag()}).PutRoute(cmd.Context(), routeID, v)
 }
 
 // keepTerms gives the targets of v the offers that stored has accepted from their organisations for the

@@ -13,6 +13,14 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
+// runsCommands returns the top-level commands of this group.
+func runsCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{
+		a.runsCommand(), a.callsCommand(), a.filesCommand(),
+		a.schedulesCommand(), a.webhooksCommand(), a.routesCommand(),
+	}
+}
+
 // runResource describes the commands that print a run. id says what their argument is.
 func runResource(a *app, id string) resource[client.Run] {
 	printer := func(_ context.Context, c *conn, r *client.Run) error { return a.printRun(c, r) }
@@ -190,7 +198,7 @@ func (a *app) runsListCommand() *cobra.Command {
 		hidden: "those of up and validate",
 		row: func(t *table, r client.Run) {
 			var result any = outcome(&r)
-			if r.Error != nil && t.screen > 0 { // programs compare the code
+			if r.Error != nil && t.onTerminal() { // programs compare the code
 				result = whole(outcome(&r) + ": " + inCommands(r.Error.Message))
 			}
 			t.row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)

@@ -174,9 +174,7 @@ func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 		}
 		return a.printDryRun(c, d)
 	}
-	call := c.call
-	call.IdempotencyKey = f.key
-	r, err := c.With(call).CreateRun(cmd.Context(), f.agent, req)
+	r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), f.agent, req)
 	if err != nil {
 		if len(f.files) > 0 {
 			a.say("the files stay uploaded, for another try; agentos files list shows them")
@@ -194,7 +192,7 @@ func (a *app) printDryRun(c *conn, d *client.DryRun) error {
 	return a.print(c, func(t *table) {
 		t.row("would run at", chosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
 		redactionRow(t, d.Candidates, d.Redact)
-		if t.screen > 0 {
+		if t.onTerminal() {
 			groupRows(t, d.Candidates)
 			d.Candidates = nil
 		}

@@ -5,11 +5,15 @@ import (
 	"testing"
 )
 
-// TestRuns_summary: a summary is recognisable in a run's journal and in its context.
-func TestRuns_summary(t *testing.T) {
+// TestDetail_summary: a summary is recognisable in a run's journal.
+func TestDetail_summary(t *testing.T) {
 	if line := detail("model.requested", []byte(`{"model_ref":"m","purpose":"summary"}`)); !strings.Contains(line, "summarise") {
 		t.Errorf("the event is shown as %q", line)
 	}
+}
+
+// TestRuns_summary: a summary is recognisable in a run's context.
+func TestRuns_summary(t *testing.T) {
 	for leftOut, want := range map[string]bool{`{"summarized":true}`: true, `{}`: false} {
 		node := map[string]string{"GET /v1/runs/run_a/context": `{"context":{"history_dropped":2,"left_out":` + leftOut + `}}`}
 		out, voice, code := told(t, node, "runs", "context", "run_a")

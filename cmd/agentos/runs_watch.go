@@ -57,9 +57,9 @@ func (a *app) watch(ctx context.Context, c *conn, runID string) error {
 		received()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return &codedError{code: exitInterrupted, err: errors.New("interrupted"), hint: "the run goes on; agentos runs watch " + runID}
+			return failure(exitInterrupted, errors.New("interrupted"), "the run goes on; agentos runs watch "+runID)
 		case errors.Is(err, client.ErrCut):
-			return &codedError{code: exitCut, err: err, hint: "the run may go on; check it with: agentos runs watch " + runID}
+			return failure(exitCut, err, "the run may go on; check it with: agentos runs watch "+runID)
 		case err != nil:
 			return err
 		case f.Gap != nil:
@@ -94,7 +94,7 @@ func (a *app) watch(ctx context.Context, c *conn, runID string) error {
 		err = a.printOutcome(r)
 	}
 	if err == nil && final != client.RunCompleted {
-		err = &codedError{code: exitRunFailed, err: fmt.Errorf("run %s ended %s", runID, strings.TrimPrefix(final, "agentos.run.")), hint: "agentos runs get " + runID}
+		err = failure(exitRunFailed, fmt.Errorf("run %s ended %s", runID, strings.TrimPrefix(final, "agentos.run.")), "agentos runs get "+runID)
 	}
 	return err
 }
@@ -119,7 +119,7 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 			case <-time.After(quiet):
 			}
 			var answer client.Answer
-			r, err := c.aside.Load().With(client.Call{TenantID: c.call.TenantID, Answer: &answer}).GetRun(ctx, runID)
+			r, err := c.concurrent(&answer).GetRun(ctx, runID)
 			if err != nil || r.Final() {
 				continue // the stream reports the end, or its own error
 			}

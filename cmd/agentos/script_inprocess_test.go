@@ -32,8 +32,8 @@ func runInProcess(ts *testscript.TestScript, args []string) (code int, stdout st
 	defer func() { ts.Check(os.Chdir(before)) }()
 
 	var out strings.Builder
-	a := &app{in: strings.NewReader(""), out: io.MultiWriter(&out, ts.Stdout()), err: &serialWriter{w: ts.Stderr()}}
-	a.env = func(name string) (string, bool) { return ts.Getenv(name), ts.Getenv(name) != "" }
+	env := func(name string) (string, bool) { return ts.Getenv(name), ts.Getenv(name) != "" }
+	a := newApp(strings.NewReader(""), io.MultiWriter(&out, ts.Stdout()), &serialWriter{w: ts.Stderr()}, env)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	return a.run(ctx, args), out.String()

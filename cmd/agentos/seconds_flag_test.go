@@ -11,7 +11,7 @@ func TestSecondsFlag(t *testing.T) {
 		"peering invite --ttl", "peering request initech --ttl", "cluster token create --ttl", "backup targets put t --every",
 	} {
 		for _, value := range []string{"500ms", "-500ms"} {
-			a := newApp()
+			a := testApp()
 			var said strings.Builder
 			a.out, a.err = &said, &said
 			code := a.run(t.Context(), strings.Fields(command+"="+value))

@@ -36,7 +36,7 @@ the addresses, the files with keys, what the organisations were seeded with, and
 				return err
 			}
 			if err = a.printStatus(s); err == nil && !s.Ready {
-				err = &codedError{code: exitUnreachable, err: errNotReady, hint: "agentos up starts what is down; agentos logs says why"}
+				err = failure(exitUnreachable, errNotReady, "agentos up starts what is down; agentos logs says why")
 			}
 			return err
 		},
@@ -49,7 +49,7 @@ func (a *app) printStatus(s *fleet.Status) error {
 	if a.output == "json" {
 		return a.json(s)
 	}
-	t := newTable(a.out, "node", "organisation", "state", "pid", "uptime", "version", "leader", "api", "detail")
+	t := a.newTable("node", "organisation", "state", "pid", "uptime", "version", "leader", "api", "detail")
 	t.narrow = narrow{leave: []string{"version", "leader", "uptime", "pid"}, below: []string{"detail"}}
 	for _, n := range s.Nodes {
 		if a.org != "" && n.Organization != a.org {
@@ -66,11 +66,11 @@ func (a *app) printStatus(s *fleet.Status) error {
 		return nil
 	}
 	fmt.Fprintln(a.out)
-	t = newTable(a.out)
+	t = a.newTable()
 	a.accessRows(t, s.Access)
 	factRows(t, s.Facts)
 	s.Advice = slices.DeleteFunc(s.Advice, func(adv fleet.Advice) bool { return strings.Contains(adv.Command, "agentos status --verbose") }) // this very command
-	if t.screen == 0 {
+	if !t.onTerminal() {
 		for _, adv := range s.Advice {
 			t.row("next", adv.What+": "+adv.Command)
 		}
@@ -81,7 +81,7 @@ func (a *app) printStatus(s *fleet.Status) error {
 	}
 	for _, adv := range s.Advice {
 		command := strings.ReplaceAll(adv.Command, s.StateDir, a.near(s.StateDir))
-		fmt.Fprintf(a.out, "\nTo %s:\n  %s\n", adv.What, strings.Join(asTyped(command, t.screen-len(gap)), "\n    "))
+		fmt.Fprintf(a.out, "\nTo %s:\n  %s\n", adv.What, strings.Join(asTyped(command, screenWidth(a.out)-len(gap)), "\n    "))
 	}
 	return nil
 }

@@ -47,6 +47,9 @@ type narrow struct {
 // readable is the room that a text needs beside other columns; with less, it goes below them.
 const readable = 40
 
+// newTable returns an empty table for standard output. Without heads, it has no header line.
+func (a *app) newTable(heads ...string) *table { return newTable(a.out, heads...) }
+
 func newTable(w io.Writer, heads ...string) *table {
 	t := &table{w: w, screen: screenWidth(w), now: time.Now()}
 	for _, h := range heads {
@@ -55,6 +58,10 @@ func newTable(w io.Writer, heads ...string) *table {
 	return t
 }
 
+// onTerminal reports whether the table is written to a terminal, where people read it.
+func (t *table) onTerminal() bool { return t.screen > 0 }
+
+// row adds a row. Its cells are formatted as by Cell.
 func (t *table) row(cells ...any) {
 	row := make([]entry, len(cells))
 	for i, c := range cells {

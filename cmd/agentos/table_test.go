@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/nexixai/agentos/api/client"
 )
 
@@ -180,7 +182,10 @@ waits for  an approval for
 
 // TestAdvice: a suggested command acts on the deployment and the organisation that the user's own command was about.
 func TestAdvice(t *testing.T) {
-	a := newApp()
+	a := &app{env: func(string) (string, bool) { return "", false }, Commands: func(*app) []*cobra.Command {
+		runs := group(&cobra.Command{Use: "runs"}, &cobra.Command{Use: "watch"}, &cobra.Command{Use: "list"}, &cobra.Command{Use: "create"})
+		return []*cobra.Command{runs, {Use: "status"}, {Use: "up"}}
+	}}
 	root := a.root()
 	if err := root.ParseFlags([]string{"--state-dir", "my dir", "--org", "globex"}); err != nil {
 		t.Fatal(err)
@@ -218,6 +223,12 @@ func TestFold_narrow(t *testing.T) {
 		if got := strings.Join(fold("needs tool.crm.find,tool.crm.put,tool.crm.delete and an approval; agentos calls list", most), ""); !strings.Contains(got, "agentos calls list") {
 			t.Errorf("in %d columns: %q", most, got)
 		}
-		_ = eventLine(&client.Event{Type: "agentos.run.failed", Payload: []byte(`{"error":{"code":"timeout","message":"a,b,c,d"}}`)}, max(most, 0))
+	}
+}
+
+// Formatting an event doesn't panic on a terminal that is narrower than any text.
+func TestEventLine_narrow(*testing.T) {
+	for columns := range 31 {
+		_ = eventLine(&client.Event{Type: "agentos.run.failed", Payload: []byte(`{"error":{"code":"timeout","message":"a,b,c,d"}}`)}, columns)
 	}
 }

@@ -10,6 +10,11 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
+// tenantsCommands returns the top-level commands of this group.
+func tenantsCommands(a *app) []*cobra.Command {
+	return []*cobra.Command{a.tenantsCommand(), a.keysCommand(), a.issuersCommand(), a.auditCommand()}
+}
+
 // tenants returns how tenants are printed, and which keys administer them.
 func tenants() resource[client.Tenant] {
 	return resource[client.Tenant]{id: "one tenant id", read: rolePlatformAdmin, write: rolePlatformAdmin, print: func(t *table, v *client.Tenant) {

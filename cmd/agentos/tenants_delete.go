@@ -73,7 +73,8 @@ Scheduled backups have this list next to them. For other backups, save it to a f
 func (a *app) deletionsFor(b *backup.Backup, file string) ([]tenancy.Deletion, error) {
 	if file == "" {
 		if b.ListErr != nil {
-			return nil, &codedError{code: exitFailed, err: fmt.Errorf("the list of deleted tenants beside %s can't be read: %w", b.Name, b.ListErr), hint: "give the restore a good one: --deletions FILE"}
+			return nil, failure(exitFailed, fmt.Errorf("the list of deleted tenants beside %s can't be read: %w", b.Name, b.ListErr),
+				"give the restore a good one: --deletions FILE")
 		}
 		return b.Deleted, nil
 	}

@@ -31,10 +31,10 @@ to the configured mail server to find the cause.`,
 			defer cancel()
 			sent, err := c.Test(ctx, "AgentOSTest", "This is a test by agentos test-alert. There is nothing to do.")
 			if failed, ok := errors.AsType[*alertmanager.UndeliveredError](err); ok {
-				return &codedError{code: exitFailed, err: err, hint: failed.Hint}
+				return failure(exitFailed, err, failed.Hint)
 			}
 			if err != nil {
-				return &codedError{code: exitUnreachable, err: fmt.Errorf("no answer from Alertmanager: %w", err), hint: "name its address with --alertmanager"}
+				return failure(exitUnreachable, fmt.Errorf("no answer from Alertmanager: %w", err), "name its address with --alertmanager")
 			}
 			if a.output == "json" {
 				return a.json(sent)

@@ -67,7 +67,7 @@ the settings that were removed.`,
 			return a.with(roleTenantAdmin, func(c *conn) error {
 				stored, err := a.replaceTool(cmd, c, toolID, v)
 				if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
-					return &codedError{code: exitUnreachable, err: err, hint: "start the MCP server, or correct --mcp; the nodes have to reach it"}
+					return failure(exitUnreachable, err, "start the MCP server, or correct --mcp; the nodes have to reach it")
 				}
 				if err != nil {
 					return suggestOAuth(err)

@@ -17,20 +17,19 @@ import (
 // replaceTool puts the tool that "tools add" describes. An existing tool keeps its approval
 // settings, and the put fails if somebody else changes it in between.
 func (a *app) replaceTool(cmd *cobra.Command, c *conn, toolID string, v client.Tool) (*client.Tool, error) {
-	call := c.call
+
 	before, err := c.GetTool(cmd.Context(), toolID)
 	switch {
 	case fault.Is(err, fault.NotFound):
-		call.IfNoneMatch = "*"
-		return c.base.With(call).PutTool(cmd.Context(), toolID, v)
+		return c.With(client.Call{IfNoneMatch: "*"}).PutTool(cmd.Context(), toolID, v)
 	case err != nil:
 		return nil, err
 	}
-	call.IfMatch = c.answer.Header.Get("ETag")
+
 	if err := keepApprovals(&v, before, cmd.Flags().Changed("separate-approver")); err != nil {
 		return nil, err
 	}
-	after, err := c.base.With(call).PutTool(cmd.Context(), toolID, v)
+	after, err := c.With(client.Call{IfMatch: c.etag()}).PutTool(cmd.Context(), toolID, v)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func TestToolsAdd_again(t *testing.T) {
 			}
 			_, _ = w.Write(body)
 		}))
-		a := newApp()
+		a := testApp()
 		a.run(t.Context(), append(strings.Fields("tools add pay "+c.flags), "--api-url", node.URL, "--key-file", someKey(t)))
 		node.Close()
 		got, said := put.Tool, a.err.(*bytes.Buffer).String()

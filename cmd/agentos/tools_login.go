@@ -68,8 +68,7 @@ func suggestOAuth(err error) error {
 	if fmt.Sprint(fault.Of(err).Details["status"]) != fmt.Sprint(http.StatusUnauthorized) {
 		return err
 	}
-	code, _ := judge(err)
-	return &codedError{code: code, err: err, hint: "give --oauth login if the server uses OAuth, or its key in --header-file"}
+	return withHint(err, "give --oauth login if the server uses OAuth, or its key in --header-file")
 }
 
 func (a *app) toolsLoginCommand(tools resource[client.Tool]) *cobra.Command {

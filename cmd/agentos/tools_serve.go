@@ -130,7 +130,7 @@ func (a *app) serveTools(cmd *cobra.Command, f serveFlags) error {
 	if err != nil {
 		return err
 	}
-	o := worker.Options{Nodes: nodes, Queue: f.queue, Parallel: f.parallel, Report: a.reportWork}
+	o := worker.Options{Nodes: nodes, Queue: f.queue, Parallel: f.parallel, Report: func(e worker.Event) { a.reportWork(e) }}
 	if f.command != "" {
 		words, err := program.Words(f.command)
 		if err != nil {
@@ -211,7 +211,7 @@ func (a *app) answering(ctx context.Context, nodes []*client.Client, toolID stri
 
 // startServer starts the MCP server of --mcp, or connects to that of --mcp-url.
 func (a *app) startServer(ctx context.Context, f *serveFlags) (*program.Server, error) {
-	o := program.Options{URL: f.mcpURL, Version: version, Only: f.only, MaxSessions: f.sessions, Report: func(err error) {
+	o := program.Options{URL: f.mcpURL, Version: a.Version, Only: f.only, MaxSessions: f.sessions, Report: func(err error) {
 		if err != nil {
 			a.say("%s; starting it again", plain(err.Error()))
 			return
@@ -272,7 +272,7 @@ func (a *app) defineServed(ctx context.Context, c *client.Client, f *serveFlags,
 			Queue string `json:"queue"`
 		}
 		if _ = json.Unmarshal(there.Config, &config); there.Kind != t.Kind || config.Queue != f.queue {
-			return &codedError{code: exitConflict, err: fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), hint: "choose another id with --tool"}
+			return failure(exitConflict, fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), "choose another id with --tool")
 		}
 		a.sayIgnored(there, &t)
 	case fault.Is(err, fault.NotFound):

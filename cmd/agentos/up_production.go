@@ -15,7 +15,6 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/production"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/textfile"
-	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust"
 )
 
@@ -44,7 +43,7 @@ func (a *app) upProduction(cmd *cobra.Command, name string) error {
 	}
 	made, err := production.Prepare(dir, answers)
 	if err != nil {
-		return &codedError{code: exitUsage, err: err}
+		return failure(exitUsage, err, "")
 	}
 	differing, err := production.Differing(dir, answers)
 	if err != nil {
@@ -71,7 +70,7 @@ func (a *app) upProduction(cmd *cobra.Command, name string) error {
 func (a *app) answers(name string) (production.Answers, error) {
 	answers, err := production.Read(name)
 	if err != nil {
-		return answers, &codedError{code: exitUsage, err: err}
+		return answers, failure(exitUsage, err, "")
 	}
 	missing := answers.Missing()
 	terminal, ok := a.in.(*os.File)
@@ -84,10 +83,8 @@ func (a *app) answers(name string) (production.Answers, error) {
 		if errors.Is(statErr, fs.ErrNotExist) {
 			lacks = fmt.Errorf("there is no file %s", name)
 		}
-		return answers, &codedError{
-			code: exitUsage, err: lacks,
-			hint: `it looks like this: {organization: acme, nodes: {stk_a: a.acme.internal, stk_b: b.acme.internal, stk_c: c.acme.internal}}`,
-		}
+		return answers, failure(exitUsage, lacks,
+			`it looks like this: {organization: acme, nodes: {stk_a: a.acme.internal, stk_b: b.acme.internal, stk_c: c.acme.internal}}`)
 	}
 	lines := bufio.NewScanner(a.in)
 	ask := func(question string) string {
@@ -118,10 +115,8 @@ func (a *app) createCluster(cmd *cobra.Command, dir string, answers production.A
 	}
 	keyFile := filepath.Join(dir, production.AdminKey)
 	if _, err := os.Stat(keyFile); err == nil {
-		return "", &codedError{
-			code: exitConflict, err: fmt.Errorf("%s is the first key of a cluster that exists already, so none is created", keyFile),
-			hint: "a restored cluster needs no more than running nodes; for a new one, move the key away",
-		}
+		return "", failure(exitConflict, fmt.Errorf("%s is the first key of a cluster that exists already, so none is created", keyFile),
+			"a restored cluster needs no more than running nodes; for a new one, move the key away")
 	}
 	key, err := openNewOut(keyFile)
 	if err != nil {
@@ -133,14 +128,14 @@ func (a *app) createCluster(cmd *cobra.Command, dir string, answers production.A
 		return "", err
 	}
 	defer fingerprint.discard()
-	addr, made, err := initCluster(cmd.Context(), secret, cluster.InitRequest{Addresses: answers.Addresses()})
+	addr, made, err := initCluster(cmd.Context(), secret, answers.Addresses(), nil)
 	if err != nil {
-		code, _ := judge(err)
+
 		hint := "start all nodes with the settings in " + dir + " first"
 		if fault.Is(err, fault.Conflict) {
 			hint = "a cluster that was restored, or created by 'agentos cluster init', needs no more; if you lack its first key: agentos admin recover, on a node's machine"
 		}
-		return "", &codedError{code: code, err: err, hint: hint}
+		return "", withHint(err, hint)
 	}
 	if shown, err := key.put(made.AdminKey); err != nil {
 		fmt.Fprintln(a.out, shown)
@@ -160,7 +155,7 @@ func (a *app) printPrepared(r prepared, answers production.Answers) error {
 	if a.output == "json" {
 		return a.json(r)
 	}
-	t := newTable(a.out)
+	t := a.newTable()
 	if r.CAFingerprint == "" {
 		t.row("prepared", r.Directory)
 		t.row("next", "copy "+filepath.Join(r.Directory, "keys")+" and each node's settings to its machine, and start the nodes")

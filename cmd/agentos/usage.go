@@ -60,7 +60,7 @@ rows for a spreadsheet.`,
 
 func (a *app) printUsage(u *client.Usage) error {
 	foldProbes(u)
-	t := newTable(a.out, strings.Join(u.GroupBy, "/"), "requests", "input", "output", "tokens", "usd", "estimated")
+	t := a.newTable(strings.Join(u.GroupBy, "/"), "requests", "input", "output", "tokens", "usd", "estimated")
 	t.narrow.leave = []string{"estimated", "output", "input", "requests"}
 	for _, r := range u.Rows {
 		var group []string
@@ -68,7 +68,7 @@ func (a *app) printUsage(u *client.Usage) error {
 			group = append(group, r.Group[name])
 		}
 		estimated := yes(r.Estimated, "")
-		if t.screen > 0 && !r.Estimated {
+		if t.onTerminal() && !r.Estimated {
 			estimated = "" // the usual case needs no column
 		}
 		t.row(strings.Join(group, "/"), r.Requests, r.InputTokens, r.OutputTokens, r.TotalTokens, fmt.Sprintf("%.6f", r.CostUSD), estimated)
@@ -76,11 +76,11 @@ func (a *app) printUsage(u *client.Usage) error {
 	if err := t.flush(); err != nil {
 		return err
 	}
-	if err := a.printSales(u.Sales); err != nil || t.screen > 0 && len(u.Budgets) == 0 {
+	if err := a.printSales(u.Sales); err != nil || t.onTerminal() && len(u.Budgets) == 0 {
 		return err
 	}
 	fmt.Fprintln(a.out)
-	t = newTable(a.out, "budget", "limit", "spent", "reserved", "resets")
+	t = a.newTable("budget", "limit", "spent", "reserved", "resets")
 	for _, b := range u.Budgets {
 		t.row(b.Unit+" a "+b.Window, number(b.Limit), number(b.Spent), number(b.Reserved), b.ResetsAt)
 	}
@@ -93,7 +93,7 @@ func (a *app) printSales(sales []client.Sale) error {
 		return nil
 	}
 	fmt.Fprintln(a.out)
-	t := newTable(a.out, "sold to", "agent", "runs", "charged usd")
+	t := a.newTable("sold to", "agent", "runs", "charged usd")
 	for _, s := range sales {
 		buyer := strings.TrimSpace(s.Window + " " + s.Organization + "/" + s.PartnerTenantID)
 		t.row(buyer, s.AgentID, s.Runs, fmt.Sprintf("%.6f", s.ChargedUSD))

@@ -45,10 +45,8 @@ func (a *app) summed(err error) error {
 	if !ok {
 		return err
 	}
-	return &codedError{
-		code: exitFailed, err: fmt.Errorf("%s: %s", failed.Phase, failed.Check),
-		hint: "next, try: " + failed.Next + "; the log is in " + a.near(failed.LogFile),
-	}
+	return failure(exitFailed, fmt.Errorf("%s: %s", failed.Phase, failed.Check),
+		"next, try: "+failed.Next+"; the log is in "+a.near(failed.LogFile))
 }
 
 // saySkipped says which checks were skipped, and what to do about it. A skipped check is no failure, because nothing is known to
@@ -72,14 +70,13 @@ func (a *app) printChecks(r *fleet.Report, verbose bool) error {
 	if a.output == "json" {
 		return a.json(r)
 	}
-	t := newTable(a.out, "check", "result", "ms", "detail")
+	t := a.newTable("check", "result", "ms", "detail")
 	t.narrow = narrow{leave: []string{"ms"}, below: []string{"detail"}}
-	for _, c := range slices.Concat(r.Checks, r.Smoke) {
-		if verbose || !c.OK {
-			t.row(c.Name, c.Result(), c.DurationMS, c.Detail)
-		}
+	shown := slices.DeleteFunc(slices.Concat(r.Checks, r.Smoke), func(c fleet.Check) bool { return c.OK && !verbose })
+	for _, c := range shown {
+		t.row(c.Name, c.Result(), c.DurationMS, c.Detail)
 	}
-	if len(t.rows) > 0 {
+	if len(shown) > 0 {
 		if err := t.flush(); err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ func (a *app) versionCommand() *cobra.Command {
 		Example: "  agentos version --output json",
 		Args:    none,
 		RunE: func(*cobra.Command, []string) error {
-			b := build()
+			b := a.Build
 			highest, err := stampedStoreVersion()
 			if err != nil {
 				return err

@@ -35,7 +35,7 @@ func (a *app) wrongFlag(cmd *cobra.Command, err error) error {
 			days, _ := strconv.Atoi(m[1])
 			right = strconv.Itoa(24*days) + "h"
 		}
-		return &codedError{code: exitUsage, err: fmt.Errorf("%s is %q, which has no unit that is known here", m[3], m[1]+m[2]), hint: "write " + m[3] + " " + right}
+		return failure(exitUsage, fmt.Errorf("%s is %q, which has no unit that is known here", m[3], m[1]+m[2]), "write "+m[3]+" "+right)
 	}
 	if m := wrongValue.FindStringSubmatch(err.Error()); m != nil {
 		return usage("%s takes %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
