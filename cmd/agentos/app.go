@@ -5,25 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
-	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/node"
-)
-
-// Set by the linker, see the Makefile.
-var (
-	version   = "1.02.0-dev"
-	gitSHA    = ""
-	timestamp = ""
-	// storeVersion is the highest store version that this binary supports, if that isn't the code's own: upgrade tests set it to
-	// build binaries that stand for other releases.
-	storeVersion = ""
 )
 
 // app is one invocation of the command line.
@@ -249,47 +237,62 @@ func (a *app) say(format string, args ...any) {
 	fmt.Fprintln(a.err, text)
 }
 
-// build returns the build information set by the linker, or else that recorded by Go.
-func build() node.Build {
-	b := node.Build{Version: version, GitSHA: gitSHA, Timestamp: timestamp}
-	if info, ok := debug.ReadBuildInfo(); ok && gitSHA == "" {
-		return recorded(b, info)
+// printFinal calls write, which prints the command's last message. A node waits only briefly for that,
+// so that it exits even if nobody reads its standard error.
+func (a *app) printFinal(write func()) {
+	if !a.daemon {
+		write()
+		return
 	}
-	return b
+	printed := make(chan struct{})
+	go func() { write(); close(printed) }()
+	select {
+	case <-printed:
+	case <-time.After(2 * time.Second):
+	}
 }
 
-// recorded completes b by what Go has recorded: the commit if the program was built in the repository, and the module's version if it was
-// built by "go install".
-func recorded(b node.Build, info *debug.BuildInfo) node.Build {
-	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
-			b.GitSHA = s.Value
-		case "vcs.time":
-			b.Timestamp = s.Value
+// help prints what a command is for and how it is used, in lines that fit the screen.
+func (a *app) help(cmd *cobra.Command, _ []string) {
+	columns := 80
+	if screen := screenWidth(a.out); screen > 0 {
+		columns = min(screen, 120)
+	}
+	var b strings.Builder
+	text := cmd.Long
+	if text == "" {
+		text = cmd.Short + "."
+	}
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		b.WriteString(strings.Join(fold(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
+	}
+	if cmd.Example != "" {
+		fmt.Fprintf(&b, "Examples:\n%s\n\n", cmd.Example)
+	}
+	if cmd.HasAvailableSubCommands() {
+		names := 0
+		for _, sub := range cmd.Commands() {
+			names = max(names, len(sub.Name()))
 		}
-	}
-	if v := info.Main.Version; b.GitSHA == "" && v != "" && v != "(devel)" {
-		b.Version = strings.TrimPrefix(v, "v")
-		if parts := strings.Split(v, "-"); len(parts) >= 3 { // a commit without a version: v0.0.0-TIME-COMMIT
-			b.GitSHA = parts[len(parts)-1]
+		b.WriteString("Commands:\n")
+		for _, sub := range cmd.Commands() {
+			if !sub.IsAvailableCommand() && sub.Name() != "help" {
+				continue
+			}
+			name := sub.Name()
+			for _, line := range fold(sub.Short, columns-names-2*len(gap)) {
+				b.WriteString(gap + pad(name, names) + gap + line + "\n")
+				name = ""
+			}
 		}
+		b.WriteString("\n")
 	}
-	return b
-}
-
-// stampedStoreVersion returns the store version set by the linker; 0 means the code's own.
-func stampedStoreVersion() (int, error) {
-	if storeVersion == "" {
-		return 0, nil
+	if cmd.Runnable() && !cmd.HasSubCommands() || cmd.Name() == "models" {
+		fmt.Fprintf(&b, "Usage:\n  %s\n\n", cmd.UseLine())
 	}
-	v, err := strconv.Atoi(storeVersion)
-	if err != nil || v < 1 {
-		return 0, fmt.Errorf("this binary was built with the store version %q, which is none", storeVersion)
+	if own := cmd.LocalNonPersistentFlags(); own.HasAvailableFlags() {
+		b.WriteString("Flags:\n" + own.FlagUsagesWrapped(columns) + "\n")
 	}
-	return v, nil
-}
-
-func platform() string {
-	return strings.Join([]string{runtime.GOOS, runtime.GOARCH, runtime.Version()}, " ")
+	b.WriteString("Flags of every command:\n" + cmd.Root().PersistentFlags().FlagUsagesWrapped(columns))
+	fmt.Fprint(a.out, b.String())
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -72,21 +71,6 @@ func refusal(r *client.AuditRecord) string {
 		reason += " (from " + source + ")"
 	}
 	return reason
-}
-
-// timeFlag parses a date, or a date with a time of day. Without an offset, it is in UTC.
-func timeFlag(name, value string, into *time.Time) error {
-	if value == "" {
-		return nil
-	}
-	text := strings.Replace(strings.ToUpper(strings.TrimSpace(value)), " ", "T", 1)
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil {
-			*into = t
-			return nil
-		}
-	}
-	return usage("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31", name, value)
 }
 
 // auditRole returns the role that reads the chain: a tenant's admin reads the tenant's own, a platform admin that of a tenant
@@ -271,4 +255,43 @@ func readChain(ctx context.Context, c *conn, chain, ca string) (verdict, error) 
 		}
 	}
 	return verifyText(chain, text, head, cas...), nil
+}
+
+func (a *app) auditRetentionCommand() *cobra.Command {
+	var keep time.Duration
+	var sure bool
+	cmd := &cobra.Command{
+		Use:   "retention",
+		Short: "Show or set the retention of audit records",
+		Long: `Show or set how long the audit records of a tenant, or of the platform, are kept. By default they are
+kept forever. When old records are deleted, a record signed by a node takes their place, so that the log can still be
+verified.`,
+		Example: "  agentos audit retention --tenant tnt_demo\n  agentos audit retention --tenant platform --keep 8760h",
+		Args:    none,
+	}
+	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep audit records from now on, such as 8760h for a year; 0 keeps them forever")
+	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm a period of less than a day")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		change := cmd.Flags().Changed("keep")
+		if change && a.tenant == "" {
+			return usage("--keep needs --tenant: the id of a tenant, or platform for the platform's own records")
+		}
+		if keep > 0 && keep < aDay && !sure {
+			return usage("--keep %v deletes all audit records of %s that are older than that, at once and for ever; add --yes-really if you mean it", keep, plain(a.tenant))
+		}
+		rows := func(t *table, p *client.AuditRetention) {
+			t.row("audit records of "+p.Chain+" kept", keptFor(p.RetentionMS))
+		}
+		return fetch(a, a.auditRole(), rows, func(c *conn) (*client.AuditRetention, error) {
+			if !change {
+				return c.GetAuditRetention(cmd.Context(), a.tenant)
+			}
+			var ms *int64
+			if keep != 0 {
+				ms = new(keep.Milliseconds())
+			}
+			return c.PutAuditRetention(cmd.Context(), a.tenant, client.AuditRetention{RetentionMS: ms})
+		})
+	}
+	return cmd
 }

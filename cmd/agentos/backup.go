@@ -1,15 +1,20 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -192,4 +197,50 @@ start those nodes on their old data again; they can rejoin with empty data direc
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the node to continue with")
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
 	return cmd
+}
+
+// deletionsFor returns the tenants that a restore has to delete again: those of the lists beside the backup, and those in file, if one is given.
+func (a *app) deletionsFor(b *backup.Backup, file string) ([]tenancy.Deletion, error) {
+	if file == "" {
+		if b.ListErr != nil {
+			return nil, failure(exitFailed, fmt.Errorf("the list of deleted tenants beside %s can't be read: %w", b.Name, b.ListErr),
+				"give the restore a good one: --deletions FILE")
+		}
+		return b.Deleted, nil
+	}
+	all, err := a.readDeletions(file)
+	for _, d := range b.Deleted {
+		if !slices.ContainsFunc(all, func(named tenancy.Deletion) bool { return named.TenantID == d.TenantID }) {
+			all = append(all, d)
+		}
+	}
+	return all, err
+}
+
+// readDeletions reads what "tenants deletions --output json" has printed.
+func (a *app) readDeletions(file string) ([]tenancy.Deletion, error) {
+	raw, err := a.readBounded(file)
+	if err != nil {
+		return nil, err
+	}
+	var list struct {
+		All []tenancy.Deletion `json:"tenant_deletions"`
+	}
+	if err := json.Unmarshal(raw, &list); err != nil || list.All == nil {
+		return nil, usage("%s is not a list of deleted tenants, as \"agentos tenants deletions --all --output json\" prints it", sourceOf(file))
+	}
+	return list.All, nil
+}
+
+// partnerRows prints what the operator of a restored cluster has to send its partners.
+func partnerRows(t *table, r *node.Restored) {
+	if len(r.Reattach) > 0 {
+		t.row("partners", fault.Enumerate(r.Reattach))
+		t.row("send them", registry.ReattachCommand(r.Organization, r.ClusterID))
+		t.row("CA fingerprint", r.CAFingerprint)
+		t.row("if they show another", "send trust/ca.crt too, for: agentos peering trust "+r.Organization+" --ca ca.crt")
+	}
+	if len(r.PairAgain) > 0 {
+		t.row("revoke and pair again", fault.Enumerate(r.PairAgain)+" (no reattachment in that release)")
+	}
 }

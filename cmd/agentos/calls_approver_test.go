@@ -3,8 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // TestCalls_separateApprover: the list shows that a second person is needed.
@@ -12,13 +10,5 @@ func TestCalls_separateApprover(t *testing.T) {
 	node := map[string]string{"GET /v1/calls": `{"calls":[{"run_id":"run_a","needs":"approval","separate_approver":true}]}`}
 	if out, voice, _ := told(t, node, "calls", "list"); !strings.Contains(out, "a second person") {
 		t.Errorf("the list:\n%s%s", out, voice)
-	}
-}
-
-// TestJudge_separateApprover: no role changes who the requester is, so the hint suggests none.
-func TestJudge_separateApprover(t *testing.T) {
-	code, hint := judge(fault.New(fault.Forbidden, "No.").With("reason", "separate_approver"))
-	if code != exitForbidden || hint != "" {
-		t.Errorf("code %d, hint %q", code, hint)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/node"
 )
 
 const contextsFile = "contexts.json"
@@ -137,4 +139,27 @@ func (c *namedContext) errNoKey(role string) error {
 	}
 	return failure(exitNotFound, fmt.Errorf("the context %s has no key for this command", c.Name),
 		fmt.Sprintf("add one with agentos contexts set %s %s FILE, or sign in with agentos login", c.Name, flag))
+}
+
+// offeringTenant returns the tenant of --tenant, of the context or of the deployment, or "".
+func (a *app) offeringTenant(ctx context.Context) (tenantID string, err error) {
+	named, err := a.selectedContext()
+	switch {
+	case err != nil || a.tenant != "":
+		return a.tenant, err
+	case named == nil && a.apiURL == "":
+		return node.DefaultTenantID, nil
+	case named == nil:
+		return "", nil
+	case named.Tenant != "" || named.KeyFile == "" || a.keyFile != "" || a.as != "":
+		return named.Tenant, nil
+	}
+	err = a.with(roleUser, func(c *conn) error {
+		who, err := c.WhoAmI(ctx)
+		if err == nil && !slices.Contains(who.Auth.Roles, rolePlatformAdmin) {
+			tenantID = who.Auth.TenantID
+		}
+		return err
+	})
+	return tenantID, err
 }

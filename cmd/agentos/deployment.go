@@ -2,8 +2,10 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"os"
-	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,10 +29,6 @@ type deployment struct {
 func (d *deployment) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&d.reportDir, "report-dir", "", "directory for the report of this action; reports beside the state directory when left out")
 }
-
-// envFile returns the path of the settings file next to the state directory, which up writes once and people edit: .agentos.env
-// for .agentos.
-func (a *app) envFile() string { return filepath.Clean(a.stateDir) + ".env" }
 
 // fleet opens the deployment.
 func (a *app) fleet(d deployment, shape func(*fleet.Options) error) (*fleet.Fleet, error) {
@@ -82,14 +80,50 @@ func (a *app) act(d deployment, shape func(*fleet.Options) error, do action) (*f
 // action changes or checks a deployment. It may return a report along with an error.
 type action func(*fleet.Fleet) (*fleet.Report, error)
 
-// near shortens a path below the working directory to a relative one, for people. Programs get the whole path.
-func (a *app) near(path string) string {
-	here, err := os.Getwd()
-	if err != nil || screenWidth(a.out) == 0 {
-		return path
-	}
-	if short, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(short) {
-		return short
-	}
-	return path
+// progress shows the events of a fleet on standard error: on a terminal in one line, which is gone when the action is done, and
+// elsewhere as plain lines.
+type progress struct {
+	w       io.Writer
+	columns int // width of the terminal; 0 if there is none
 }
+
+func (a *app) progress() *progress {
+	p := &progress{w: a.err, columns: screenWidth(a.err)}
+	if os.Getenv("TERM") == "dumb" { // it can't clear a line
+		p.columns = 0
+	}
+	return p
+}
+
+// print prints one event.
+func (p *progress) print(e fleet.Event) {
+	if p.columns > 0 {
+		p.printTerminal(e)
+		return
+	}
+	switch e.Kind {
+	case fleet.Begin:
+		fmt.Fprintf(p.w, "%s: begins\n", e.Phase)
+	case fleet.Step:
+		fmt.Fprintf(p.w, "%s: %s %s\n", e.Phase, count(e), e.Text)
+	case fleet.Done:
+		fmt.Fprintf(p.w, "%s: ok, %s in %s\n", e.Phase, count(e), e.Took.Round(time.Millisecond))
+	case fleet.Failed:
+		fmt.Fprintf(p.w, "%s: FAILED after %s at %s\n", e.Phase, e.Took.Round(time.Millisecond), count(e))
+	}
+}
+
+const clearLine = "\r\x1b[2K"
+
+func (p *progress) printTerminal(e fleet.Event) {
+	line := ""
+	switch e.Kind {
+	case fleet.Begin:
+		line = fmt.Sprintf("%-10s …", e.Phase)
+	case fleet.Step:
+		line = fmt.Sprintf("%-10s %s %s", e.Phase, count(e), plain(e.Text))
+	}
+	fmt.Fprint(p.w, clearLine+cut(line, p.columns-1)) // a full line would move the cursor to the next one
+}
+
+func count(e fleet.Event) string { return fmt.Sprintf("%d/%d", e.Done, e.Total) }

@@ -3,15 +3,12 @@ package main
 import (
 	"cmp"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"net/url"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
@@ -26,24 +23,6 @@ const (
 	roleTenantAdmin   = "tenant_admin"
 	rolePlatformAdmin = "platform_admin"
 )
-
-// conn calls one node with one key, and keeps the last response, so that it can be printed as received.
-type conn struct {
-	*client.Client
-	base   *client.Client
-	answer client.Answer
-	// tenantID is the tenant in which every call acts, if one was named.
-	tenantID string
-	// patience is how long a watcher waits in total; a negative value means without end. elsewhere switches to another node of
-	// the deployment; it is nil if there is no other, or if the node was named explicitly.
-	patience  time.Duration
-	elsewhere func() error
-	// aside is a second client for the same node, for calls that run concurrently with the command's own.
-	aside atomic.Pointer[client.Client]
-}
-
-// turn is how long a watcher keeps calling an unreachable node before it switches to another.
-const turn = 2 * time.Second
 
 // dial finds the node and a key of this role, unless flags or the environment name others. patience is
 // how long a stream waits for an unreachable node; 0 means without end.
@@ -195,21 +174,6 @@ func readKey(name string) (string, error) {
 	return key, nil
 }
 
-// open creates the client, and closes the previous one.
-func (c *conn) open(o client.Options) error {
-	base, err := client.New(o)
-	if err != nil {
-		return err
-	}
-	if c.base != nil {
-		c.base.Close()
-	}
-	c.base = base
-	c.Client = c.With(client.Call{})
-	c.aside.Store(base)
-	return nil
-}
-
 // reachable returns the API URL of the organisation's first node that accepts connections, so that a node which is down doesn't
 // hide the others. If none does, it returns that of the first node.
 func reachable(org *fleet.Organization) (string, error) {
@@ -244,80 +208,38 @@ func trusted(caFile string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-func (c *conn) close() { c.base.Close() }
-
-// With returns a client whose calls have further settings, such as a precondition. They act in c's
-// tenant, and set c's last response.
-func (c *conn) With(call client.Call) *client.Client {
-	call.TenantID, call.Answer = c.tenantID, &c.answer
-	return c.base.With(call)
-}
-
-// baseClient returns a client whose calls name no tenant, and leave c's last response unchanged.
-func (c *conn) baseClient() *client.Client { return c.base }
-
-// concurrent returns a client that may be used while c is in use. It stores its responses in answer.
-func (c *conn) concurrent(answer *client.Answer) *client.Client {
-	return c.aside.Load().With(client.Call{TenantID: c.tenantID, Answer: answer})
-}
-
-// etag returns the ETag of the last response.
-func (c *conn) etag() string { return c.answer.Header.Get("ETag") }
-
-// body returns the body of the last response as received.
-func (c *conn) body() json.RawMessage { return c.answer.Body }
-
-// omit removes a member from the last response, such as a secret that went to a file.
-func (c *conn) omit(member string) (err error) {
-	var body map[string]json.RawMessage
-	if err = json.Unmarshal(c.answer.Body, &body); err == nil {
-		delete(body, member)
-		c.answer.Body, err = json.Marshal(body)
+// workerNodes returns clients for the nodes that a worker may ask: all those of the deployment, or those that the user names.
+func (a *app) workerNodes(fallbacks []string) (nodes []*client.Client, done func(), err error) {
+	at, err := a.target(cmp.Or(a.as, roleTenantAdmin))
+	if err != nil {
+		return nil, nil, err
 	}
-	return err
-}
-
-// saveKey writes the secret of k, the key in the last response, to file. If that succeeds, the secret
-// is removed from both k and the response; otherwise it stays, so that it is printed.
-func (c *conn) saveKey(file *outFile, k *client.Key) (err error) {
-	secret := k.Secret
-	if k.Secret, err = file.put(secret); k.Secret == secret {
-		return err
+	o, err := a.clientOptions(at)
+	if err != nil {
+		return nil, nil, err
 	}
-	var body map[string]any
-	if err = json.Unmarshal(c.answer.Body, &body); err == nil {
-		key, _ := body["key"].(map[string]any)
-		delete(key, "secret")
-		c.answer.Body, err = json.Marshal(body)
+	var all []*client.Client
+	done = func() {
+		for _, c := range all {
+			c.Close()
+		}
 	}
-	return err
-}
-
-// print prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
-func (a *app) print(c *conn, rows func(*table), heads ...string) error {
-	for _, w := range c.answer.Warnings() {
-		a.say("warning: %s", plain(w))
+	o.Delayed = nil // a fetch waits by itself
+	urls := append([]string{at.apiURL}, fallbacks...)
+	if at.others != nil {
+		for _, n := range at.others.Nodes {
+			if n.APIURL != at.apiURL {
+				urls = append(urls, n.APIURL)
+			}
+		}
 	}
-	if names := c.answer.Ignored(); len(names) > 0 {
-		a.say("warning: the node doesn't know %s", plain(strings.Join(names, ", ")))
+	for _, o.BaseURL = range urls {
+		c, err := client.New(*o)
+		if err != nil {
+			done()
+			return nil, nil, usage("%w", err)
+		}
+		all, nodes = append(all, c), append(nodes, c.With(client.Call{TenantID: a.tenant}))
 	}
-	if a.output == "json" {
-		return a.json(c.body())
-	}
-	t := a.newTable(heads...)
-	rows(t)
-	if t.screen > 0 && t.heads != nil && len(t.rows) == 0 {
-		a.say("there is nothing to show")
-		return nil
-	}
-	return t.flush()
-}
-
-// done reports an action whose response contains no object.
-func (a *app) done(what, name string) error {
-	if a.output == "json" {
-		return a.json(map[string]any{what: name})
-	}
-	a.say("%s %s", what, name)
-	return nil
+	return nodes, done, nil
 }

@@ -153,3 +153,21 @@ func flags(b *strings.Builder, set *pflag.FlagSet) {
 		fmt.Fprintf(b, "| %s | %s | %s |\n", name, def, f.Usage)
 	})
 }
+
+// exitCodes says what each code means.
+var exitCodes = []struct {
+	code    int
+	meaning string
+}{
+	{exitOK, "success"},
+	{exitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
+	{exitUsage, "usage error: an invalid flag, argument, setting or request"},
+	{exitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
+	{exitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
+	{exitConflict, "conflict: already final, already exists, a different body under the same idempotency key, or a store of a higher version than the binary supports"},
+	{exitLimit, "a rate limit, quota or budget is exceeded"},
+	{exitUnreachable, "the node, or something it needs, could not be reached in time"},
+	{exitRunFailed, "the run that was watched ended `failed` or `canceled`"},
+	{exitCut, "the event stream ended before the run's final event was seen"},
+	{exitInterrupted, "interrupted by a signal"},
+}

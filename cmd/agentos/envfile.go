@@ -1,38 +1,18 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
-	"slices"
+	"regexp"
 	"strings"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/node"
 )
-
-// more are the variables that the environment file may contain in addition to the settings of nodes.
-// The last two have no effect; files of earlier releases may set them.
-var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", "AGENTOS_CA_FILE", "AGENTOS_SMTP_ADDRESS", "AGENTOS_ALERT_RECEIVER"}
-
-// readEnvFile reads the environment file, if there is one. It rejects unknown variables that begin with AGENTOS_, because they
-// are probably typos. So are names in small letters, which would have no effect.
-func (a *app) readEnvFile() (map[string]string, error) {
-	vars, err := node.ReadEnvFile(a.envFile())
-	if err != nil {
-		return nil, failure(exitUsage, err, "each line of it is NAME=VALUE, or a comment")
-	}
-	known := map[string]bool{}
-	for _, s := range node.Settings() {
-		known[node.EnvName(s.Name)] = true
-	}
-	for name := range vars {
-		if strings.HasPrefix(strings.ToUpper(name), "AGENTOS_") && !known[name] && !slices.Contains(more, name) {
-			return nil, failure(exitUsage, fmt.Errorf("%s names %s, which is not a setting", a.envFile(), name), "docs/configuration.md lists every setting")
-		}
-	}
-	return vars, nil
-}
 
 // writeEnvFile writes the environment file of a deployment, unless there is one: it belongs to the person who edits it.
 func writeEnvFile(name string) error {
@@ -65,4 +45,38 @@ func writeEnvFile(name string) error {
 	}
 	_, err = f.WriteString(b.String())
 	return errors.Join(err, f.Close())
+}
+
+// portNote precedes the base port that nuke keeps in the environment file, which distinguishes it from one that a person has set.
+const portNote = "\n# The base port of the deployment that was removed last; \"agentos nuke\" keeps this line.\nAGENTOS_BASE_PORT="
+
+// setsPort matches a line that sets the base port, with the line ends of any system.
+var setsPort = regexp.MustCompile(`(^|[\r\n])[ \t]*(export )?[ \t]*AGENTOS_BASE_PORT[ \t]*=`)
+
+// keepBasePort makes the next deployment use the port of the removed one: who chose another port had a reason, such as another
+// program on the usual one. A port that a person has set in the environment file stays as it is, and so does a missing file.
+func keepBasePort(envFile string, port int) error {
+	if port == 0 {
+		return nil
+	}
+	text, err := os.ReadFile(envFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	text = textfile.Decode(text)
+	kept := text
+	if before, after, ok := bytes.Cut(text, []byte(portNote)); ok {
+		_, after, _ = bytes.Cut(after, []byte("\n"))
+		kept = append(bytes.Clone(before), after...)
+	}
+	if port != fleet.DefaultBasePort && !setsPort.Match(kept) {
+		kept = fmt.Appendf(bytes.Clone(kept), "%s%d\n", portNote, port)
+	}
+	if bytes.Equal(kept, text) {
+		return nil
+	}
+	return node.WriteFile(envFile, kept, 0o600)
 }

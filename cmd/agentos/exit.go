@@ -37,24 +37,6 @@ const (
 	exitInterrupted = 130
 )
 
-// exitCodes says what each code means.
-var exitCodes = []struct {
-	code    int
-	meaning string
-}{
-	{exitOK, "success"},
-	{exitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
-	{exitUsage, "usage error: an invalid flag, argument, setting or request"},
-	{exitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
-	{exitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
-	{exitConflict, "conflict: already final, already exists, a different body under the same idempotency key, or a store of a higher version than the binary supports"},
-	{exitLimit, "a rate limit, quota or budget is exceeded"},
-	{exitUnreachable, "the node, or something it needs, could not be reached in time"},
-	{exitRunFailed, "the run that was watched ended `failed` or `canceled`"},
-	{exitCut, "the event stream ended before the run's final event was seen"},
-	{exitInterrupted, "interrupted by a signal"},
-}
-
 // codedError is an error with an exit code and, optionally, a hint at what to do next.
 type codedError struct {
 	code int
@@ -82,45 +64,6 @@ func withHint(err error, hint string) error {
 // usage returns an error for wrong usage of the command line.
 func usage(format string, args ...any) error {
 	return &codedError{code: exitUsage, err: fmt.Errorf(format, args...)}
-}
-
-// exactly rejects any other number of arguments, with our own messages instead of cobra's.
-func exactly(n int, what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		switch {
-		case len(args) == n:
-			return nil
-		case n == 0:
-			return usage("%s takes no arguments, but %q was given", cmd.CommandPath(), args[0])
-		case len(args) < n:
-			return usage("%s needs %s", cmd.CommandPath(), what)
-		}
-		return usage("%s takes %s, but %d arguments were given", cmd.CommandPath(), what, len(args))
-	}
-}
-
-// atMost rejects more than n arguments.
-func atMost(n int, what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) > n {
-			return usage("%s takes %s at most, but %d arguments were given", cmd.CommandPath(), what, len(args))
-		}
-		return nil
-	}
-}
-
-func none(cmd *cobra.Command, args []string) error { return exactly(0, "")(cmd, args) }
-
-// needs refuses a command without a value for each of the flags.
-func needs(flags ...string) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, _ []string) error {
-		for _, flag := range flags {
-			if cmd.Flags().Lookup(flag).Value.String() == "" {
-				return usage("%s needs --%s", cmd.CommandPath(), flag)
-			}
-		}
-		return nil
-	}
 }
 
 // fail prints the error and a hint, if there is one.

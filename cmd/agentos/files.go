@@ -1,103 +1,146 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
-	"io"
-	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"github.com/nexixai/agentos/internal/objectfile"
-	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/api/client"
 )
 
-// readFile reads a text file, or standard input for "-", and returns it in UTF-8.
-func (a *app) readFile(name string) ([]byte, error) {
-	if name == "-" {
-		raw, err := io.ReadAll(a.in)
+func (a *app) filesCommand() *cobra.Command {
+	files := resource[client.File]{noun: "file", id: "one file id", read: roleUser, write: roleUser, print: fileRows}
+	list := listing[client.File]{
+		role: roleUser, plural: "files", from: (*client.Client).Files,
+		heads:  []string{"file", "name", "type", "bytes", "expires"},
+		narrow: narrow{leave: []string{"type"}, below: []string{"name"}},
+		row:    func(t *table, v client.File) { t.row(v.ID, v.Name, v.MediaType, v.Bytes, v.ExpiresAt) },
+	}
+	return group(
+		&cobra.Command{
+			Use: "files", Short: "Upload images, documents and texts for runs",
+			Example: "  agentos files add invoice.pdf\n  agentos files list",
+		},
+		a.filesAddCommand(),
+		list.command(a, &cobra.Command{Use: "list", Short: "List files, the oldest first", Example: "  agentos files list"}),
+		a.filesGetCommand(),
+		files.delete(a, &cobra.Command{Use: "delete FILE", Short: "Delete a file", Example: "  agentos files delete file_01J..."}, (*client.Client).DeleteFile),
+	)
+}
+
+func fileRows(t *table, f *client.File) {
+	t.row("file", f.ID)
+	t.row("name", f.Name)
+	t.row("type", f.MediaType)
+	if f.Charset != "" {
+		t.row("charset", f.Charset)
+	}
+	t.row("bytes", f.Bytes)
+	t.row("sha256", f.SHA256)
+	t.row("expires", f.ExpiresAt)
+}
+
+func (a *app) filesAddCommand() *cobra.Command {
+	var name string
+	cmd := &cobra.Command{
+		Use: "add PATH", Short: "Upload a file",
+		Long: `Upload a file of up to 16 MiB, for messages to refer to. It is deleted 30 days after its last use.
+Uploading the same file again prints the existing one.`,
+		Example: "  agentos files add invoice.pdf\n  pdftotext invoice.pdf - | agentos files add - --name invoice.txt",
+		Args:    exactly(1, "the path of one file, which may be - for standard input"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			one, err := a.readUpload(args[0], name)
+			if err != nil {
+				return err
+			}
+			return fetch(a, roleUser, fileRows, func(c *conn) (*client.File, error) {
+				return c.CreateFile(cmd.Context(), one.name, one.content)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "file name; taken from the path when left out")
+	return cmd
+}
+
+func (a *app) filesGetCommand() *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use: "get FILE", Short: "Show one file, or save it", Example: "  agentos files get file_01J...\n  agentos files get file_01J... --out invoice.pdf",
+		Args: exactly(1, "one file id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			to, err := openOut(out)
+			if err != nil {
+				return err
+			}
+			defer to.discard()
+			return a.with(roleUser, func(c *conn) error {
+				f, err := c.GetFile(cmd.Context(), args[0])
+				if err != nil {
+					return err
+				}
+				if to == nil {
+					return a.print(c, func(t *table) { fileRows(t, f) })
+				}
+				content, err := c.FileContent(cmd.Context(), args[0])
+				if err != nil {
+					return err
+				}
+				if _, err = to.Write(content); err == nil {
+					err = to.commit()
+				}
+				if err != nil {
+					return err
+				}
+				return a.done("saved", out)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "", "file to save the content in")
+	return cmd
+}
+
+// maxUpload is the size of the largest file that a node takes.
+const maxUpload = 16 << 20
+
+// upload is a file that is to be uploaded.
+type upload struct {
+	name    string
+	content []byte
+}
+
+// readUpload reads a file as it is, or standard input for "-". name replaces that of the path, if it isn't "".
+func (a *app) readUpload(path, name string) (upload, error) {
+	if name == "" && path == "-" {
+		return upload{}, usage("a file from standard input needs a --name")
+	}
+	content, err := a.readAtMost(path, maxUpload+1)
+	switch what := sourceOf(path); {
+	case err != nil:
+		return upload{}, err
+	case len(content) == 0:
+		return upload{}, usage("%s is empty", what)
+	case len(content) > maxUpload:
+		return upload{}, usage("%s is longer than %d MiB, the most that a file may have", what, maxUpload>>20)
+	}
+	return upload{cmp.Or(name, filepath.Base(path)), content}, nil
+}
+
+// attach uploads files, and returns the parts of a message that refer to them.
+func attach(ctx context.Context, c *conn, files []upload) ([]client.InputPart, error) {
+	parts := make([]client.InputPart, len(files))
+	for i, one := range files {
+		f, err := c.CreateFile(ctx, one.name, one.content)
 		if err != nil {
-			return nil, fmt.Errorf("read standard input: %w", err)
+			return nil, fmt.Errorf("%s: %w", one.name, err)
 		}
-		return textfile.Decode(raw), nil
-	}
-	raw, err := os.ReadFile(name)
-	return textfile.Decode(raw), err
-}
-
-// maxText is more than a node accepts in any body, in bytes.
-const maxText = 64 << 20
-
-// readBounded is readFile for input that has to fit in a request: a device without an end must not fill the memory first.
-func (a *app) readBounded(name string) ([]byte, error) {
-	raw, err := a.readAtMost(name, maxText+1)
-	if len(raw) > maxText {
-		return nil, usage("%s is longer than %d MiB", sourceOf(name), maxText>>20)
-	}
-	return textfile.Decode(raw), err
-}
-
-// readAtMost reads up to n bytes of a file as they are, or of standard input for "-".
-func (a *app) readAtMost(name string, n int64) ([]byte, error) {
-	in := a.in
-	if name != "-" {
-		file, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		in = file
-	}
-	raw, err := io.ReadAll(io.LimitReader(in, n))
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", sourceOf(name), err)
-	}
-	return raw, nil
-}
-
-// readText returns the value of a flag, or standard input for "-".
-func (a *app) readText(value string) (string, error) {
-	raw, what, err := []byte(value), "the text", error(nil)
-	if value == "-" {
-		what = "standard input"
-		raw, err = a.readBounded("-")
-	}
-	if err == nil {
-		if wrong := textfile.Check(raw); wrong != nil {
-			a.say("warning: %s: %v; such bytes are sent as U+FFFD", what, wrong)
+		parts[i] = client.InputPart{Type: "file", FileID: f.ID}
+		switch f.MediaType {
+		case "image/png", "image/jpeg", "image/gif", "image/webp":
+			parts[i].Type = "image"
 		}
 	}
-	return string(raw), err
-}
-
-// textFlag returns the text that --text gives, which a command can't do without.
-func (a *app) textFlag(cmd *cobra.Command, value string) (string, error) {
-	if !cmd.Flags().Changed("text") {
-		return "", usage("%s needs --text, which may be - for standard input", cmd.CommandPath())
-	}
-	return a.readText(value)
-}
-
-// readObject reads a JSON or YAML object from file, the value of --file, into v. It may be wrapped in a member called noun, as
-// --output json prints it. Unlike a node, which has to accept what newer clients send, readObject rejects a member that v doesn't
-// have: in a file written by hand, that's a typo.
-func (a *app) readObject(cmd *cobra.Command, file, noun string, v any) error {
-	if file == "" {
-		return usage("%s needs --file, which may be - for standard input", cmd.CommandPath())
-	}
-	raw, err := a.readBounded(file)
-	if err != nil {
-		return err
-	}
-	if err := objectfile.Decode(raw, noun, v); err != nil {
-		return usage("%s: %w", sourceOf(file), err)
-	}
-	return nil
-}
-
-// sourceOf names a file, or standard input for "-", in an error.
-func sourceOf(file string) string {
-	if file == "-" {
-		return "standard input"
-	}
-	return file
+	return parts, nil
 }

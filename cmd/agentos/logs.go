@@ -17,11 +17,6 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 )
 
-var errNotReady = errors.New("not every node is ready")
-
-// errNoLeader means that nothing can be written at the moment.
-var errNoLeader = errors.New("the cluster has no leader")
-
 func (a *app) logsCommand() *cobra.Command {
 	var d deployment
 	var last int

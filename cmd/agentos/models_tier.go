@@ -120,3 +120,15 @@ func chooser(t client.Tier) string {
 	}
 	return "the node"
 }
+
+// warnOfTier warns of models that their backends don't list. They are only warnings, because a server may get a model later.
+func (a *app) warnOfTier(ctx context.Context, c *conn, t *client.Tier) {
+	for _, id := range t.Models {
+		name, _, _ := strings.Cut(id, "/")
+		b, err := c.GetBackend(ctx, name)
+		if err != nil || len(b.Models) == 0 || slices.ContainsFunc(b.Models, func(m client.Model) bool { return m.ID == id || m.ID == id+":latest" }) {
+			continue // it is there, or nothing is known
+		}
+		a.say("warning: the backend %s lists no model %s; until it does, this model doesn't serve the tier (agentos models show %s)", plain(name), plain(id), plain(name))
+	}
+}

@@ -1,6 +1,13 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -55,4 +62,101 @@ func (a *app) loadSettings(flags *pflag.FlagSet) (*node.Config, error) {
 	config.Options.Build, config.Options.OwnsProcess = a.Build, true
 	config.Options.StoreVersion, err = a.StoreVersion()
 	return config, err
+}
+
+func (a *app) nodeConfigCommand() *cobra.Command {
+	var check, show bool
+	cmd := &cobra.Command{
+		Use:   "config",
+		Short: "Check a node's settings, or print their values and where each comes from",
+		Example: `  agentos node config --check --config node.yaml
+  AGENTOS_REGION=eu-west agentos node config --print`,
+		Args: none,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if check == show {
+				return usage("%s needs --check or --print", cmd.CommandPath())
+			}
+			config, err := a.loadSettings(cmd.Flags())
+			if err != nil {
+				return err
+			}
+			if show {
+				if a.output == "json" {
+					return a.json(config.JSON())
+				}
+				return config.YAML(a.out)
+			}
+			if err := config.Options.Validate(); err != nil {
+				return failure(exitUsage, err, "docs/configuration.md lists every setting")
+			}
+			if a.output == "json" {
+				return a.json(map[string]any{"valid": true})
+			}
+			a.say("the configuration is valid")
+			return nil
+		},
+	}
+	settingFlags(cmd.Flags())
+	cmd.Flags().BoolVar(&check, "check", false, "check whether a node would start with these settings")
+	cmd.Flags().BoolVar(&show, "print", false, "print the settings as YAML; secrets are left out")
+	return cmd
+}
+
+func (a *app) nodeRunCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "run",
+		Short: "Run a node until it receives a signal to stop",
+		Long: `Run a node in the foreground until SIGTERM or SIGINT; it then refuses new runs, lets requests and
+streams finish, and exits. A second signal ends it at once; everything it has acknowledged is kept either way. SIGHUP
+reloads certificates and the log level.`,
+		Example: `  agentos node run --join a:8422,b:8422,c:8422 --join-secret-file join.secret --stack-id stk_a --data-dir data
+  agentos node run --init --data-dir data
+  agentos node run --data-dir data --openai-base-url https://api.openai.com/v1 --openai-key-file key`,
+		Args: none,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			config, err := a.loadSettings(cmd.Flags())
+			if err != nil {
+				return err
+			}
+			return a.runNode(cmd, config)
+		},
+	}
+	settingFlags(cmd.Flags())
+	return cmd
+}
+
+func (a *app) runNode(cmd *cobra.Command, config *node.Config) error {
+	ctx := cmd.Context()
+	// Go ends a process whose standard output or error is a broken pipe, unless it handles the signal.
+	// Child processes would inherit signal.Ignore.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	a.becomeDaemon()
+	n, err := node.New(config.Options)
+	if err != nil {
+		return failure(exitUsage, err, "agentos node config --check, and docs/configuration.md")
+	}
+	hup := make(chan os.Signal, 1)
+	signal.Notify(hup, syscall.SIGHUP)
+	defer signal.Stop(hup)
+	if err := n.Start(ctx); errors.Is(err, node.ErrWaiting) && ctx.Err() != nil {
+		return nil // it was stopped, and had nothing to finish
+	} else if err != nil {
+		return fmt.Errorf("start: %w", err)
+	}
+	for {
+		select {
+		case <-hup:
+			again, err := a.loadSettings(cmd.Flags())
+			if err == nil {
+				err = n.Reload(again.Options)
+			}
+			if err != nil {
+				n.ReloadFailed(err)
+			}
+		case err := <-n.Failed():
+			return errors.Join(err, n.Stop(context.WithoutCancel(ctx)))
+		case <-ctx.Done():
+			return n.Stop(context.WithoutCancel(ctx))
+		}
+	}
 }

@@ -2,16 +2,12 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/negotiation"
 )
 
 func (a *app) offersCommand() *cobra.Command {
@@ -143,18 +139,6 @@ func offerName(name string) (organization, agentID string, err error) {
 
 func partner(o *client.Offer) string { return o.Organization + "/" + o.PartnerTenantID }
 
-// price describes the price in terms in words.
-func price(t client.Terms) string {
-	amount := func(usd float64) negotiation.Amount {
-		a, _ := negotiation.ParseAmount(formatDollars(usd)) // nodes send valid ones only
-		return a
-	}
-	terms := negotiation.Terms{
-		Fee: amount(t.PerRunUSD), Input: amount(t.PerMillionInputUSD), Output: amount(t.PerMillionOutputUSD), Cap: amount(t.CapUSD),
-	}
-	return terms.Price()
-}
-
 // prices describes the current price, and the announced one if there is any.
 func prices(current client.Terms, announced *client.AnnouncedTerms) string {
 	switch {
@@ -164,26 +148,6 @@ func prices(current client.Terms, announced *client.AnnouncedTerms) string {
 		return price(announced.Terms)
 	}
 	return price(current) + "; from " + announced.From.UTC().Format(time.DateOnly) + ": " + price(announced.Terms)
-}
-
-// hintAtOffer points to "offers use" if a run was refused because its agent is an offer that isn't in use.
-func hintAtOffer(ctx context.Context, c *conn, agentID string, err error) error {
-	if !fault.Is(err, fault.NotFound) {
-		return err
-	}
-	const hint = "a tenant administrator accepts the offer once: agentos offers use %s; then run it with --agent %s"
-	if _, bare, named := strings.Cut(agentID, "/"); named {
-		return failure(exitNotFound, fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
-			fmt.Sprintf(hint, quoted(agentID), quoted(bare)))
-	}
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	for e, failed := range c.Catalog().All(ctx) {
-		if failed == nil && e.AgentID == agentID && e.State == "available" {
-			return failure(exitNotFound, err, fmt.Sprintf(hint, quoted(e.Organization+"/"+agentID), quoted(agentID)))
-		}
-	}
-	return err
 }
 
 // staleNote says how old an entry is whose seller did not answer.

@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
-	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/peer/offer"
 )
 
@@ -118,29 +117,6 @@ func (f *offerFlags) complete(a *app, cmd *cobra.Command, args []string) error {
 		o.Budget, o.MaxRunCostUSD = g.Quotas.Budget, g.Quotas.MaxRunCostUSD
 	}
 	return err
-}
-
-// offeringTenant returns the tenant of --tenant, of the context or of the deployment, or "".
-func (a *app) offeringTenant(ctx context.Context) (tenantID string, err error) {
-	named, err := a.selectedContext()
-	switch {
-	case err != nil || a.tenant != "":
-		return a.tenant, err
-	case named == nil && a.apiURL == "":
-		return node.DefaultTenantID, nil
-	case named == nil:
-		return "", nil
-	case named.Tenant != "" || named.KeyFile == "" || a.keyFile != "" || a.as != "":
-		return named.Tenant, nil
-	}
-	err = a.with(roleUser, func(c *conn) error {
-		who, err := c.WhoAmI(ctx)
-		if err == nil && !slices.Contains(who.Auth.Roles, rolePlatformAdmin) {
-			tenantID = who.Auth.TenantID
-		}
-		return err
-	})
-	return tenantID, err
 }
 
 // hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.

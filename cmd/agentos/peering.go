@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -291,27 +292,6 @@ func grantTerms(g *client.Grant) string {
 	return strings.Join(parts, " ")
 }
 
-func (a *app) peeringAddressesCommand() *cobra.Command {
-	var addresses []string
-	return a.peeringCall(&cobra.Command{
-		Use:   "addresses PEERING HOST:PORT|URL...",
-		Short: "Set the addresses of the other organisation's nodes",
-		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, one of a load
-balancer in front of them, or the URL of its ingress. Use it when the organisation has moved and can't report that
-itself. The nodes at these addresses must still present a certificate of that organisation.`,
-		Example: "  agentos peering addresses globex federation.globex.example:8421",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) < 2 {
-				return usage("%s needs an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
-			}
-			addresses = args[1:]
-			return nil
-		},
-	}, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
-		return c.PutAddresses(ctx, name, addresses)
-	})
-}
-
 func (a *app) peeringRevokeCommand() *cobra.Command {
 	var sure bool
 	cmd := a.effect(&cobra.Command{
@@ -336,4 +316,31 @@ that responds; otherwise the sums stay provisional. Let open runs end first: the
 	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
 	return cmd
+}
+
+// pathStep is one step of the path to an inviter, from details.steps of an error.
+type pathStep struct {
+	Step    string `json:"step"`
+	Status  string `json:"status"`
+	Address string `json:"address"`
+	Remedy  string `json:"remedy"`
+}
+
+// printPath prints the steps of the path that an error lists, and returns the remedy for the last
+// one that failed, or "".
+func (a *app) printPath(err error) (remedy string) {
+	f, ok := errors.AsType[*fault.Error](err)
+	if !ok {
+		return ""
+	}
+	var steps []pathStep
+	if raw, err := json.Marshal(f.Details["steps"]); err != nil || json.Unmarshal(raw, &steps) != nil || len(steps) == 0 {
+		return ""
+	}
+	a.say("the path from the node to the inviter:")
+	for _, s := range steps {
+		fmt.Fprintf(a.err, "  %-10s  %-6s  %s\n", plain(s.Step), plain(s.Status), plain(s.Address))
+		remedy = cmp.Or(plain(s.Remedy), remedy)
+	}
+	return remedy
 }

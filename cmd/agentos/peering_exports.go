@@ -1,9 +1,14 @@
 package main
 
 import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
@@ -137,4 +142,94 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 		grants[i] = g
 	}
 	return grants, nil
+}
+
+// warnOfSharedMemory warns of tenants whose memory a peering's grants share with other grants.
+func (a *app) warnOfSharedMemory(ctx context.Context, c *conn, p *client.Peering) {
+	users := make(map[string][]string) // ORG/TENANT, by our tenant
+	for page, err := range c.Peerings().Pages(ctx) {
+		if err != nil {
+			return // nothing is known, so there is nothing to warn of
+		}
+		for _, other := range page.Items {
+			for _, g := range other.Exports {
+				if other.State != "revoked" && usesMemory(&g) {
+					users[g.LocalTenantID] = append(users[g.LocalTenantID], cmp.Or(other.Organization, other.ID)+"/"+g.TenantID)
+				}
+			}
+		}
+	}
+	for _, g := range p.Exports {
+		if sharing := users[g.LocalTenantID]; usesMemory(&g) && len(sharing) > 1 {
+			a.say("warning: %s share the memory of %s: each can read what the others store. "+
+				"Give its agents \"memory_owner: partner\", or leave memory:read and memory:write out of --scopes",
+				plain(strings.Join(sharing, ", ")), plain(g.LocalTenantID))
+			delete(users, g.LocalTenantID)
+		}
+	}
+}
+
+func usesMemory(g *client.Grant) bool {
+	return slices.Contains(g.Scopes, "memory:read") || slices.Contains(g.Scopes, "memory:write")
+}
+
+// budgetFlags are the flags that limit what the runs under a grant may cost.
+type budgetFlags struct{ budget, maxRunCost string }
+
+func (f *budgetFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.budget, "budget", "", "budget for the partner's runs, in USD per minute, hour, day or month, such as 500/month")
+	flags.StringVar(&f.maxRunCost, "max-run-cost", "", "maximum cost of one run, in USD; by default a hundredth of --budget, if that is set")
+}
+
+// apply sets the limits that were given in g.
+func (f *budgetFlags) apply(g *client.Grant) error {
+	if *f == (budgetFlags{}) {
+		return nil
+	}
+	if g.Quotas == nil {
+		g.Quotas = new(client.GrantQuotas)
+	}
+	var err error
+	if f.budget != "" {
+		if g.Quotas.Budget, err = parseBudget(f.budget); err != nil {
+			return err
+		}
+	}
+	if f.maxRunCost != "" {
+		amount, ok := parseDollars(f.maxRunCost)
+		if !ok {
+			return usage("--max-run-cost is %q, which is not an amount in USD such as 0.50"+amountForm, f.maxRunCost)
+		}
+		g.Quotas.MaxRunCostUSD = &amount
+	}
+	return nil
+}
+
+// parseBudget parses the value of --budget, such as 500/month.
+func parseBudget(text string) (*client.GrantBudget, error) {
+	number, window, _ := strings.Cut(text, "/")
+	amount, ok := parseDollars(number)
+	if !ok || window != "minute" && window != "hour" && window != "day" && window != "month" {
+		return nil, usage("--budget is %q, which is not USD per minute, hour, day or month, such as 500/month"+amountForm, text)
+	}
+	return &client.GrantBudget{MaxCostUSD: amount, Window: window}, nil
+}
+
+// budgetTerms describes a grant's limits on cost, as the flags that set them.
+func budgetTerms(q *client.GrantQuotas) (parts []string) {
+	if q != nil && q.Budget != nil {
+		parts = append(parts, "budget="+formatDollars(q.Budget.MaxCostUSD)+"/"+q.Budget.Window)
+	}
+	if q != nil && q.MaxRunCostUSD != nil {
+		parts = append(parts, "max-run-cost="+formatDollars(*q.MaxRunCostUSD))
+	}
+	return parts
+}
+
+// budgetRows prints how much of each exported grant's budget is in use.
+func budgetRows(t *table, budgets []client.GrantBudgetStatus) {
+	for _, b := range budgets {
+		t.row("budget", fmt.Sprintf("their %s: %s of %s USD spent, %s reserved; resets %s", b.TenantID,
+			formatDollars(b.Spent), formatDollars(b.Limit), formatDollars(b.Reserved), b.ResetsAt.UTC().Format("2006-01-02T15:04:05Z")))
+	}
 }

@@ -242,3 +242,37 @@ func grantedAgents(g *client.Grant) string {
 	}
 	return "agents [" + strings.Join(g.Agents, ", ") + "]"
 }
+
+// journalExposure says what the caller of a grant sees of the host's work.
+func journalExposure(g *client.Grant) string {
+	if cmp.Or(g.Journal, "full") == "full" {
+		return "everything that the runs do: tool calls and results, intermediate answers, models and costs (journal full)"
+	}
+	return "only results, questions and token counts (journal withheld)"
+}
+
+// exportExposure is journalExposure for a grant of ours, with the agents whose offers withhold more.
+func exportExposure(g *client.Grant, offers []client.Offer) string {
+	var withheld []string
+	for _, o := range offers {
+		if o.Granted && offeredUnder(&o, g) && o.Journal == "withheld" {
+			withheld = append(withheld, o.AgentID)
+		}
+	}
+	if g.Journal == "withheld" || len(withheld) == 0 {
+		return journalExposure(g)
+	}
+	text := "of " + strings.Join(withheld, ", ") + ": " + journalExposure(&client.Grant{Journal: "withheld"})
+	if g.Agents == nil || len(g.Agents) > len(withheld) {
+		text += "; of the other agents: " + journalExposure(g)
+	}
+	return text
+}
+
+// importExposure is journalExposure for a partner's grant, which doesn't say what its offers withhold.
+func importExposure(g *client.Grant) string {
+	if g.Journal == "withheld" {
+		return journalExposure(g)
+	}
+	return journalExposure(g) + ", unless the agent's offer withholds it"
+}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,23 +22,6 @@ func usable(p *client.KnownPeer) string {
 		return "yes"
 	}
 	return "no"
-}
-
-// peerState says in a word or two what matters about a peer: whether runs can go there, or else what is in the way.
-func peerState(p *client.KnownPeer) string {
-	switch {
-	case p.State != "admitted":
-		return p.State
-	case !p.Reachable:
-		return "unreachable"
-	case p.Agreement == nil:
-		return "unknown"
-	case !p.Agreement.Usable:
-		return "not usable"
-	case p.Idle:
-		return "usable " + age(p)
-	}
-	return "usable"
 }
 
 // abilities sums up what a peer is capable of: the agents that it runs, the tiers of its models, and its tools.
@@ -65,17 +47,6 @@ func abilities(p *client.KnownPeer) string {
 		parts = append(parts, counted(len(c.Tools), "tool"))
 	}
 	return strings.Join(parts, "; ")
-}
-
-// age returns how old the information about a peer is.
-func age(p *client.KnownPeer) string {
-	switch {
-	case p.Source == "member":
-		return "-"
-	case p.LastExchangeAt == nil:
-		return "never"
-	}
-	return time.Since(*p.LastExchangeAt).Round(100*time.Millisecond).String() + " ago"
 }
 
 // fact is one line about a peer.
@@ -134,16 +105,6 @@ func facts(p *client.KnownPeer) []fact {
 
 // set formats a set of names in sorted order, as two peers may report it in different orders.
 func set(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ", ") }
-
-func yes(is bool, why string) string {
-	switch {
-	case is:
-		return "yes"
-	case why != "":
-		return "no: " + why
-	}
-	return "no"
-}
 
 func (a *app) peersCompareCommand() *cobra.Command {
 	return &cobra.Command{

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 	"unicode"
@@ -139,4 +141,45 @@ func lines(s string) string {
 		parts[i] = strings.Join(inner, "\t")
 	}
 	return strings.Join(parts, "\n")
+}
+
+// print prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
+func (a *app) print(c *conn, rows func(*table), heads ...string) error {
+	for _, w := range c.answer.Warnings() {
+		a.say("warning: %s", plain(w))
+	}
+	if names := c.answer.Ignored(); len(names) > 0 {
+		a.say("warning: the node doesn't know %s", plain(strings.Join(names, ", ")))
+	}
+	if a.output == "json" {
+		return a.json(c.body())
+	}
+	t := a.newTable(heads...)
+	rows(t)
+	if t.screen > 0 && t.heads != nil && len(t.rows) == 0 {
+		a.say("there is nothing to show")
+		return nil
+	}
+	return t.flush()
+}
+
+// done reports an action whose response contains no object.
+func (a *app) done(what, name string) error {
+	if a.output == "json" {
+		return a.json(map[string]any{what: name})
+	}
+	a.say("%s %s", what, name)
+	return nil
+}
+
+// near shortens a path below the working directory to a relative one, for people. Programs get the whole path.
+func (a *app) near(path string) string {
+	here, err := os.Getwd()
+	if err != nil || screenWidth(a.out) == 0 {
+		return path
+	}
+	if short, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(short) {
+		return short
+	}
+	return path
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,38 +25,6 @@ type resource[T any] struct {
 func group(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(subs...)
 	return cmd
-}
-
-// with calls do with a connection to a node, for which it uses a key of this role.
-func (a *app) with(role string, do func(*conn) error) error {
-	c, err := a.dial(role, client.DefaultPatience)
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	return do(c)
-}
-
-// withTransport calls do with a connection that needs no key, such as one to a node's socket.
-func (a *app) withTransport(transport http.RoundTripper, do func(*conn) error) error {
-	c := &conn{}
-
-	err := c.open(client.Options{
-		BaseURL: "http://localhost", HTTP: &http.Client{Transport: transport}, UserAgent: "agentos/" + a.Version,
-		Retries: -1, Timeout: 30 * time.Second,
-	})
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	return do(c)
-}
-
-// connected returns the body of a command that has nothing to do before it calls a node.
-func (a *app) connected(role string, run func(cmd *cobra.Command, c *conn, args []string) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		return a.with(role, func(c *conn) error { return run(cmd, c, args) })
-	}
 }
 
 // fetch makes one call with a key of this role, and prints the object that it returns.
@@ -144,11 +111,6 @@ func editionOf(v any) string {
 		return ""
 	}
 	return `"` + printed.UpdatedAt.UTC().Format(time.RFC3339Nano) + `"`
-}
-
-// fileFlag adds --file. what says what the file holds.
-func fileFlag(cmd *cobra.Command, file *string, what string) {
-	cmd.Flags().StringVarP(file, "file", "f", "", what+"; - reads standard input")
 }
 
 // delete deletes the object that the argument names.

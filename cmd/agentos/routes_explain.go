@@ -186,3 +186,19 @@ func groupRows(t *table, candidates []client.Candidate) {
 		}
 	}
 }
+
+// redactionRow says how a run is sent, if the chosen candidate belongs to another organisation.
+func redactionRow(t *table, candidates []client.Candidate, policyID string) {
+	for _, c := range candidates {
+		if c.Chosen && slices.ContainsFunc(c.Reasons, func(r client.Reason) bool { return r.Check == "grant" }) {
+			t.row("sent", redactionExposure(policyID))
+		}
+	}
+}
+
+// onLostRow says that the explained run would be replaced, if it would.
+func onLostRow(t *table, e *client.RouteExplanation) {
+	if e.OnLost != "" {
+		t.row("on lost", onLost(e.OnLost))
+	}
+}

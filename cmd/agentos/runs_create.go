@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // runFlags are the flags of runs create.
@@ -131,19 +133,6 @@ func (a *app) request(f runFlags) (client.RunCreate, error) {
 	return req, nil
 }
 
-// labelFlags parses KEY=VALUE pairs.
-func labelFlags(pairs []string) (map[string]string, error) {
-	labels := map[string]string{}
-	for _, l := range pairs {
-		key, value, ok := strings.Cut(l, "=")
-		if !ok || key == "" {
-			return nil, usage("--label is %q, which is not KEY=VALUE", l)
-		}
-		labels[key] = value
-	}
-	return labels, nil
-}
-
 func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 	if cmd.Flags().Changed("max-steps") && f.maxSteps < 1 {
 		return usage("--max-steps is %d, which is not 1 or more", f.maxSteps)
@@ -212,4 +201,24 @@ func (a *app) printDryRun(c *conn, d *client.DryRun) error {
 			t.row(q.Name, fmt.Sprintf("%s of %s used, %s", number(q.Used), limit, map[bool]string{true: "ok", false: "EXHAUSTED"}[q.OK]))
 		}
 	})
+}
+
+// hintAtOffer points to "offers use" if a run was refused because its agent is an offer that isn't in use.
+func hintAtOffer(ctx context.Context, c *conn, agentID string, err error) error {
+	if !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	const hint = "a tenant administrator accepts the offer once: agentos offers use %s; then run it with --agent %s"
+	if _, bare, named := strings.Cut(agentID, "/"); named {
+		return failure(exitNotFound, fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
+			fmt.Sprintf(hint, quoted(agentID), quoted(bare)))
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	for e, failed := range c.Catalog().All(ctx) {
+		if failed == nil && e.AgentID == agentID && e.State == "available" {
+			return failure(exitNotFound, err, fmt.Sprintf(hint, quoted(e.Organization+"/"+agentID), quoted(agentID)))
+		}
+	}
+	return err
 }

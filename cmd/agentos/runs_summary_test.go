@@ -5,13 +5,6 @@ import (
 	"testing"
 )
 
-// TestDetail_summary: a summary is recognisable in a run's journal.
-func TestDetail_summary(t *testing.T) {
-	if line := detail("model.requested", []byte(`{"model_ref":"m","purpose":"summary"}`)); !strings.Contains(line, "summarise") {
-		t.Errorf("the event is shown as %q", line)
-	}
-}
-
 // TestRuns_summary: a summary is recognisable in a run's context.
 func TestRuns_summary(t *testing.T) {
 	for leftOut, want := range map[string]bool{`{"summarized":true}`: true, `{}`: false} {

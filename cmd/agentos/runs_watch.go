@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -145,44 +144,6 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 	return received, func() {
 		cancel()
 		<-done
-	}
-}
-
-// journal follows a run to its end. If the node becomes unreachable, it continues at another one, if the deployment has any.
-func (c *conn) journal(ctx context.Context, runID string) iter.Seq2[client.Frame, error] {
-	return func(yield func(client.Frame, error) bool) {
-		last, progress := uint64(0), time.Now()
-		for {
-			began, cut := time.Now(), error(nil)
-			for f, err := range c.Follow(ctx, runID, last) {
-				if errors.Is(err, client.ErrCut) && c.elsewhere != nil {
-					cut = err
-					break
-				}
-				if f.Gap != nil {
-					last = f.Gap.To
-				}
-				if err == nil && f.Event != nil && !f.Delta() {
-					last, progress = f.Event.Sequence, time.Now()
-				}
-				if !yield(f, err) {
-					return
-				}
-			}
-			if cut == nil {
-				return
-			}
-			// If Follow gave up without retrying, it would do the same at the next node.
-			over := c.patience >= 0 && time.Since(progress) > c.patience
-			if over || time.Since(began) < turn || ctx.Err() != nil {
-				yield(client.Frame{}, cut)
-				return
-			}
-			if err := c.elsewhere(); err != nil {
-				yield(client.Frame{}, err)
-				return
-			}
-		}
 	}
 }
 

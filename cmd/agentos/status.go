@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -168,4 +169,15 @@ func inWords(q *client.Quotas) string {
 		text += fmt.Sprintf(", %s tokens and %s USD a %s", amount(b.MaxTokens), amount(b.MaxCostUSD), b.Window)
 	}
 	return text + fmt.Sprintf(", %s tokens a request, %s bytes of memory", amount(q.Models.MaxTokensPerRequest), amount(q.Storage.MaxMemoryBytes))
+}
+
+var errNotReady = errors.New("not every node is ready")
+
+// sayRunStorage says how much disk the runs of each organisation take, and how to bound that for the largest tenant that keeps them for ever.
+func (a *app) sayRunStorage(s *fleet.Status) {
+	for _, n := range s.Nodes {
+		if n.StackID == n.Leader && n.RunStorage != nil {
+			a.sayStorageOf("the runs of "+plain(n.Organization), n.RunStorage, " --org "+plain(n.Organization))
+		}
+	}
 }

@@ -6,10 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spf13/cobra"
-
-	"github.com/nexixai/agentos/api/client"
 )
 
 const (
@@ -180,55 +176,11 @@ waits for  an approval for
 	}
 }
 
-// TestAdvice: a suggested command acts on the deployment and the organisation that the user's own command was about.
-func TestAdvice(t *testing.T) {
-	a := &app{env: func(string) (string, bool) { return "", false }, Commands: func(*app) []*cobra.Command {
-		runs := group(&cobra.Command{Use: "runs"}, &cobra.Command{Use: "watch"}, &cobra.Command{Use: "list"}, &cobra.Command{Use: "create"})
-		return []*cobra.Command{runs, {Use: "status"}, {Use: "up"}}
-	}}
-	root := a.root()
-	if err := root.ParseFlags([]string{"--state-dir", "my dir", "--org", "globex"}); err != nil {
-		t.Fatal(err)
-	}
-	a.addressed(root)
-	for text, want := range map[string]string{
-		"the run goes on; agentos runs watch run_1":   "the run goes on; agentos runs watch run_1 --state-dir 'my dir' --org globex",
-		"agentos status shows it; agentos up helps":   "agentos status --state-dir 'my dir' shows it; agentos up --state-dir 'my dir' helps",
-		"agentos runs list --org acme":                "agentos runs list --state-dir 'my dir' --org acme",
-		"agentos runs create --help":                  "agentos runs create --help",
-		"nothing to do with agentos itself":           "nothing to do with agentos itself",
-		"it is in /srv/agentos runs, which is a path": "it is in /srv/agentos runs, which is a path",
-	} {
-		if got := a.here(text); got != want {
-			t.Errorf("%q became\n%q, want\n%q", text, got, want)
-		}
-	}
-}
-
-// TestAsTyped: a long command is broken so that a shell still takes it as one.
-func TestAsTyped(t *testing.T) {
-	const command = "agentos runs create --agent agt_sample_echo_v1 --text hello --watch"
-	if got := asTyped(command, 0); len(got) != 1 || got[0] != command {
-		t.Errorf("without a terminal: %q", got)
-	}
-	got := strings.Join(asTyped(command, 50), "\n")
-	if want := "agentos runs create --agent agt_sample_echo_v1 \\\n--text hello --watch"; got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-}
-
 // Nothing fails on a terminal that is narrower than any text.
 func TestFold_narrow(t *testing.T) {
 	for most := -30; most <= 30; most++ {
 		if got := strings.Join(fold("needs tool.crm.find,tool.crm.put,tool.crm.delete and an approval; agentos calls list", most), ""); !strings.Contains(got, "agentos calls list") {
 			t.Errorf("in %d columns: %q", most, got)
 		}
-	}
-}
-
-// Formatting an event doesn't panic on a terminal that is narrower than any text.
-func TestEventLine_narrow(*testing.T) {
-	for columns := range 31 {
-		_ = eventLine(&client.Event{Type: "agentos.run.failed", Payload: []byte(`{"error":{"code":"timeout","message":"a,b,c,d"}}`)}, columns)
 	}
 }

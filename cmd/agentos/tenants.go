@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -68,14 +68,6 @@ func quotaRows(t *table, q *client.Quotas) {
 	t.row("max_requests_per_minute", amount(q.Models.MaxRequestsPerMinute))
 	t.row("max_memory_bytes", amount(q.Storage.MaxMemoryBytes))
 	t.row("max_file_bytes", amount(q.MaxFileBytes))
-}
-
-// amount formats an optional number; nil means no limit.
-func amount[T any](v *T) string {
-	if v == nil {
-		return "unlimited"
-	}
-	return fmt.Sprint(*v)
 }
 
 func (a *app) tenantsCreateCommand() *cobra.Command {
@@ -168,5 +160,80 @@ becomes unlimited. To change single quotas, use "agentos tenants update".`,
 			return c.PutQuotas(ctx, tenantID, wanted)
 		}
 		return c.GetQuotas(ctx, tenantID)
+	})
+}
+
+const retentionName = "run-retention"
+
+func retentionFlag(cmd *cobra.Command, d *time.Duration) {
+	cmd.Flags().DurationVar(d, retentionName, 0, "how long runs are kept after they have ended, such as 720h; 0 keeps them forever")
+}
+
+// setRetention sets a tenant's period to that of the flag, if it was given.
+func setRetention(cmd *cobra.Command, d time.Duration, u *client.TenantUpdate) {
+	switch {
+	case !cmd.Flags().Changed(retentionName):
+	case d == 0:
+		u.RunRetentionMS = client.Some[*int64](nil)
+	default:
+		u.RunRetentionMS = client.Some(new(d.Milliseconds()))
+	}
+}
+
+// aDay is below what people usually mean. Such a period is more likely a typing error, like 720s for 720h.
+const aDay = 24 * time.Hour
+
+func (a *app) tenantsDeleteCommand() *cobra.Command {
+	var sure bool
+	cmd := &cobra.Command{
+		Use: "delete TENANT --yes-really", Short: "Delete a disabled tenant and all its data",
+		Long: `Delete a disabled tenant with its agents, runs, files, memory, keys, usage and audit log. Its unfinished
+runs are canceled first. Deletion continues in the background; "agentos tenants deletions" shows the progress. It can't
+be undone, and the id can't be reused. Other organisations keep their copies of forwarded runs.`,
+		Example: "  agentos tenants disable tnt_mine\n  agentos tenants delete tnt_mine --yes-really",
+		PreRunE: func(_ *cobra.Command, args []string) error {
+			if !sure {
+				return usage("deleting %s can't be undone; add --yes-really if you mean it", plain(args[0]))
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
+	rows := func(t *table, d *client.TenantDeletion) {
+		t.row("tenant", d.TenantID)
+		t.row("status", d.Status)
+	}
+	deletions := resource[client.TenantDeletion]{id: "one tenant id", write: rolePlatformAdmin, print: rows}
+	return deletions.change(a, cmd, (*client.Client).DeleteTenant)
+}
+
+func (a *app) tenantsDeletionsCommand() *cobra.Command {
+	list := listing[client.TenantDeletion]{
+		role: rolePlatformAdmin, plural: "tenant_deletions", from: (*client.Client).TenantDeletions,
+		heads: []string{"tenant", "status", "requested", "deleted", "waits for", "last audit record"},
+		row: func(t *table, v client.TenantDeletion) {
+			deleted, last := "", ""
+			if v.DeletedAt != nil {
+				deleted = v.DeletedAt.Format(time.RFC3339)
+			}
+			if v.AuditHead != nil {
+				last = v.AuditHead.Hash
+			}
+			var waits []string
+			for _, runs := range v.WaitsFor {
+				waits = append(waits, runs.String())
+			}
+			if until := v.WaitsForAuditUntil; until != nil {
+				waits = append(waits, "the copy of its audit log in PostgreSQL, until "+until.Format(time.RFC3339))
+			}
+			t.row(v.TenantID, v.Status, v.RequestedAt.Format(time.RFC3339), deleted, strings.Join(waits, "; "), last)
+		},
+	}
+	return list.command(a, &cobra.Command{
+		Use: "deletions", Short: "List the tenants that were deleted",
+		Long: `List the tenants that are deleted or being deleted, with the runs that a deletion is waiting for.
+Scheduled backups have this list next to them. For other backups, save it to a file and pass that to "agentos restore
+--deletions", so that an older backup doesn't bring the tenants back.`,
+		Example: "  agentos tenants deletions\n  agentos tenants deletions --all --output json > deletions.json",
 	})
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"net/textproto"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -105,29 +104,6 @@ func (c serverConfig) encode(headerFile string) (_ json.RawMessage, err error) {
 	return json.Marshal(c)
 }
 
-// readHeaders reads the headers for a server from a file. It returns nil for "".
-func readHeaders(name string) (map[string]string, error) {
-	if name == "" {
-		return nil, nil
-	}
-	raw, err := readSecret(name)
-	if err != nil {
-		return nil, err
-	}
-	headers := make(map[string]string)
-	for line := range strings.Lines(raw) {
-		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-		header, value, ok := strings.Cut(line, ":")
-		if !ok || strings.TrimSpace(value) == "" {
-			return nil, usage("%s has a line that isn't NAME: VALUE", name) // the line may be a secret
-		}
-		headers[textproto.CanonicalMIMEHeaderKey(strings.TrimSpace(header))] = strings.TrimSpace(value)
-	}
-	return headers, nil
-}
-
 func (a *app) toolsRefreshCommand() *cobra.Command {
 	refreshes := resource[client.RefreshedTool]{id: "one tool id", write: roleTenantAdmin, print: refreshRows}
 	return refreshes.change(a, &cobra.Command{
@@ -156,4 +132,58 @@ func refreshRows(t *table, done *client.RefreshedTool) {
 		t.row("description", done.Tool.Description)
 	}
 	leftOutRows(t, &done.Tool)
+}
+
+// agentConfig is the config of a tool of kind agent, as it is put.
+type agentConfig struct {
+	AgentID      string          `json:"agent_id"`
+	Files        bool            `json:"files,omitempty"`
+	History      bool            `json:"history,omitempty"`
+	Organization string          `json:"organization,omitempty"`
+	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+}
+
+// agentToolFlags are the flags with which "tools add" makes a tool of an agent.
+type agentToolFlags struct {
+	config  agentConfig
+	noFiles bool
+	schema  string
+}
+
+func (f *agentToolFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route")
+	flags.StringVar(&f.config.Organization, "organization", "", "with --agent: the only organisation that may execute it")
+	flags.BoolVar(&f.config.History, "history", false, "with --agent: each call sees the earlier calls of the same run")
+	flags.BoolVar(&f.noFiles, "no-files", false, "with --agent: don't pass on the files of the calling run")
+	flags.StringVar(&f.schema, "output-schema", "", "with --agent: file with the JSON Schema that its answers must match")
+}
+
+// check refuses flags that belong to the other kind of tool.
+func (f *agentToolFlags) check(cmd *cobra.Command) error {
+	names, problem := []string{"organization", "history", "no-files", "output-schema"}, "needs --agent"
+	if f.config.AgentID != "" {
+		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout-ms", "idempotent"}, "doesn't go with --agent"
+	}
+	for _, name := range names {
+		if cmd.Flags().Changed(name) {
+			return usage("--%s %s", name, problem)
+		}
+	}
+	return nil
+}
+
+// agentToolConfig returns the config that the flags describe.
+func (a *app) agentToolConfig(f *agentToolFlags) (_ json.RawMessage, err error) {
+	config := f.config
+	config.Files = !f.noFiles
+	if f.schema != "" {
+		if config.OutputSchema, err = a.readBounded(f.schema); err != nil {
+			return nil, err
+		}
+		if !json.Valid(config.OutputSchema) {
+			return nil, usage("%s is not JSON", f.schema)
+		}
+	}
+	return json.Marshal(config)
 }

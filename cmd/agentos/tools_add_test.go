@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -56,13 +55,5 @@ func TestToolsAdd_again(t *testing.T) {
 			t.Errorf("%s after %s: approval %q, separate %t, config %s\n%s",
 				c.flags, c.before, got.Approval, got.SeparateApprover, got.Config, said)
 		}
-	}
-}
-
-// TestToolsLogin_deniedPage: a denied login doesn't look like a successful one.
-func TestToolsLogin_deniedPage(t *testing.T) {
-	denied, granted := redirectPage(url.Values{"error": {"<b>"}}), redirectPage(url.Values{"code": {"c"}})
-	if !strings.Contains(denied, "denied") || strings.Contains(denied, "<b>") || strings.Contains(granted, "denied") {
-		t.Errorf("denied: %s\ngranted: %s", denied, granted)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/secret"
 )
 
 // oauthFlags are the flags of "tools add" for a server that uses OAuth.
@@ -48,19 +47,6 @@ func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 		c.PrivateKey, err = readSecret(o.keyFile)
 	}
 	return &c, err
-}
-
-// readSecret reads the secret that name refers to, or returns "" for "".
-func readSecret(name string) (string, error) {
-	if name == "" {
-		return "", nil
-	}
-	source, err := secret.Parse(name)
-	if err != nil {
-		return "", usage("%w", err)
-	}
-	raw, err := source.Read()
-	return strings.TrimSpace(string(raw)), err
 }
 
 // suggestOAuth adds a hint to the error of a server that wants credentials.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -153,42 +152,6 @@ func (a *app) serveTools(cmd *cobra.Command, f serveFlags) error {
 		return err
 	}
 	return worker.Serve(ctx, o)
-}
-
-// workerNodes returns clients for the nodes that a worker may ask: all those of the deployment, or those that the user names.
-func (a *app) workerNodes(fallbacks []string) (nodes []*client.Client, done func(), err error) {
-	at, err := a.target(cmp.Or(a.as, roleTenantAdmin))
-	if err != nil {
-		return nil, nil, err
-	}
-	o, err := a.clientOptions(at)
-	if err != nil {
-		return nil, nil, err
-	}
-	var all []*client.Client
-	done = func() {
-		for _, c := range all {
-			c.Close()
-		}
-	}
-	o.Delayed = nil // a fetch waits by itself
-	urls := append([]string{at.apiURL}, fallbacks...)
-	if at.others != nil {
-		for _, n := range at.others.Nodes {
-			if n.APIURL != at.apiURL {
-				urls = append(urls, n.APIURL)
-			}
-		}
-	}
-	for _, o.BaseURL = range urls {
-		c, err := client.New(*o)
-		if err != nil {
-			done()
-			return nil, nil, usage("%w", err)
-		}
-		all, nodes = append(all, c), append(nodes, c.With(client.Call{TenantID: a.tenant}))
-	}
-	return nodes, done, nil
 }
 
 // answering returns the first node that answers. A worker may be started before the cluster, or while it restarts.

@@ -124,8 +124,3 @@ func foldProbes(u *client.Usage) {
 	}
 	u.Rows = rows
 }
-
-// number formats an amount without an exponent and without trailing zeros.
-func number(v float64) string {
-	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.6f", v), "0"), ".")
-}

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/nexixai/agentos/internal/textfile"
@@ -73,4 +75,31 @@ func (a *app) changeConfig(file string, v any, change func() error) error {
 		return err
 	}
 	return node.WriteFile(name, append(raw, '\n'), 0o600)
+}
+
+// envFile returns the path of the settings file next to the state directory, which up writes once and people edit: .agentos.env
+// for .agentos.
+func (a *app) envFile() string { return filepath.Clean(a.stateDir) + ".env" }
+
+// more are the variables that the environment file may contain in addition to the settings of nodes.
+// The last two have no effect; files of earlier releases may set them.
+var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", "AGENTOS_CA_FILE", "AGENTOS_SMTP_ADDRESS", "AGENTOS_ALERT_RECEIVER"}
+
+// readEnvFile reads the environment file, if there is one. It rejects unknown variables that begin with AGENTOS_, because they
+// are probably typos. So are names in small letters, which would have no effect.
+func (a *app) readEnvFile() (map[string]string, error) {
+	vars, err := node.ReadEnvFile(a.envFile())
+	if err != nil {
+		return nil, failure(exitUsage, err, "each line of it is NAME=VALUE, or a comment")
+	}
+	known := map[string]bool{}
+	for _, s := range node.Settings() {
+		known[node.EnvName(s.Name)] = true
+	}
+	for name := range vars {
+		if strings.HasPrefix(strings.ToUpper(name), "AGENTOS_") && !known[name] && !slices.Contains(more, name) {
+			return nil, failure(exitUsage, fmt.Errorf("%s names %s, which is not a setting", a.envFile(), name), "docs/configuration.md lists every setting")
+		}
+	}
+	return vars, nil
 }

@@ -58,3 +58,40 @@ func limitTerms(o *client.RunOptions) string {
 	}
 	return strings.Join(parts, ", ")
 }
+
+// optionalInt is an integer flag for which 0 differs from not being set.
+type optionalInt struct{ value *int }
+
+// String implements pflag.Value.
+func (o *optionalInt) String() string {
+	if o.value == nil {
+		return ""
+	}
+	return strconv.Itoa(*o.value)
+}
+
+// Set implements pflag.Value.
+func (o *optionalInt) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return errors.New("it is not a whole number")
+	}
+	o.value = &n
+	return nil
+}
+
+// Type implements pflag.Value.
+func (*optionalInt) Type() string { return "int" }
+
+// labelFlags parses KEY=VALUE pairs.
+func labelFlags(pairs []string) (map[string]string, error) {
+	labels := map[string]string{}
+	for _, l := range pairs {
+		key, value, ok := strings.Cut(l, "=")
+		if !ok || key == "" {
+			return nil, usage("--label is %q, which is not KEY=VALUE", l)
+		}
+		labels[key] = value
+	}
+	return labels, nil
+}
