@@ -20,19 +20,19 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
-func (a *app) adminCommand() *cobra.Command {
-	return group(
+func adminCommand(a *App) *cobra.Command {
+	return Group(
 		&cobra.Command{
 			Use: "admin", Short: "Reach a node through its data directory, without a key",
 			Long: `Reach a running node through the socket in its data directory, which only the owner of the directory can use. It needs neither a
 key nor a certificate, and works at every node of a cluster.`,
 			Example: "  agentos admin status --data-dir data\n  agentos admin recover --data-dir data --out admin.key",
 		},
-		a.adminRecoverCommand(), a.adminStatusCommand(),
+		adminRecoverCommand(a), adminStatusCommand(a),
 	)
 }
 
-func (a *app) adminRecoverCommand() *cobra.Command {
+func adminRecoverCommand(a *App) *cobra.Command {
 	var dir, out string
 	var revoke bool
 	cmd := &cobra.Command{
@@ -42,31 +42,31 @@ func (a *app) adminRecoverCommand() *cobra.Command {
 the platform's audit log records platform.recover. Other platform administrators' keys stay valid unless you add
 --revoke-others. In a deployment of "agentos up" whose stored key is no longer valid, the new key replaces it.`,
 		Example: "  agentos admin recover --data-dir data --out admin.key\n  agentos admin recover --data-dir data --out admin.key --revoke-others",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			file, err := openNewOut(out)
+			file, err := OpenNewOut(out)
 			if err != nil {
 				return err
 			}
-			defer file.discard()
-			return a.withSocket(cmd, dir, func(c *conn) error {
+			defer file.Discard()
+			return withSocket(a, cmd, dir, func(c *Conn) error {
 				r, err := c.RecoverAdmin(cmd.Context(), revoke)
 				if err != nil {
 					return err
 				}
 				secret := r.Key.Secret
-				unwritten := c.saveKey(file, &r.Key)
-				err = a.print(c, func(t *table) {
-					t.row("key", r.Key.ID)
-					t.row("tenant", r.Key.TenantID)
-					t.row("principal", r.Key.PrincipalID)
-					t.row("secret", r.Key.Secret)
-					t.row("revoked", r.Revoked)
+				unwritten := c.SaveKey(file, &r.Key)
+				err = a.PrintResponse(c, func(t *Table) {
+					t.Row("key", r.Key.ID)
+					t.Row("tenant", r.Key.TenantID)
+					t.Row("principal", r.Key.PrincipalID)
+					t.Row("secret", r.Key.Secret)
+					t.Row("revoked", r.Revoked)
 				})
 				for _, k := range r.Others {
-					a.say("still valid: %s of %s in %s, created %s; to revoke it: agentos keys revoke %s --tenant %s", k.ID, k.PrincipalID, k.TenantID, k.CreatedAt.Format(time.DateOnly), k.ID, k.TenantID)
+					a.Say("still valid: %s of %s in %s, created %s; to revoke it: agentos keys revoke %s --tenant %s", k.ID, k.PrincipalID, k.TenantID, k.CreatedAt.Format(time.DateOnly), k.ID, k.TenantID)
 				}
-				return errors.Join(unwritten, err, a.replaceAdminKey(cmd.Context(), cmp.Or(dir, a.getenv(node.EnvName("data-dir"), "")), secret, r.Revoked))
+				return errors.Join(unwritten, err, replaceAdminKey(cmd.Context(), a, cmp.Or(dir, a.Getenv(node.EnvName("data-dir"), "")), secret, r.Revoked))
 			})
 		},
 	}
@@ -77,20 +77,20 @@ the platform's audit log records platform.recover. Other platform administrators
 }
 
 // replaceAdminKey gives a recovered key to the deployment that the node belongs to, or says that it has to replace those that were revoked.
-func (a *app) replaceAdminKey(ctx context.Context, dataDir, secret string, revoked []string) error {
+func replaceAdminKey(ctx context.Context, a *App, dataDir, secret string, revoked []string) error {
 	file, err := fleet.TakeAdminKey(ctx, dataDir, secret)
 	switch {
 	case err != nil:
 		return fmt.Errorf("the key of the deployment can't be replaced: %w", err)
 	case file != "":
-		a.say("the deployment's commands, such as up and status, use the new key from now on: %s", a.near(file))
+		a.Say("the deployment's commands, such as up and status, use the new key from now on: %s", a.ShortPath(file))
 	case len(revoked) > 0:
-		a.say("next: put the new key wherever a revoked one was used, such as the file that AGENTOS_KEY_FILE names")
+		a.Say("next: put the new key wherever a revoked one was used, such as the file that AGENTOS_KEY_FILE names")
 	}
 	return nil
 }
 
-func (a *app) adminStatusCommand() *cobra.Command {
+func adminStatusCommand(a *App) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "status --data-dir DIR",
@@ -98,22 +98,22 @@ func (a *app) adminStatusCommand() *cobra.Command {
 		Long: `Show whether a node is ready, and if not, why. The exit code is 0 if it is ready and 7 if not, so it can
 serve as a container's health check.`,
 		Example: "  agentos admin status --data-dir data",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withSocket(cmd, dir, func(c *conn) error {
+			return withSocket(a, cmd, dir, func(c *Conn) error {
 				r, err := c.Ready(cmd.Context())
 				if err != nil {
 					return err
 				}
-				err = a.show(r, func(t *table) {
-					t.row("status", r.Status)
+				err = a.PrintResult(r, func(t *Table) {
+					t.Row("status", r.Status)
 					for _, name := range slices.Sorted(maps.Keys(r.Dependencies)) {
-						t.row(name, r.Dependencies[name])
+						t.Row(name, r.Dependencies[name])
 					}
 				})
 				if err == nil && !r.Ready() {
-					err = failure(exitUnreachable, fmt.Errorf("the node takes no work: %s", r.Status),
-						"agentos cluster status --data-dir "+quoted(dir)+" shows the other members")
+					err = Fail(ExitUnreachable, fmt.Errorf("the node takes no work: %s", r.Status),
+						"agentos cluster status --data-dir "+ShellQuote(dir)+" shows the other members")
 				}
 				return err
 			})
@@ -128,23 +128,23 @@ func dataDirFlag(cmd *cobra.Command, dir *string) {
 }
 
 // withSocket calls do with a connection to the node that runs on a data directory, through its socket.
-func (a *app) withSocket(cmd *cobra.Command, dir string, do func(*conn) error) error {
+func withSocket(a *App, cmd *cobra.Command, dir string, do func(*Conn) error) error {
 	if dir == "" {
-		dir = a.getenv(node.EnvName("data-dir"), "")
+		dir = a.Getenv(node.EnvName("data-dir"), "")
 	}
 	if dir == "" {
-		return usage("%s needs --data-dir", cmd.CommandPath())
+		return UsageError("%s needs --data-dir", cmd.CommandPath())
 	}
 	name := filepath.Join(dir, node.SocketName)
 	probe, err := unixsocket.Dial(cmd.Context(), name)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return failure(exitForbidden, fmt.Errorf("%s: only the user that the node runs as may use it", name), "run this as that user, or as root")
+		return Fail(ExitForbidden, fmt.Errorf("%s: only the user that the node runs as may use it", name), "run this as that user, or as root")
 	case err != nil:
-		return failure(exitUnreachable, fmt.Errorf("no node answers at %s: %w", name, err),
+		return Fail(ExitUnreachable, fmt.Errorf("no node answers at %s: %w", name, err),
 			"start the node on this directory first: "+startCommand(cmd.Flags(), dir))
 	}
 	probe.Close()
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return unixsocket.Dial(ctx, name) }}
-	return a.withTransport(transport, do)
+	return a.WithTransport(transport, do)
 }

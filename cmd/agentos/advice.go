@@ -10,7 +10,7 @@ import (
 
 // addressed remembers how the user's command said which deployment, node, organisation and tenant it is about, for the commands that
 // messages suggest. The key belongs to that only if the node was named too: elsewhere a command finds the key that it needs.
-func (a *app) addressed(root *cobra.Command) {
+func (a *App) addressed(root *cobra.Command) {
 	a.tree, a.address = root, nil
 	names := []string{"state-dir", "org", "tenant"}
 	if root.PersistentFlags().Changed("api-url") {
@@ -21,14 +21,14 @@ func (a *app) addressed(root *cobra.Command) {
 	}
 	for _, name := range names {
 		if f := root.PersistentFlags().Lookup(name); f.Changed {
-			a.address = append(a.address, "--"+name+" "+quoted(f.Value.String()))
+			a.address = append(a.address, "--"+name+" "+ShellQuote(f.Value.String()))
 		}
 	}
 }
 
-// here completes the commands in a text with the flags that the user's own command had, so that they act on the same deployment. A flag
+// QualifyCommands completes the commands in a text with the flags that the user's own command had, so that they act on the same deployment. A flag
 // that a command has already stays as it is, and "admin recover" has none of them: it works through a node's data directory.
-func (a *app) here(text string) string {
+func (a *App) QualifyCommands(text string) string {
 	const program = "agentos "
 	if len(a.address) == 0 {
 		return text
@@ -70,7 +70,7 @@ var atPeer = regexp.MustCompile(`, at \S+: $`)
 var wholeDeployment = []string{"up", "status", "validate", "logs", "redeploy", "restart", "down", "nuke"}
 
 // commandIn returns the command that a text begins with, such as "runs get", or "" if there is none.
-func (a *app) commandIn(text string) string {
+func (a *App) commandIn(text string) string {
 	cmd, end := a.tree, 0
 	for {
 		rest := strings.TrimPrefix(text[end:], " ")

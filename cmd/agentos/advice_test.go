@@ -8,11 +8,11 @@ import (
 
 // TestAdvice: a suggested command acts on the deployment and the organisation that the user's own command was about.
 func TestAdvice(t *testing.T) {
-	a := &app{env: func(string) (string, bool) { return "", false }, Commands: func(*app) []*cobra.Command {
-		runs := group(&cobra.Command{Use: "runs"}, &cobra.Command{Use: "watch"}, &cobra.Command{Use: "list"}, &cobra.Command{Use: "create"})
+	a := &App{LookupEnv: func(string) (string, bool) { return "", false }, Commands: func(*App) []*cobra.Command {
+		runs := Group(&cobra.Command{Use: "runs"}, &cobra.Command{Use: "watch"}, &cobra.Command{Use: "list"}, &cobra.Command{Use: "create"})
 		return []*cobra.Command{runs, {Use: "status"}, {Use: "up"}}
 	}}
-	root := a.root()
+	root := a.Root()
 	if err := root.ParseFlags([]string{"--state-dir", "my dir", "--org", "globex"}); err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestAdvice(t *testing.T) {
 		"nothing to do with agentos itself":           "nothing to do with agentos itself",
 		"it is in /srv/agentos runs, which is a path": "it is in /srv/agentos runs, which is a path",
 	} {
-		if got := a.here(text); got != want {
+		if got := a.QualifyCommands(text); got != want {
 			t.Errorf("%q became\n%q, want\n%q", text, got, want)
 		}
 	}

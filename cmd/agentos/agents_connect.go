@@ -24,7 +24,7 @@ type connectFlags struct {
 	maxWait             time.Duration
 }
 
-func (a *app) agentsConnectCommand() *cobra.Command {
+func agentsConnectCommand(a *App) *cobra.Command {
 	o := connectFlags{tool: client.Tool{Kind: agent.KindA2A}}
 	cmd := &cobra.Command{
 		Use:   "connect AGENT --a2a URL --max-class CLASS",
@@ -38,12 +38,12 @@ Repeating the command replaces the tool's settings except for its approval, so g
 keeps what "agentos agents put" has set.`,
 		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal
   agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
-		Args: exactly(1, "one agent id"),
+		Args: ExactArgs(1, "one agent id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.read(args[0]); err != nil {
 				return err
 			}
-			return a.with(roleTenantAdmin, func(c *conn) error { return a.connectAgent(cmd, c, args[0], &o) })
+			return a.WithConn(RoleTenantAdmin, func(c *Conn) error { return connectAgent(a, cmd, c, args[0], &o) })
 		},
 	}
 	f := cmd.Flags()
@@ -66,27 +66,27 @@ keeps what "agentos agents put" has set.`,
 func (o *connectFlags) read(agentID string) (err error) {
 	switch {
 	case !id.Valid(agentID):
-		return usage("an agent's id is 1 to %d letters, digits, '.', '_' and '-'", id.MaxLen)
+		return UsageError("an agent's id is 1 to %d letters, digits, '.', '_' and '-'", id.MaxLen)
 	case o.config.URL == "":
-		return usage("--a2a is missing: the agent's URL")
+		return UsageError("--a2a is missing: the agent's URL")
 	case o.config.MaxDataClassification == "":
-		return usage("--max-class is missing: the highest class of data that the agent may get " +
+		return UsageError("--max-class is missing: the highest class of data that the agent may get " +
 			"(public, internal, confidential or restricted)")
 	case !(o.config.PerCallUSD >= 0 && o.config.PerCallUSD <= 1e6):
-		return usage("--per-call is 0 to 1000000 USD")
+		return UsageError("--per-call is 0 to 1000000 USD")
 	case o.maxWait < 0 || o.maxWait.Milliseconds() > agent.MaxWaitMS:
-		return usage("--max-wait is at most 720h")
+		return UsageError("--max-wait is at most 720h")
 	}
-	if o.config.Headers, err = readHeaders(o.headerFile); err != nil {
+	if o.config.Headers, err = ReadHeaders(o.headerFile); err != nil {
 		return err
 	}
 	if o.keyFile != "" {
 		key, err := os.ReadFile(o.keyFile)
 		if err != nil {
-			return usage("--card-key: %w", err)
+			return UsageError("--card-key: %w", err)
 		}
 		if o.config.CardKey = string(key); len(key) == 0 { // which would turn the check off
-			return usage("--card-key: %s is empty", o.keyFile)
+			return UsageError("--card-key: %s is empty", o.keyFile)
 		}
 	}
 	o.tool.Config, err = json.Marshal(o.config)
@@ -94,7 +94,7 @@ func (o *connectFlags) read(agentID string) (err error) {
 }
 
 // connectAgent puts the tool and then the agent. It replaces only what an earlier connect has made.
-func (a *app) connectAgent(cmd *cobra.Command, c *conn, agentID string, o *connectFlags) error {
+func connectAgent(a *App, cmd *cobra.Command, c *Conn, agentID string, o *connectFlags) error {
 	ctx, call := cmd.Context(), client.Call{}
 	toolID := "tool." + strings.TrimPrefix(agentID, "agt_")
 	v, err := c.GetAgent(ctx, agentID)
@@ -106,15 +106,15 @@ func (a *app) connectAgent(cmd *cobra.Command, c *conn, agentID string, o *conne
 	case v.OnlyTool != toolID:
 		return fault.New(fault.Conflict, "There is another agent %s; delete it, or choose another id.", agentID)
 	default:
-		call.IfMatch = c.etag()
+		call.IfMatch = c.ETag()
 	}
 	former, err := c.GetTool(ctx, toolID)
 	if err == nil && former.Kind != agent.KindA2A {
 		return fault.New(fault.Conflict, "There is a tool %s of another kind; delete it, or choose another id.", toolID)
 	}
-	stored, err := a.replaceTool(cmd, c, toolID, o.tool)
+	stored, err := replaceTool(a, cmd, c, toolID, o.tool)
 	if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
-		return failure(exitUnreachable, err, "start the agent, or correct --a2a; the nodes have to reach it")
+		return Fail(ExitUnreachable, err, "start the agent, or correct --a2a; the nodes have to reach it")
 	} else if err != nil {
 		return err
 	}
@@ -135,18 +135,18 @@ func (a *app) connectAgent(cmd *cobra.Command, c *conn, agentID string, o *conne
 	if _, err := c.With(call).PutAgent(ctx, agentID, *v); err != nil {
 		return err
 	}
-	if err := a.print(c, func(t *table) { t.row("agent", agentID); toolRows(t, stored) }); err != nil {
+	if err := a.PrintResponse(c, func(t *Table) { t.Row("agent", agentID); toolRows(t, stored) }); err != nil {
 		return err
 	}
-	a.warnOfEntitlement(ctx, c.Client, stored)
+	warnOfEntitlement(ctx, a, c.Client, stored)
 	return nil
 }
 
 // cardRows shows the pinned card of an outside agent, which may be nil.
-func cardRows(t *table, card *client.AgentCard) {
+func cardRows(t *Table, card *client.AgentCard) {
 	if card == nil {
 		return
 	}
-	t.row("card", strings.TrimSpace(card.Name+" "+card.Version))
-	t.row("interface", card.URL+" ("+card.Binding+" "+card.ProtocolVersion+")")
+	t.Row("card", strings.TrimSpace(card.Name+" "+card.Version))
+	t.Row("interface", card.URL+" ("+card.Binding+" "+card.ProtocolVersion+")")
 }

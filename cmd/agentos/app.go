@@ -14,11 +14,11 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
-// app is one invocation of the command line.
-type app struct {
-	in       io.Reader
-	out, err io.Writer
-	env      func(string) (string, bool)
+// App is one invocation of the command line.
+type App struct {
+	In        io.Reader
+	Out, Err  io.Writer
+	LookupEnv func(string) (string, bool)
 	// Version is the version that the linker has set, which requests carry.
 	Version string
 	// Build describes this binary.
@@ -26,13 +26,13 @@ type app struct {
 	// StoreVersion returns the highest store version that this binary supports; 0 means the code's own.
 	StoreVersion func() (int, error)
 	// Commands returns the commands below the root, except for those of this package.
-	Commands func(*app) []*cobra.Command
+	Commands func(*App) []*cobra.Command
 
-	output   string // table or json
-	stateDir string
-	org      string
+	Output   string // table or json
+	StateDir string
+	Org      string
 	as       string
-	tenant   string
+	Tenant   string
 	apiURL   string
 	keyFile  string
 	caFile   string
@@ -49,28 +49,28 @@ type app struct {
 	address []string       // flags for suggested commands, see addressed
 }
 
-// run executes one command line and returns its exit code.
-func (a *app) run(ctx context.Context, args []string) int {
-	root := a.root()
+// Run executes one command line and returns its exit code.
+func (a *App) Run(ctx context.Context, args []string) int {
+	root := a.Root()
 	root.SetArgs(args)
 	a.args = args
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.err)
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		return exitOK
+		return ExitOK
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		a.printFinal(func() { a.say("error: interrupted") })
-		return exitInterrupted
+		a.printFinal(func() { a.Say("error: interrupted") })
+		return ExitInterrupted
 	}
 	a.printFinal(func() { a.fail(cmd, err) })
 	code, _ := judge(err)
 	return code
 }
 
-func (a *app) root() *cobra.Command {
+func (a *App) Root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "agentos",
 		Short: "Run agents on nodes that federate",
@@ -87,11 +87,11 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 		},
 	}
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.output, "output", "o", "table", "output format: table or json")
-	flags.StringVar(&a.stateDir, "state-dir", a.getenv("AGENTOS_STATE_DIR", ".agentos"), "directory of the deployment (AGENTOS_STATE_DIR)")
-	flags.StringVar(&a.org, "org", "", "organisation of the deployment to call; the first when left out")
+	flags.StringVarP(&a.Output, "output", "o", "table", "output format: table or json")
+	flags.StringVar(&a.StateDir, "state-dir", a.Getenv("AGENTOS_STATE_DIR", ".agentos"), "directory of the deployment (AGENTOS_STATE_DIR)")
+	flags.StringVar(&a.Org, "org", "", "organisation of the deployment to call; the first when left out")
 	flags.StringVar(&a.as, "as", "", "role whose key to use: tenant_user, tenant_admin or platform_admin; by default the role that the command needs")
-	flags.StringVar(&a.tenant, "tenant", "", "tenant to act in, to which the key must belong; the key's own, or the deployment's default tenant, when left out")
+	flags.StringVar(&a.Tenant, "tenant", "", "tenant to act in, to which the key must belong; the key's own, or the deployment's default tenant, when left out")
 	flags.StringVar(&a.apiURL, "api-url", "", "URL of the node to call, instead of the deployment's (AGENTOS_API_URL)")
 	flags.StringVar(&a.keyFile, "key-file", "", "file that holds the API key to use (AGENTOS_KEY_FILE)")
 	flags.StringVar(&a.caFile, "ca-file", "", "certificates to trust for https, PEM, instead of the system's (AGENTOS_CA_FILE)")
@@ -108,7 +108,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 }
 
 // standardCommands adapts the commands that cobra adds: they get examples, and reject arguments that they would ignore.
-func (a *app) standardCommands(root *cobra.Command) {
+func (a *App) standardCommands(root *cobra.Command) {
 	root.Version = a.Build.Version
 	root.SetVersionTemplate("agentos {{.Version}}\n")
 	root.InitDefaultHelpCmd()
@@ -121,7 +121,7 @@ func (a *app) standardCommands(root *cobra.Command) {
 			for _, shell := range cmd.Commands() {
 				shell.Short, shell.Long = "Print completions for "+shell.Name(), ""
 				shell.Example = "  agentos completion " + shell.Name()
-				shell.Args = none
+				shell.Args = NoArgs
 			}
 		case "help":
 			cmd.Example = "  agentos help runs create"
@@ -129,7 +129,7 @@ func (a *app) standardCommands(root *cobra.Command) {
 			cmd.RunE = func(_ *cobra.Command, args []string) error {
 				about, rest, err := root.Find(args)
 				if err != nil || len(rest) > 0 {
-					return usage("agentos has no command %q", strings.Join(args, " "))
+					return UsageError("agentos has no command %q", strings.Join(args, " "))
 				}
 				return about.Help()
 			}
@@ -163,9 +163,9 @@ func refuseStrangers(cmd *cobra.Command) {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return usage("%s needs a command", cmd.CommandPath())
+			return UsageError("%s needs a command", cmd.CommandPath())
 		}
-		err := &codedError{code: exitUsage, err: fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])}
+		err := &codedError{code: ExitUsage, err: fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])}
 		var near []string
 		for cmd.SuggestionsMinimumDistance = 1; len(near) == 0 && cmd.SuggestionsMinimumDistance <= 2; cmd.SuggestionsMinimumDistance++ {
 			near = cmd.SuggestionsFor(args[0])
@@ -177,69 +177,69 @@ func refuseStrangers(cmd *cobra.Command) {
 	}
 }
 
-func (a *app) getenv(name, fallback string) string {
-	if v, ok := a.env(name); ok && v != "" {
+func (a *App) Getenv(name, fallback string) string {
+	if v, ok := a.LookupEnv(name); ok && v != "" {
 		return v
 	}
 	return fallback
 }
 
 // globals completes the flags of every command from the environment and the environment file, and checks them.
-func (a *app) globals(cmd *cobra.Command) error {
+func (a *App) globals(cmd *cobra.Command) error {
 	flags := cmd.Root().PersistentFlags()
-	file, err := a.readEnvFile()
+	file, err := a.ReadEnvFile()
 	if err != nil {
 		return err
 	}
 	for name, v := range a.connectionFlags() {
 		if !flags.Changed(name) {
-			*v = a.getenv(node.EnvName(name), file[node.EnvName(name)])
+			*v = a.Getenv(node.EnvName(name), file[node.EnvName(name)])
 		}
 	}
 	switch {
-	case a.output == "table", a.output == "json", a.output == "csv" && cmd.Name() == "usage":
+	case a.Output == "table", a.Output == "json", a.Output == "csv" && cmd.Name() == "usage":
 	case cmd.Name() == "usage":
-		return usage("--output is %q, and has to be table, json or csv, in lower case", a.output)
+		return UsageError("--output is %q, and has to be table, json or csv, in lower case", a.Output)
 	default:
-		return usage("--output is %q, which is neither table nor json", a.output)
+		return UsageError("--output is %q, which is neither table nor json", a.Output)
 	}
 	switch a.as {
-	case "", roleUser, roleTenantAdmin, rolePlatformAdmin:
+	case "", RoleUser, RoleTenantAdmin, RolePlatformAdmin:
 	default:
-		return usage("--as is %q, and has to be tenant_user, tenant_admin or platform_admin", a.as)
+		return UsageError("--as is %q, and has to be tenant_user, tenant_admin or platform_admin", a.as)
 	}
 	return a.chooseContext(flags)
 }
 
 // connectionFlags returns the values that name a node and its key, by their flags.
-func (a *app) connectionFlags() map[string]*string {
+func (a *App) connectionFlags() map[string]*string {
 	return map[string]*string{"api-url": &a.apiURL, "key-file": &a.keyFile, "ca-file": &a.caFile}
 }
 
-// expectPeer declares that the command's request makes the node contact a peer at once. The request
+// ExpectPeer declares that the command's request makes the node contact a peer at once. The request
 // is then not retried, and messages about its delay name the peer instead of the node.
-func (a *app) expectPeer(name string) { a.pinged = name }
+func (a *App) ExpectPeer(name string) { a.pinged = name }
 
-// becomeDaemon declares that the command runs a node, which exits even if standard error is blocked.
-func (a *app) becomeDaemon() { a.daemon = true }
+// BecomeDaemon declares that the command runs a node, which exits even if standard error is blocked.
+func (a *App) BecomeDaemon() { a.daemon = true }
 
-// say writes one message for the user to standard error.
-func (a *app) say(format string, args ...any) {
+// Say writes one message for the user to standard error.
+func (a *App) Say(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if !strings.HasPrefix(text, "error: ") { // which names the user's own command
-		text = a.here(text)
+		text = a.QualifyCommands(text)
 	}
 	text = "agentos: " + text
-	if columns := screenWidth(a.err); columns > 0 {
+	if columns := TerminalWidth(a.Err); columns > 0 {
 		text = strings.Replace(text, "error: agentos", "error:"+unbroken+"agentos", 1) // which isn't advice
-		text = strings.Join(fold(text, columns-len(gap)), "\n"+gap)
+		text = strings.Join(Wrap(text, columns-len(Gap)), "\n"+Gap)
 	}
-	fmt.Fprintln(a.err, text)
+	fmt.Fprintln(a.Err, text)
 }
 
 // printFinal calls write, which prints the command's last message. A node waits only briefly for that,
 // so that it exits even if nobody reads its standard error.
-func (a *app) printFinal(write func()) {
+func (a *App) printFinal(write func()) {
 	if !a.daemon {
 		write()
 		return
@@ -253,9 +253,9 @@ func (a *app) printFinal(write func()) {
 }
 
 // help prints what a command is for and how it is used, in lines that fit the screen.
-func (a *app) help(cmd *cobra.Command, _ []string) {
+func (a *App) help(cmd *cobra.Command, _ []string) {
 	columns := 80
-	if screen := screenWidth(a.out); screen > 0 {
+	if screen := TerminalWidth(a.Out); screen > 0 {
 		columns = min(screen, 120)
 	}
 	var b strings.Builder
@@ -264,7 +264,7 @@ func (a *app) help(cmd *cobra.Command, _ []string) {
 		text = cmd.Short + "."
 	}
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
-		b.WriteString(strings.Join(fold(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
+		b.WriteString(strings.Join(Wrap(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
 	}
 	if cmd.Example != "" {
 		fmt.Fprintf(&b, "Examples:\n%s\n\n", cmd.Example)
@@ -280,8 +280,8 @@ func (a *app) help(cmd *cobra.Command, _ []string) {
 				continue
 			}
 			name := sub.Name()
-			for _, line := range fold(sub.Short, columns-names-2*len(gap)) {
-				b.WriteString(gap + pad(name, names) + gap + line + "\n")
+			for _, line := range Wrap(sub.Short, columns-names-2*len(Gap)) {
+				b.WriteString(Gap + pad(name, names) + Gap + line + "\n")
 				name = ""
 			}
 		}
@@ -294,5 +294,5 @@ func (a *app) help(cmd *cobra.Command, _ []string) {
 		b.WriteString("Flags:\n" + own.FlagUsagesWrapped(columns) + "\n")
 	}
 	b.WriteString("Flags of every command:\n" + cmd.Root().PersistentFlags().FlagUsagesWrapped(columns))
-	fmt.Fprint(a.out, b.String())
+	fmt.Fprint(a.Out, b.String())
 }

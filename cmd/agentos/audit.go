@@ -15,18 +15,18 @@ import (
 	"github.com/nexixai/agentos/tenancy/audit"
 )
 
-func (a *app) auditCommand() *cobra.Command {
-	return group(
+func auditCommand(a *App) *cobra.Command {
+	return Group(
 		&cobra.Command{
 			Use: "audit", Short: "Read and verify the audit log",
 			Example: "  agentos audit list --action run.create\n  agentos audit verify",
 		},
-		a.auditListCommand(), a.auditVerifyCommand(), a.auditRetentionCommand(),
+		auditListCommand(a), auditVerifyCommand(a), auditRetentionCommand(a),
 	)
 }
 
-func (a *app) auditListCommand() *cobra.Command {
-	var p page
+func auditListCommand(a *App) *cobra.Command {
+	var p Paging
 	var f client.AuditFilter
 	var from, to string
 	var oneALine bool
@@ -35,27 +35,27 @@ func (a *app) auditListCommand() *cobra.Command {
 		Short: "List audit records of a tenant",
 		Example: `  agentos audit list --action run.create --from 2026-01-01T00:00:00Z
   agentos audit list --all --lines > audit.jsonl`,
-		Args: none,
+		Args: NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
-			f.TenantID = a.tenant
-			return errors.Join(timeFlag("--from", from, &f.From), timeFlag("--to", to, &f.To))
+			f.TenantID = a.Tenant
+			return errors.Join(ParseTimeFlag("--from", from, &f.From), ParseTimeFlag("--to", to, &f.To))
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			records := listing[client.AuditRecord]{
-				role: a.auditRole(), plural: "records", from: func(c *client.Client) *client.List[client.AuditRecord] { return c.Audit(f) },
-				heads:  []string{"record", "time", "principal", "action", "resource", "outcome", "correlation", "peer", "reason"},
-				narrow: narrow{leave: []string{"correlation", "peer", "record"}, below: []string{"resource", "reason"}},
-				row: func(t *table, r client.AuditRecord) {
-					t.row(r.Sequence, cell(r.Time), r.Principal, r.Action, r.Resource, r.Outcome, r.CorrelationID, r.Peer, refusal(&r))
+			records := Listing[client.AuditRecord]{
+				Role: auditRole(a), Plural: "records", From: func(c *client.Client) *client.List[client.AuditRecord] { return c.Audit(f) },
+				Heads:  []string{"record", "time", "principal", "action", "resource", "outcome", "correlation", "peer", "reason"},
+				Layout: Layout{Optional: []string{"correlation", "peer", "record"}, Below: []string{"resource", "reason"}},
+				Row: func(t *Table, r client.AuditRecord) {
+					t.Row(r.Sequence, Cell(r.Time), r.Principal, r.Action, r.Resource, r.Outcome, r.CorrelationID, r.Peer, refusal(&r))
 				},
 			}
 			if oneALine {
-				return records.showLines(cmd.Context(), a, p)
+				return records.ShowLines(cmd.Context(), a, p)
 			}
-			return records.show(cmd.Context(), a, p)
+			return records.Show(cmd.Context(), a, p)
 		},
 	}
-	p.flags(cmd)
+	p.AddFlags(cmd)
 	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create")
 	cmd.Flags().StringVar(&from, "from", "", "only from this date or time on, such as 2026-12-01 (UTC unless it has an offset)")
 	cmd.Flags().StringVar(&to, "to", "", "only before this date or time")
@@ -75,11 +75,11 @@ func refusal(r *client.AuditRecord) string {
 
 // auditRole returns the role that reads the chain: a tenant's admin reads the tenant's own, a platform admin that of a tenant
 // named by --tenant.
-func (a *app) auditRole() string {
-	if a.tenant != "" {
-		return rolePlatformAdmin
+func auditRole(a *App) string {
+	if a.Tenant != "" {
+		return RolePlatformAdmin
 	}
-	return roleTenantAdmin
+	return RoleTenantAdmin
 }
 
 // verdict is the result of verifying one chain.
@@ -93,7 +93,7 @@ type verdict struct {
 	Error    string `json:"error,omitempty"`
 }
 
-func (a *app) auditVerifyCommand() *cobra.Command {
+func auditVerifyCommand(a *App) *cobra.Command {
 	var file, ca string
 	cmd := &cobra.Command{
 		Use:   "verify",
@@ -108,19 +108,19 @@ If retention has deleted the oldest records, a record signed by a node takes the
 CA identifies the signing organisation. For a file, compare it with the one that you know, or pass that as
 --ca-fingerprint.`,
 		Example: "  agentos audit verify\n  agentos audit verify --file audit.jsonl",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var found []verdict
 			var err error
 			if file != "" {
-				found, err = a.verifyFile(file, ca)
+				found, err = verifyFile(a, file, ca)
 			} else {
-				found, err = a.verifyNode(cmd.Context(), ca)
+				found, err = verifyNode(cmd.Context(), a, ca)
 			}
 			if err != nil {
 				return err
 			}
-			return a.printVerdicts(found)
+			return printVerdicts(a, found)
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "file of records; - reads standard input")
@@ -128,14 +128,14 @@ CA identifies the signing organisation. For a file, compare it with the one that
 	return cmd
 }
 
-func (a *app) printVerdicts(found []verdict) error {
+func printVerdicts(a *App, found []verdict) error {
 	var broken error
 	for _, v := range found {
 		if !v.OK {
 			broken = errors.Join(broken, errors.New(v.Error))
 		}
 	}
-	err := a.show(map[string]any{"ok": broken == nil, "chains": found}, func(t *table) {
+	err := a.PrintResult(map[string]any{"ok": broken == nil, "chains": found}, func(t *Table) {
 		for _, v := range found {
 			result := "whole"
 			if !v.OK {
@@ -145,7 +145,7 @@ func (a *app) printVerdicts(found []verdict) error {
 			if v.Deleted > 0 {
 				deleted = fmt.Sprintf("%d, signed under CA %.16s…", v.Deleted, v.SignedBy)
 			}
-			t.row(v.Chain, result, v.Records, deleted)
+			t.Row(v.Chain, result, v.Records, deleted)
 		}
 	}, "chain", "result", "records", "deleted before")
 	return errors.Join(err, broken)
@@ -173,8 +173,8 @@ func fingerprints(text string) []string {
 	return []string{text}
 }
 
-func (a *app) verifyFile(name, ca string) ([]verdict, error) {
-	raw, err := a.readFile(name)
+func verifyFile(a *App, name, ca string) ([]verdict, error) {
+	raw, err := a.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (a *app) verifyFile(name, ca string) ([]verdict, error) {
 		Records []json.RawMessage `json:"records"`
 	}
 	if json.Unmarshal(raw, &list) == nil && list.Records != nil { // the output of --output json
-		if raw, err = appendLines(nil, list.Records...); err != nil {
+		if raw, err = AppendLines(nil, list.Records...); err != nil {
 			return nil, err
 		}
 	}
@@ -193,17 +193,17 @@ func (a *app) verifyFile(name, ca string) ([]verdict, error) {
 	return []verdict{v}, nil
 }
 
-func (a *app) verifyNode(ctx context.Context, ca string) (found []verdict, err error) {
-	err = a.with(rolePlatformAdmin, func(c *conn) error {
-		chains := []string{a.tenant}
-		if a.tenant == "" {
+func verifyNode(ctx context.Context, a *App, ca string) (found []verdict, err error) {
+	err = a.WithConn(RolePlatformAdmin, func(c *Conn) error {
+		chains := []string{a.Tenant}
+		if a.Tenant == "" {
 			chains = []string{client.PlatformChain} // listed first
 			for t, err := range c.Tenants().All(ctx) {
 				if err != nil {
 					return err
 				}
 				if t.ID == client.PlatformChain { // an earlier release has allowed it
-					fmt.Fprintln(a.err, "The log of the tenant called platform isn't verified: only a key of that tenant reads it.")
+					fmt.Fprintln(a.Err, "The log of the tenant called platform isn't verified: only a key of that tenant reads it.")
 					continue
 				}
 				chains = append(chains, t.ID)
@@ -223,7 +223,7 @@ func (a *app) verifyNode(ctx context.Context, ca string) (found []verdict, err e
 
 // verifyChain reads one chain, and verifies it up to the head that the node returns with the last page. Records may be deleted while it reads, so it reads
 // a broken chain again.
-func verifyChain(ctx context.Context, c *conn, chain, ca string) (v verdict, err error) {
+func verifyChain(ctx context.Context, c *Conn, chain, ca string) (v verdict, err error) {
 	for range 2 {
 		if v, err = readChain(ctx, c, chain, ca); err != nil || v.OK {
 			break
@@ -232,7 +232,7 @@ func verifyChain(ctx context.Context, c *conn, chain, ca string) (v verdict, err
 	return v, err
 }
 
-func readChain(ctx context.Context, c *conn, chain, ca string) (verdict, error) {
+func readChain(ctx context.Context, c *Conn, chain, ca string) (verdict, error) {
 	cas := fingerprints(ca)
 	var text []byte
 	var head *audit.Head
@@ -240,7 +240,7 @@ func readChain(ctx context.Context, c *conn, chain, ca string) (verdict, error) 
 		if err != nil {
 			return verdict{}, err
 		}
-		if text, err = appendLines(text, page.Raw...); err != nil {
+		if text, err = AppendLines(text, page.Raw...); err != nil {
 			return verdict{}, err
 		}
 		if err := page.Beside("head", &head); err != nil {
@@ -257,7 +257,7 @@ func readChain(ctx context.Context, c *conn, chain, ca string) (verdict, error) 
 	return verifyText(chain, text, head, cas...), nil
 }
 
-func (a *app) auditRetentionCommand() *cobra.Command {
+func auditRetentionCommand(a *App) *cobra.Command {
 	var keep time.Duration
 	var sure bool
 	cmd := &cobra.Command{
@@ -267,30 +267,30 @@ func (a *app) auditRetentionCommand() *cobra.Command {
 kept forever. When old records are deleted, a record signed by a node takes their place, so that the log can still be
 verified.`,
 		Example: "  agentos audit retention --tenant tnt_demo\n  agentos audit retention --tenant platform --keep 8760h",
-		Args:    none,
+		Args:    NoArgs,
 	}
 	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep audit records from now on, such as 8760h for a year; 0 keeps them forever")
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm a period of less than a day")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		change := cmd.Flags().Changed("keep")
-		if change && a.tenant == "" {
-			return usage("--keep needs --tenant: the id of a tenant, or platform for the platform's own records")
+		if change && a.Tenant == "" {
+			return UsageError("--keep needs --tenant: the id of a tenant, or platform for the platform's own records")
 		}
 		if keep > 0 && keep < aDay && !sure {
-			return usage("--keep %v deletes all audit records of %s that are older than that, at once and for ever; add --yes-really if you mean it", keep, plain(a.tenant))
+			return UsageError("--keep %v deletes all audit records of %s that are older than that, at once and for ever; add --yes-really if you mean it", keep, Escape(a.Tenant))
 		}
-		rows := func(t *table, p *client.AuditRetention) {
-			t.row("audit records of "+p.Chain+" kept", keptFor(p.RetentionMS))
+		rows := func(t *Table, p *client.AuditRetention) {
+			t.Row("audit records of "+p.Chain+" kept", FormatRetention(p.RetentionMS))
 		}
-		return fetch(a, a.auditRole(), rows, func(c *conn) (*client.AuditRetention, error) {
+		return Fetch(a, auditRole(a), rows, func(c *Conn) (*client.AuditRetention, error) {
 			if !change {
-				return c.GetAuditRetention(cmd.Context(), a.tenant)
+				return c.GetAuditRetention(cmd.Context(), a.Tenant)
 			}
 			var ms *int64
 			if keep != 0 {
 				ms = new(keep.Milliseconds())
 			}
-			return c.PutAuditRetention(cmd.Context(), a.tenant, client.AuditRetention{RetentionMS: ms})
+			return c.PutAuditRetention(cmd.Context(), a.Tenant, client.AuditRetention{RetentionMS: ms})
 		})
 	}
 	return cmd

@@ -17,7 +17,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func (a *app) backupCommand() *cobra.Command {
+func backupCommand(a *App) *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "backup --out FILE",
@@ -26,44 +26,44 @@ func (a *app) backupCommand() *cobra.Command {
 when it is complete; a pipe gets the data as it is copied. To restore it, you also need the cluster's seal key, which it
 doesn't contain.`,
 		Example: "  agentos backup --out acme.backup\n  agentos backup --out globex.backup --org globex",
-		Args:    none,
-		PreRunE: needs("out"),
+		Args:    NoArgs,
+		PreRunE: RequireFlags("out"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			file, err := openOut(out)
+			file, err := OpenOut(out)
 			if err != nil {
 				return err
 			}
-			defer file.discard()
-			return a.with(rolePlatformAdmin, func(c *conn) error {
+			defer file.Discard()
+			return a.WithConn(RolePlatformAdmin, func(c *Conn) error {
 				began := time.Now()
 				var size int64
 				last := began
 				index, err := c.Backup(cmd.Context(), file, func(done, all int64) {
 					if size = all; time.Since(last) > time.Second {
 						last = time.Now()
-						a.say("backup: %d of %d MiB", done>>20, all>>20)
+						a.Say("backup: %d of %d MiB", done>>20, all>>20)
 					}
 				})
 				if err == nil {
-					err = file.commit()
+					err = file.Commit()
 				}
 				if err != nil {
 					return err
 				}
 				result := map[string]any{"file": out, "index": index, "bytes": size, "duration_ms": time.Since(began).Milliseconds()}
-				return a.show(result, func(t *table) {
-					t.row("file", out)
-					t.row("index", index)
-					t.row("bytes", size)
+				return a.PrintResult(result, func(t *Table) {
+					t.Row("file", out)
+					t.Row("index", index)
+					t.Row("bytes", size)
 				})
 			})
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "the file to write")
-	return group(cmd, a.backupVerifyCommand(), a.backupTargetsCommand())
+	return Group(cmd, backupVerifyCommand(a), backupTargetsCommand(a))
 }
 
-func (a *app) restoreCommand() *cobra.Command {
+func restoreCommand(a *App) *cobra.Command {
 	var from, deletions string
 	var at backupSource
 	cmd := &cobra.Command{
@@ -83,10 +83,10 @@ Tenants that were deleted after the backup was made are deleted again when the n
 Scheduled backups have the list of deleted tenants next to them. For other backups, pass it with --deletions.`,
 		Example: "  agentos restore --from acme.backup --data-dir data --seal-key-file seal.key --stack-id stk_acme_node_01\n" +
 			"  agentos restore --from /mnt/backups --config /etc/agentos/node.yaml",
-		Args:    none,
-		PreRunE: needs("from"),
+		Args:    NoArgs,
+		PreRunE: RequireFlags("from"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := a.loadSettings(cmd.Flags())
+			config, err := loadSettings(a, cmd.Flags())
 			if err != nil {
 				return err
 			}
@@ -95,11 +95,11 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 				return err
 			}
 			defer b.Close()
-			if config.Options.Deletions, err = a.deletionsFor(b, deletions); err != nil {
+			if config.Options.Deletions, err = deletionsFor(a, b, deletions); err != nil {
 				return err
 			}
 			if deletions == "" && len(b.DeletedElsewhere) > 0 {
-				a.say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", fault.Enumerate(b.DeletedElsewhere))
+				a.Say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", fault.Enumerate(b.DeletedElsewhere))
 			}
 			restored, err := node.RestoreCluster(config.Options, b)
 			if err != nil {
@@ -109,18 +109,18 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 				*node.Restored
 				DataDir string `json:"data_dir"`
 			}{restored, config.Options.DataDir}
-			return a.show(result, func(t *table) {
-				t.row("cluster", restored.ClusterID)
-				t.row("index", restored.Index)
+			return a.PrintResult(result, func(t *Table) {
+				t.Row("cluster", restored.ClusterID)
+				t.Row("index", restored.Index)
 				if gone := config.Options.Deletions; len(gone) > 0 {
 					ids := make([]string, len(gone))
 					for i := range gone {
 						ids[i] = gone[i].TenantID
 					}
-					t.row("stay deleted", fault.Enumerate(ids))
+					t.Row("stay deleted", fault.Enumerate(ids))
 				}
 				partnerRows(t, restored)
-				t.row("next", startCommand(cmd.Flags(), config.Options.DataDir))
+				t.Row("next", startCommand(cmd.Flags(), config.Options.DataDir))
 			})
 		},
 	}
@@ -134,7 +134,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 // startCommand returns the command that starts the node of a data directory. In production it names the mode and the file with the node's
 // settings, without which the node would come up in demo, and the seal key if the flags name it.
 func startCommand(flags *pflag.FlagSet, dir string) string {
-	command := "agentos node run --data-dir " + quoted(dir)
+	command := "agentos node run --data-dir " + ShellQuote(dir)
 	if !node.InProduction(dir) {
 		return command
 	}
@@ -142,10 +142,10 @@ func startCommand(flags *pflag.FlagSet, dir string) string {
 	if f := flags.Lookup("config"); f != nil && f.Changed {
 		config = f.Value.String()
 	}
-	command += " --mode prod --config " + quoted(config)
+	command += " --mode prod --config " + ShellQuote(config)
 	for _, name := range []string{"seal-key-file", "seal-key-command"} {
 		if f := flags.Lookup(name); f != nil && f.Changed {
-			command += " --" + name + " " + quoted(f.Value.String())
+			command += " --" + name + " " + ShellQuote(f.Value.String())
 		}
 	}
 	return command
@@ -157,16 +157,16 @@ func badBackup(operation string, err error, from string) error {
 
 	switch refused, _ := errors.AsType[*fault.Error](err); {
 	case errors.Is(err, node.ErrBackup):
-		return withHint(err, "compare "+from+" with the copy that it came from, or take another backup: agentos backup --out FILE")
+		return WithHint(err, "compare "+from+" with the copy that it came from, or take another backup: agentos backup --out FILE")
 	case refused != nil && refused.Code == fault.Forbidden:
-		return withHint(err, "--seal-key-file names the seal key of the cluster that the backup was made of")
+		return WithHint(err, "--seal-key-file names the seal key of the cluster that the backup was made of")
 	case refused != nil && refused.Code == fault.UnsupportedCapability:
-		return withHint(err, "agentos version shows the highest store version that a binary supports")
+		return WithHint(err, "agentos version shows the highest store version that a binary supports")
 	}
 	return err
 }
 
-func (a *app) clusterRecoverCommand() *cobra.Command {
+func clusterRecoverCommand(a *App) *cobra.Command {
 	var dir string
 	var sure bool
 	cmd := &cobra.Command{
@@ -176,11 +176,11 @@ func (a *app) clusterRecoverCommand() *cobra.Command {
 voters are permanently lost. The node must be stopped. Writes that only the lost nodes had acknowledged are lost. Never
 start those nodes on their old data again; they can rejoin with empty data directories.`,
 		Example: "  agentos cluster recover --data-dir data --yes-really && agentos node run --data-dir data",
-		Args:    none,
-		PreRunE: needs("data-dir"),
+		Args:    NoArgs,
+		PreRunE: RequireFlags("data-dir"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !sure {
-				return usage("recovering leaves every other member behind for good; add --yes-really if you mean it")
+				return UsageError("recovering leaves every other member behind for good; add --yes-really if you mean it")
 			}
 			highest, err := a.StoreVersion()
 			if err != nil {
@@ -190,8 +190,8 @@ start those nodes on their old data again; they can rejoin with empty data direc
 			if err != nil {
 				return fmt.Errorf("recover: %w", err)
 			}
-			a.say("start it with: %s", startCommand(cmd.Flags(), dir))
-			return a.done("recovered", stackID)
+			a.Say("start it with: %s", startCommand(cmd.Flags(), dir))
+			return a.PrintDone("recovered", stackID)
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the node to continue with")
@@ -200,15 +200,15 @@ start those nodes on their old data again; they can rejoin with empty data direc
 }
 
 // deletionsFor returns the tenants that a restore has to delete again: those of the lists beside the backup, and those in file, if one is given.
-func (a *app) deletionsFor(b *backup.Backup, file string) ([]tenancy.Deletion, error) {
+func deletionsFor(a *App, b *backup.Backup, file string) ([]tenancy.Deletion, error) {
 	if file == "" {
 		if b.ListErr != nil {
-			return nil, failure(exitFailed, fmt.Errorf("the list of deleted tenants beside %s can't be read: %w", b.Name, b.ListErr),
+			return nil, Fail(ExitFailed, fmt.Errorf("the list of deleted tenants beside %s can't be read: %w", b.Name, b.ListErr),
 				"give the restore a good one: --deletions FILE")
 		}
 		return b.Deleted, nil
 	}
-	all, err := a.readDeletions(file)
+	all, err := readDeletions(a, file)
 	for _, d := range b.Deleted {
 		if !slices.ContainsFunc(all, func(named tenancy.Deletion) bool { return named.TenantID == d.TenantID }) {
 			all = append(all, d)
@@ -218,8 +218,8 @@ func (a *app) deletionsFor(b *backup.Backup, file string) ([]tenancy.Deletion, e
 }
 
 // readDeletions reads what "tenants deletions --output json" has printed.
-func (a *app) readDeletions(file string) ([]tenancy.Deletion, error) {
-	raw, err := a.readBounded(file)
+func readDeletions(a *App, file string) ([]tenancy.Deletion, error) {
+	raw, err := a.ReadRequestFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -227,20 +227,20 @@ func (a *app) readDeletions(file string) ([]tenancy.Deletion, error) {
 		All []tenancy.Deletion `json:"tenant_deletions"`
 	}
 	if err := json.Unmarshal(raw, &list); err != nil || list.All == nil {
-		return nil, usage("%s is not a list of deleted tenants, as \"agentos tenants deletions --all --output json\" prints it", sourceOf(file))
+		return nil, UsageError("%s is not a list of deleted tenants, as \"agentos tenants deletions --all --output json\" prints it", SourceName(file))
 	}
 	return list.All, nil
 }
 
 // partnerRows prints what the operator of a restored cluster has to send its partners.
-func partnerRows(t *table, r *node.Restored) {
+func partnerRows(t *Table, r *node.Restored) {
 	if len(r.Reattach) > 0 {
-		t.row("partners", fault.Enumerate(r.Reattach))
-		t.row("send them", registry.ReattachCommand(r.Organization, r.ClusterID))
-		t.row("CA fingerprint", r.CAFingerprint)
-		t.row("if they show another", "send trust/ca.crt too, for: agentos peering trust "+r.Organization+" --ca ca.crt")
+		t.Row("partners", fault.Enumerate(r.Reattach))
+		t.Row("send them", registry.ReattachCommand(r.Organization, r.ClusterID))
+		t.Row("CA fingerprint", r.CAFingerprint)
+		t.Row("if they show another", "send trust/ca.crt too, for: agentos peering trust "+r.Organization+" --ca ca.crt")
 	}
 	if len(r.PairAgain) > 0 {
-		t.row("revoke and pair again", fault.Enumerate(r.PairAgain)+" (no reattachment in that release)")
+		t.Row("revoke and pair again", fault.Enumerate(r.PairAgain)+" (no reattachment in that release)")
 	}
 }

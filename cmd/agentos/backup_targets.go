@@ -11,13 +11,13 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 )
 
-func (a *app) backupTargetsCommand() *cobra.Command {
-	targets := resource[client.BackupTarget]{noun: "backup_target", id: "one target's name", read: rolePlatformAdmin, write: rolePlatformAdmin, print: backupTargetRows}
-	list := listing[client.BackupTarget]{
-		role: rolePlatformAdmin, plural: "backup_targets", from: (*client.Client).BackupTargets,
-		heads:  []string{"target", "place", "every", "last backup", "failure"},
-		narrow: narrow{leave: []string{"every"}, below: []string{"place", "failure"}},
-		row: func(t *table, v client.BackupTarget) {
+func backupTargetsCommand(a *App) *cobra.Command {
+	targets := Resource[client.BackupTarget]{Noun: "backup_target", Argument: "one target's name", ReadRole: RolePlatformAdmin, WriteRole: RolePlatformAdmin, Rows: backupTargetRows}
+	list := Listing[client.BackupTarget]{
+		Role: RolePlatformAdmin, Plural: "backup_targets", From: (*client.Client).BackupTargets,
+		Heads:  []string{"target", "place", "every", "last backup", "failure"},
+		Layout: Layout{Optional: []string{"every"}, Below: []string{"place", "failure"}},
+		Row: func(t *Table, v client.BackupTarget) {
 			var last, failing any
 			if v.LastBackup != nil {
 				last = v.LastBackup.Time
@@ -31,29 +31,29 @@ func (a *app) backupTargetsCommand() *cobra.Command {
 			if v.Paused {
 				failing = "paused since the restore; to resume: agentos backup targets run " + v.Name
 			}
-			t.row(v.Name, placeOf(&v), time.Duration(v.EverySeconds)*time.Second, last, failing)
+			t.Row(v.Name, placeOf(&v), time.Duration(v.EverySeconds)*time.Second, last, failing)
 		},
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "targets", Short: "Manage scheduled backups",
 			Long: `Manage scheduled backups to a directory or an S3 bucket. The leader writes each backup, and reads it
 back to verify it.`,
 			Example: "  agentos backup targets put nightly --dir /mnt/backups --at 02:30\n  agentos backup targets list",
 		},
-		list.command(a, &cobra.Command{Use: "list", Short: "List backup targets, with their last backups", Example: "  agentos backup targets list"}),
-		targets.get(a, &cobra.Command{Use: "get TARGET", Short: "Show one backup target", Example: "  agentos backup targets get nightly"}, (*client.Client).GetBackupTarget),
-		a.backupTargetsPutCommand(&targets),
-		targets.delete(a, &cobra.Command{
+		list.Command(a, &cobra.Command{Use: "list", Short: "List backup targets, with their last backups", Example: "  agentos backup targets list"}),
+		targets.Get(a, &cobra.Command{Use: "get TARGET", Short: "Show one backup target", Example: "  agentos backup targets get nightly"}, (*client.Client).GetBackupTarget),
+		backupTargetsPutCommand(a, &targets),
+		targets.Delete(a, &cobra.Command{
 			Use: "delete TARGET", Short: "Delete a backup target; its backups stay", Example: "  agentos backup targets delete nightly",
 		}, (*client.Client).DeleteBackupTarget),
-		targets.change(a, &cobra.Command{
+		targets.Change(a, &cobra.Command{
 			Use: "run TARGET", Short: "Write a backup now, and wait for it", Example: "  agentos backup targets run nightly",
 		}, runBackup),
 	)
 }
 
-func (a *app) backupTargetsPutCommand(targets *resource[client.BackupTarget]) *cobra.Command {
+func backupTargetsPutCommand(a *App, targets *Resource[client.BackupTarget]) *cobra.Command {
 	var t client.BackupTarget
 	var s3 client.BackupS3
 	var every time.Duration
@@ -90,11 +90,11 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 	secrets.flags(flags, &s3.Credentials)
 	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption: AES256 or aws:kms; the bucket's default when left out")
 	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
-	flags.Var(newSecondsFlag(&every, 24*time.Hour), "every", "interval, from 1m to 744h")
+	flags.Var(SecondsFlag(&every, 24*time.Hour), "every", "interval, from 1m to 744h")
 	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
 	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
 	flags.IntVar(&t.KeepDays, "keep-days", 0, "how many days to keep backups")
-	return targets.change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
+	return targets.Change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
 		return c.PutBackupTarget(ctx, name, t)
 	})
 }
@@ -110,7 +110,7 @@ func runBackup(c *client.Client, ctx context.Context, name string) (*client.Back
 		case err != nil:
 			return nil, err
 		case t.LastFailure != nil && t.LastFailure.Time.After(after):
-			return nil, fmt.Errorf("the backup failed: %s", plain(t.LastFailure.Reason))
+			return nil, fmt.Errorf("the backup failed: %s", Escape(t.LastFailure.Reason))
 		case t.LastBackup != nil && !t.LastBackup.Time.Before(after):
 			return t, nil
 		case !retry.Wait(ctx, nil, 500*time.Millisecond):
@@ -126,34 +126,34 @@ func placeOf(v *client.BackupTarget) string {
 	return v.Directory
 }
 
-func backupTargetRows(t *table, v *client.BackupTarget) {
-	t.row("target", v.Name)
-	t.row("place", placeOf(v))
+func backupTargetRows(t *Table, v *client.BackupTarget) {
+	t.Row("target", v.Name)
+	t.Row("place", placeOf(v))
 	if v.Paused {
-		t.row("paused", "since the restore; to resume: agentos backup targets run "+v.Name)
+		t.Row("paused", "since the restore; to resume: agentos backup targets run "+v.Name)
 	}
-	t.row("every", time.Duration(v.EverySeconds)*time.Second)
-	t.row("from", v.At+" UTC")
+	t.Row("every", time.Duration(v.EverySeconds)*time.Second)
+	t.Row("from", v.At+" UTC")
 	limited := v.KeepLast != nil && *v.KeepLast > 0
 	if limited {
-		t.row("keeps", fmt.Sprintf("the last %d", *v.KeepLast))
+		t.Row("keeps", fmt.Sprintf("the last %d", *v.KeepLast))
 	}
 	if v.KeepDays > 0 {
-		t.row("keeps", fmt.Sprintf("%d days", v.KeepDays))
+		t.Row("keeps", fmt.Sprintf("%d days", v.KeepDays))
 	}
 	if !limited && v.KeepDays == 0 {
-		t.row("keeps", "all")
+		t.Row("keeps", "all")
 	}
 	if b := v.LastBackup; b != nil {
-		t.row("last backup", b.Name)
-		t.row("made", b.Time)
-		t.row("bytes", b.Bytes)
+		t.Row("last backup", b.Name)
+		t.Row("made", b.Time)
+		t.Row("bytes", b.Bytes)
 		if b.ExpiryFailure != "" {
-			t.row("failure", "old backups can't be deleted: "+b.ExpiryFailure)
+			t.Row("failure", "old backups can't be deleted: "+b.ExpiryFailure)
 		}
 	}
 	if f := v.LastFailure; f != nil {
-		t.row("failure", f.Reason)
-		t.row("attempts", f.Attempts)
+		t.Row("failure", f.Reason)
+		t.Row("attempts", f.Attempts)
 	}
 }

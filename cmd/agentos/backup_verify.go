@@ -58,7 +58,7 @@ func (s *backupSource) source(name string) (backup.Source, error) {
 		return backup.Source{Path: name}, nil
 	}
 	if s.s3.Endpoint == "" || s.s3.Credentials == "" && (s.s3.AccessKeyID == "" || s.secrets.keyFile == "") {
-		return backup.Source{}, usage("%s needs --s3-endpoint, --s3-access-key and --s3-secret-file, or --s3-credentials", name)
+		return backup.Source{}, UsageError("%s needs --s3-endpoint, --s3-access-key and --s3-secret-file, or --s3-credentials", name)
 	}
 	key, token, err := s.secrets.read()
 	if err != nil {
@@ -84,7 +84,7 @@ func (s *backupSource) open(ctx context.Context, operation, name string) (*backu
 	return b, err
 }
 
-func (a *app) backupVerifyCommand() *cobra.Command {
+func backupVerifyCommand(a *App) *cobra.Command {
 	var from backupSource
 	cmd := &cobra.Command{
 		Use:   "verify BACKUP --seal-key-file FILE",
@@ -97,7 +97,7 @@ The cluster writes a list of deleted tenants next to its scheduled backups. If t
 tenants that were deleted after the backup. A restore deletes them again.`,
 		Example: `  agentos backup verify acme.backup --seal-key-file seal.key
   agentos backup verify s3://backups/acme/ --s3-endpoint https://s3.example.com --s3-access-key AKIA... --s3-secret-file s3.secret --seal-key-file seal.key`,
-		Args: exactly(1, "one backup"),
+		Args: ExactArgs(1, "one backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			highest, err := a.StoreVersion()
 			if err != nil {
@@ -106,7 +106,7 @@ tenants that were deleted after the backup. A restore deletes them again.`,
 			o := node.Options{StoreVersion: highest}
 			for name, v := range map[string]*string{"seal-key-file": &o.SealKeyFile, "seal-key-command": &o.SealKeyCommand} {
 				if *v, _ = cmd.Flags().GetString(name); *v == "" {
-					*v = a.getenv(node.EnvName(name), "")
+					*v = a.Getenv(node.EnvName(name), "")
 				}
 			}
 			b, err := from.open(cmd.Context(), "verify", args[0])
@@ -120,7 +120,7 @@ tenants that were deleted after the backup. A restore deletes them again.`,
 			if b.ListErr != nil {
 				return fmt.Errorf("the backup is good, but not the list of deleted tenants beside it: %w", b.ListErr)
 			}
-			return a.printBackup(b, report)
+			return printBackup(a, b, report)
 		},
 	}
 	for _, name := range []string{"seal-key-file", "seal-key-command"} {
@@ -131,30 +131,30 @@ tenants that were deleted after the backup. A restore deletes them again.`,
 	return cmd
 }
 
-func (a *app) printBackup(b *backup.Backup, r *node.BackupReport) error {
+func printBackup(a *App, b *backup.Backup, r *node.BackupReport) error {
 	since := []string{}
 	for _, d := range b.Deleted {
 		if r.Note != nil && d.RequestedAt.After(r.Note.CreatedAt) {
 			since = append(since, d.TenantID)
 		}
 	}
-	return a.show(map[string]any{"backup": b.Name, "report": r, "deleted_since": since}, func(t *table) {
-		t.row("backup", b.Name)
+	return a.PrintResult(map[string]any{"backup": b.Name, "report": r, "deleted_since": since}, func(t *Table) {
+		t.Row("backup", b.Name)
 		if r.Note != nil {
-			t.row("made", r.Note.CreatedAt)
-			t.row("by", r.Note.StackID+", version "+r.Note.Version)
+			t.Row("made", r.Note.CreatedAt)
+			t.Row("by", r.Note.StackID+", version "+r.Note.Version)
 		}
-		t.row("organisation", r.Organization)
-		t.row("cluster", r.ClusterID)
-		t.row("store version", r.StoreVersion)
-		t.row("index", r.Index)
-		t.row("hash", r.Hash)
-		t.row("tenants", r.Tenants)
+		t.Row("organisation", r.Organization)
+		t.Row("cluster", r.ClusterID)
+		t.Row("store version", r.StoreVersion)
+		t.Row("index", r.Index)
+		t.Row("hash", r.Hash)
+		t.Row("tenants", r.Tenants)
 		if len(since) > 0 {
-			t.row("deleted since", strings.Join(since, ", "))
+			t.Row("deleted since", strings.Join(since, ", "))
 		}
-		t.row("agents", r.Agents)
-		t.row("runs", r.Runs)
-		t.row("audit records", r.AuditRecords)
+		t.Row("agents", r.Agents)
+		t.Row("runs", r.Runs)
+		t.Row("audit records", r.AuditRecords)
 	})
 }

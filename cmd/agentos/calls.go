@@ -13,70 +13,70 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-func (a *app) callsCommand() *cobra.Command {
+func callsCommand(a *App) *cobra.Command {
 	var f client.CallFilter
 	soon := false // a run ends soon that nobody has told to wait
-	list := listing[client.OpenCall]{
-		role: roleUser, plural: "calls", from: func(c *client.Client) *client.List[client.OpenCall] { return c.Calls(f) },
-		heads: []string{"run", "call", "tool", "needs", "asked", "until", "approver", "organisation", "user", "input"},
-		narrow: narrow{
-			leave: []string{"asked"}, below: []string{"tool", "until", "approver", "organisation", "user", "input"}, lines: 3,
+	list := Listing[client.OpenCall]{
+		Role: RoleUser, Plural: "calls", From: func(c *client.Client) *client.List[client.OpenCall] { return c.Calls(f) },
+		Heads: []string{"run", "call", "tool", "needs", "asked", "until", "approver", "organisation", "user", "input"},
+		Layout: Layout{
+			Optional: []string{"asked"}, Below: []string{"tool", "until", "approver", "organisation", "user", "input"}, MaxLines: 3,
 		},
-		row: func(t *table, v client.OpenCall) {
+		Row: func(t *Table, v client.OpenCall) {
 			until := v.Deadline
 			if until == nil { // the node is of an earlier release
 				until = v.Until
 			}
 			soon = soon || v.Until == nil && until != nil && time.Until(*until) < 10*time.Minute
 			if v.Refused != nil {
-				a.say("the last outcome for %s was refused: %s", plain(v.ID), plain(v.Refused.Message))
+				a.Say("the last outcome for %s was refused: %s", Escape(v.ID), Escape(v.Refused.Message))
 			}
 			organization, user := requester(&v)
-			input, approver := readableJSON(string(v.Input)), ""
+			input, approver := ReadableJSON(string(v.Input)), ""
 			if v.SeparateApprover && v.Needs == "approval" {
 				approver = "a second person"
 			}
-			t.row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, approver, organization, user, input)
+			t.Row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, approver, organization, user, input)
 		},
-		end: func() {
+		Footer: func() {
 			if soon {
-				a.say("a run times out while it waits, unless it may wait longer: agentos runs create --max-wait 24h")
+				a.Say("a run times out while it waits, unless it may wait longer: agentos runs create --max-wait 24h")
 			}
 		},
-	}.command(a, &cobra.Command{
+	}.Command(a, &cobra.Command{
 		Use: "list", Short: "List the tool calls that wait for an approval, an answer or a time", Example: "  agentos calls list --needs approval",
 	})
 	list.Flags().StringVar(&f.Needs, "needs", "", "only calls that need this: approval, answer, result, run or timer")
 	list.Flags().StringVar(&f.RunID, "run", "", "only calls of this run")
 	list.Flags().StringVar(&f.AgentID, "agent", "", "only calls of this agent's runs")
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "calls", Short: "List, approve, deny and answer waiting tool calls",
 			Example: "  agentos calls list\n  agentos calls approve run_01J...",
 		},
 		list,
-		a.decideCommand("approve", "Approve a tool call"),
-		a.decideCommand("deny", "Deny a tool call. The run continues and receives the reason"),
-		a.answerCommand(),
+		decideCommand(a, "approve", "Approve a tool call"),
+		decideCommand(a, "deny", "Deny a tool call. The run continues and receives the reason"),
+		answerCommand(a),
 	)
 }
 
-func (a *app) decideCommand(decision, short string) *cobra.Command {
+func decideCommand(a *App, decision, short string) *cobra.Command {
 	var reason, input string
 	cmd := &cobra.Command{
 		Use: decision + " RUN [CALL]", Short: short, Long: short + ".\n\n" + callIDHelp,
 		Example: "  agentos calls " + decision + " run_01J...\n" +
 			"  agentos calls " + decision + " run_01J... tcall_01J... --reason 'Checked with the customer.'",
 		Args: optionalCall(1, "a run id, and optionally the id of one of its calls"),
-		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
+		RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
 			outcome, hint := client.Resolve{Decision: decision, Reason: reason}, "agentos calls "+decision+" %s %s"
 			if cmd.Flags().Changed("input") {
-				text, err := a.readText(input)
+				text, err := a.ReadText(input)
 				if err != nil {
 					return err
 				}
 				if outcome.Input = json.RawMessage(text); !json.Valid(outcome.Input) || strings.TrimSpace(text) == "null" {
-					return usage("--input has to be JSON with all arguments of the call")
+					return UsageError("--input has to be JSON with all arguments of the call")
 				}
 				hint += " --input 'JSON'"
 			}
@@ -86,12 +86,12 @@ func (a *app) decideCommand(decision, short string) *cobra.Command {
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, outcome)
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.output" {
-				return failure(exitUsage, errors.New("the call needs an answer, and no decision"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
+				return Fail(ExitUsage, errors.New("the call needs an answer, and no decision"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
 			}
 			if err != nil {
 				return err
 			}
-			return a.printCall(c, v)
+			return printCall(a, c, v)
 		}),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the decision; the model receives it")
@@ -102,7 +102,7 @@ func (a *app) decideCommand(decision, short string) *cobra.Command {
 	return cmd
 }
 
-func (a *app) answerCommand() *cobra.Command {
+func answerCommand(a *App) *cobra.Command {
 	var raw bool
 	cmd := &cobra.Command{
 		Use: "answer RUN [CALL] ANSWER", Short: "Answer the question of a run",
@@ -112,10 +112,10 @@ question has a schema, the answer must match it.
 ` + callIDHelp,
 		Example: "  agentos calls answer run_01J... 'Order 4711'\n  agentos calls answer run_01J... tcall_01J... --json '{\"order\": 4711}'",
 		Args:    optionalCall(2, "a run id, optionally the id of one of its calls, and the answer"),
-		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
+		RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
 			ids, answer := args[:len(args)-1], args[len(args)-1]
 			if len(ids) == 1 && looksLikeCallID(answer) {
-				return usage("%s needs the answer after the id of the call", cmd.CommandPath())
+				return UsageError("%s needs the answer after the id of the call", cmd.CommandPath())
 			}
 			output := json.RawMessage(answer)
 			if !raw {
@@ -125,7 +125,7 @@ question has a schema, the answer must match it.
 				}
 				output = text
 			} else if !json.Valid(output) {
-				return usage("with --json, the answer has to be JSON; a text needs its quotes")
+				return UsageError("with --json, the answer has to be JSON; a text needs its quotes")
 			}
 			runID, callID, err := findCall(cmd.Context(), c, ids, "answer", "agentos calls answer %s %s 'ANSWER'")
 			if err != nil {
@@ -133,12 +133,12 @@ question has a schema, the answer must match it.
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.decision" {
-				return failure(exitUsage, errors.New("the call needs an approval, and no answer"), "agentos calls approve "+runID+" "+callID)
+				return Fail(ExitUsage, errors.New("the call needs an approval, and no answer"), "agentos calls approve "+runID+" "+callID)
 			}
 			if err != nil {
 				return err
 			}
-			return a.printCall(c, v)
+			return printCall(a, c, v)
 		}),
 	}
 	cmd.Flags().BoolVar(&raw, "json", false, "the answer is JSON")
@@ -163,13 +163,13 @@ func need(c client.WaitingCall) string {
 	case "approval", "answer":
 		return "an " + c.Needs
 	case "timer":
-		return "its time, " + cell(c.Until)
+		return "its time, " + Cell(c.Until)
 	case "result":
 		return "its tool worker"
 	case "run": // a child run, or the task of an outside agent
 		return "another agent's result"
 	}
-	return "a " + plain(c.Needs)
+	return "a " + Escape(c.Needs)
 }
 
 // callsNeeded says what the calls need that a run waits for, and which commands give it to them.
@@ -177,15 +177,15 @@ func callsNeeded(r *client.Run) string {
 	needs := make([]string, 0, len(r.Waiting.Calls))
 	warned := false
 	for _, c := range r.Waiting.Calls {
-		text := need(c) + " for " + plain(c.ToolID)
+		text := need(c) + " for " + Escape(c.ToolID)
 		switch {
 		case c.Needs == "timer":
 		case c.Until != nil && (r.Waiting.Deadline == nil || c.Until.Before(*r.Waiting.Deadline)):
-			text += ", until " + cell(c.Until)
+			text += ", until " + Cell(c.Until)
 		case r.Waiting.Deadline == nil && r.Placement.Phase != "" && r.Options.MaxWaitMS == 0:
-			text += ", for as long as " + plain(r.Placement.Organization) + " lets it wait"
+			text += ", for as long as " + Escape(r.Placement.Organization) + " lets it wait"
 		default:
-			text += ", until " + cell(latestEnd(r))
+			text += ", until " + Cell(latestEnd(r))
 			if r.Options.MaxWaitMS == 0 && !latestEnd(r).After(r.Deadline) && !warned {
 				text += ", when the run times out (--max-wait lets a run wait longer)"
 				warned = true
@@ -198,9 +198,9 @@ func callsNeeded(r *client.Run) string {
 
 // howToResolve says where a call is approved or answered, or by which command.
 func howToResolve(runID string, c client.WaitingCall) string {
-	switch ids := plain(runID) + " " + plain(c.ID); {
+	switch ids := Escape(runID) + " " + Escape(c.ID); {
 	case c.Peer != "":
-		return ", given at " + plain(c.Peer)
+		return ", given at " + Escape(c.Peer)
 	case c.Needs == "approval":
 		return "; agentos calls approve " + ids
 	case c.Needs == "answer":
@@ -209,26 +209,26 @@ func howToResolve(runID string, c client.WaitingCall) string {
 	return ""
 }
 
-func (a *app) printCall(c *conn, v *client.OpenCall) error {
-	return a.print(c, func(t *table) {
-		t.row("run", v.RunID)
-		t.row("call", v.ID)
-		t.row("tool", v.ToolID)
-		t.row("input", readableJSON(string(v.Input)))
+func printCall(a *App, c *Conn, v *client.OpenCall) error {
+	return a.PrintResponse(c, func(t *Table) {
+		t.Row("run", v.RunID)
+		t.Row("call", v.ID)
+		t.Row("tool", v.ToolID)
+		t.Row("input", ReadableJSON(string(v.Input)))
 		if r := v.Resolved; r != nil {
 			outcome := r.Decision
 			if r.Output != nil {
-				outcome = readableJSON(string(r.Output))
+				outcome = ReadableJSON(string(r.Output))
 			}
 			if r.Error != nil {
 				outcome = r.Error.Message
 			}
-			t.row("outcome", outcome)
+			t.Row("outcome", outcome)
 			if r.Input != nil {
-				t.row("edited input", readableJSON(string(r.Input)))
+				t.Row("edited input", ReadableJSON(string(r.Input)))
 			}
-			t.row("reason", r.Reason)
-			t.row("by", fmt.Sprintf("%s at %s", r.By, cell(r.At)))
+			t.Row("reason", r.Reason)
+			t.Row("by", fmt.Sprintf("%s at %s", r.By, Cell(r.At)))
 		}
 	})
 }

@@ -19,13 +19,13 @@ that you saw.`
 // optionalCall accepts n arguments, or one more: the id of the call.
 func optionalCall(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		return exactly(min(max(len(args), n), n+1), what)(cmd, args)
+		return ExactArgs(min(max(len(args), n), n+1), what)(cmd, args)
 	}
 }
 
 // findCall returns the run and the call that args name, RUN or RUN CALL. needs is approval or
 // answer; command is the command line of the hints, with a %s for the run and one for the call.
-func findCall(ctx context.Context, c *conn, args []string, needs, command string) (runID, callID string, err error) {
+func findCall(ctx context.Context, c *Conn, args []string, needs, command string) (runID, callID string, err error) {
 	if len(args) == 2 {
 		return args[0], args[1], nil
 	}
@@ -40,7 +40,7 @@ func findCall(ctx context.Context, c *conn, args []string, needs, command string
 	var problem string
 	switch calls := page.Items; {
 	case len(calls) == 0:
-		return "", "", failure(exitNotFound, fmt.Errorf("no call of this run waits for an %s that is given here", needs),
+		return "", "", Fail(ExitNotFound, fmt.Errorf("no call of this run waits for an %s that is given here", needs),
 			"agentos runs get "+args[0])
 	case len(calls) > 1 || page.Next != "":
 		problem = "several calls wait for an " + needs + "; name one"
@@ -51,9 +51,9 @@ func findCall(ctx context.Context, c *conn, args []string, needs, command string
 	}
 	for _, v := range page.Items {
 		problem += fmt.Sprintf("\n%s %s\n  "+command,
-			plain(v.ToolID), cut(plain(readableJSON(string(v.Input))), 200), plain(v.RunID), plain(v.ID))
+			Escape(v.ToolID), Truncate(Escape(ReadableJSON(string(v.Input))), 200), Escape(v.RunID), Escape(v.ID))
 	}
-	return "", "", failure(exitUsage, errors.New(problem), "agentos calls list --run "+args[0])
+	return "", "", Fail(ExitUsage, errors.New(problem), "agentos calls list --run "+args[0])
 }
 
 // requester returns the organisation and the user for whom a call is made. Both are "" if the node
@@ -74,7 +74,7 @@ func childNeeds(children []client.ChildRun) (needs []string) {
 	for i := range children {
 		child := &children[i]
 		for _, c := range child.CallsForPeople() {
-			text := need(c) + " for " + plain(c.ToolID) + " of " + plain(child.AgentID)
+			text := need(c) + " for " + Escape(c.ToolID) + " of " + Escape(child.AgentID)
 			needs = append(needs, text+howToResolve(child.ID, c))
 		}
 		needs = append(needs, childNeeds(child.Children)...)

@@ -13,39 +13,39 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
-// clusterCommands returns the top-level commands of this group.
-func clusterCommands(a *app) []*cobra.Command {
+// ClusterCommands returns the top-level commands of this group.
+func ClusterCommands(a *App) []*cobra.Command {
 	return []*cobra.Command{
-		a.nodeCommand(), a.clusterCommand(), a.adminCommand(), a.backupCommand(), a.restoreCommand(),
+		nodeCommand(a), clusterCommand(a), adminCommand(a), backupCommand(a), restoreCommand(a),
 	}
 }
 
-func (a *app) clusterCommand() *cobra.Command {
-	return group(
+func clusterCommand(a *App) *cobra.Command {
+	return Group(
 		&cobra.Command{
 			Use: "cluster", Short: "Inspect a cluster and manage its members",
 			Long:    `Inspect a cluster and manage its members. Any node of the cluster can be called.`,
 			Example: "  agentos cluster status\n  agentos cluster token create\n  agentos cluster remove stk_old --yes-really",
 		},
-		a.clusterInitCommand(), a.clusterStatusCommand(),
+		clusterInitCommand(a), clusterStatusCommand(a),
 		&cobra.Command{
-			Use: "members", Short: "List the members", Example: "  agentos cluster members", Args: none,
-			RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
-				return a.showCluster(cmd.Context(), c, (*app).members)
+			Use: "members", Short: "List the members", Example: "  agentos cluster members", Args: NoArgs,
+			RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, _ []string) error {
+				return showCluster(cmd.Context(), a, c, printMembers)
 			}),
 		},
-		a.clusterSecretCommand(),
-		group(&cobra.Command{Use: "token", Short: "Create tokens that let nodes join", Example: "  agentos cluster token create --uses 2"}, a.clusterTokenCreateCommand()),
-		a.clusterTransferCommand(), a.clusterDrainCommand(), a.clusterRemoveCommand(), a.clusterRecoverCommand(),
-		a.clusterChange(&cobra.Command{
+		clusterSecretCommand(a),
+		Group(&cobra.Command{Use: "token", Short: "Create tokens that let nodes join", Example: "  agentos cluster token create --uses 2"}, clusterTokenCreateCommand(a)),
+		clusterTransferCommand(a), clusterDrainCommand(a), clusterRemoveCommand(a), clusterRecoverCommand(a),
+		clusterChange(a, &cobra.Command{
 			Use:   "rotate-gossip-key",
 			Short: "Rotate the gossip encryption key without interruption",
 			Long: `Rotate the gossip encryption key: all members receive the new key, then all use it, then all delete the
 old one. A member that is down receives it when it is back. An interrupted rotation is resumed.`,
 			Example: "  agentos cluster rotate-gossip-key",
 		}, "rotated the gossip key of", (*client.Client).RotateGossipKey),
-		a.clusterRotateCACommand(),
-		a.clusterChange(&cobra.Command{
+		clusterRotateCACommand(a),
+		clusterChange(a, &cobra.Command{
 			Use:   "retire-ca",
 			Short: "Retire the old CA now, without waiting for members and peers",
 			Long: `Stop trusting the CA that "cluster rotate-ca" replaced, without waiting for members and peers to switch
@@ -53,7 +53,7 @@ to the new one. Use this if the old CA's key has leaked. Members that are down g
 Compare the new fingerprint with your peers over another channel: a peer accepts the leaked key until it has switched.`,
 			Example: "  agentos cluster retire-ca",
 		}, "no former CA is trusted any more by", (*client.Client).RetireCA),
-		a.clusterChange(&cobra.Command{
+		clusterChange(a, &cobra.Command{
 			Use:   "finalize",
 			Short: "Finalise an upgrade, after which members can't be rolled back",
 			Long: `Raise the cluster's store version to the one that the upgraded members support. This enables the
@@ -68,19 +68,19 @@ By default the cluster finalises an upgrade by itself a day after the last membe
 }
 
 // clusterChange completes a command that changes the whole cluster, and then says what was done.
-func (a *app) clusterChange(cmd *cobra.Command, done string, change func(*client.Client, context.Context) (*client.Cluster, error)) *cobra.Command {
-	cmd.Args = none
-	cmd.RunE = a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
+func clusterChange(a *App, cmd *cobra.Command, done string, change func(*client.Client, context.Context) (*client.Cluster, error)) *cobra.Command {
+	cmd.Args = NoArgs
+	cmd.RunE = a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, _ []string) error {
 		now, err := change(c.Client, cmd.Context())
 		if err != nil {
 			return err
 		}
-		return a.done(done, now.ID)
+		return a.PrintDone(done, now.ID)
 	})
 	return cmd
 }
 
-func (a *app) clusterStatusCommand() *cobra.Command {
+func clusterStatusCommand(a *App) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -89,47 +89,47 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 be rolled back, as the called node sees it. This works without a leader. The exit code is 7 while there is none. With
 --data-dir, it reaches the node through its data directory, and needs neither a key nor a certificate.`,
 		Example: "  agentos cluster status\n  agentos cluster status --data-dir data\n  agentos cluster status --org globex --output json",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			show := func(c *conn) error { return a.showCluster(cmd.Context(), c, (*app).printCluster) }
+			show := func(c *Conn) error { return showCluster(cmd.Context(), a, c, printCluster) }
 			if dir != "" {
-				return a.withSocket(cmd, dir, show)
+				return withSocket(a, cmd, dir, show)
 			}
-			return a.with(rolePlatformAdmin, show)
+			return a.WithConn(RolePlatformAdmin, show)
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of a running node to call, instead of the deployment's")
 	return cmd
 }
 
-func (a *app) printCluster(c *client.Cluster) {
+func printCluster(a *App, c *client.Cluster) {
 	leader := "none"
 	if c.Leader != nil {
 		leader = *c.Leader
 	}
-	t := a.newTable()
-	t.row("cluster", c.ID)
-	t.row("store version", c.StoreVersion)
-	t.row("upgrade", upgradeState(c))
-	t.row("leader", leader)
-	t.row("term", c.Term)
-	t.row("applied", c.AppliedIndex)
-	t.row("can sign certificates", c.CanSign)
+	t := a.NewTable()
+	t.Row("cluster", c.ID)
+	t.Row("store version", c.StoreVersion)
+	t.Row("upgrade", upgradeState(c))
+	t.Row("leader", leader)
+	t.Row("term", c.Term)
+	t.Row("applied", c.AppliedIndex)
+	t.Row("can sign certificates", c.CanSign)
 	caRows(t, c.CA)
-	_ = t.flush()
-	fmt.Fprintln(a.out)
-	a.members(c)
-	a.sayUpgrade(c)
+	_ = t.Flush()
+	fmt.Fprintln(a.Out)
+	printMembers(a, c)
+	sayUpgrade(a, c)
 	if c.RunStorage != nil {
-		a.sayStorageOf("runs", c.RunStorage, "")
+		SayRunStorage(a, "runs", c.RunStorage, "")
 	}
 }
 
-// members prints one line per member.
-func (a *app) members(c *client.Cluster) {
-	t := a.newTable("stack", "role", "status", "state", "region", "applied", "lag", "last contact", "free disk", "version", "store", "cluster", "api")
-	if t.narrow.leave = []string{"store", "version", "region", "cluster", "applied", "last contact", "lag", "free disk"}; t.onTerminal() {
-		t.heads[0] = "NODE"
+// printMembers prints one line per member.
+func printMembers(a *App, c *client.Cluster) {
+	t := a.NewTable("stack", "role", "status", "state", "region", "applied", "lag", "last contact", "free disk", "version", "store", "cluster", "api")
+	if t.Layout.Optional = []string{"store", "version", "region", "cluster", "applied", "last contact", "lag", "free disk"}; t.OnTerminal() {
+		t.Heads[0] = "NODE"
 	}
 	for _, m := range c.Members {
 		contact := "never"
@@ -151,32 +151,32 @@ func (a *app) members(c *client.Cluster) {
 		if m.Diverged {
 			m.Status = "diverged"
 		}
-		t.row(name, m.Role, m.Status, m.State, m.Region, applied, lag, contact, free, m.Version, m.StoreVersion, m.ClusterAddr, m.APIURL)
+		t.Row(name, m.Role, m.Status, m.State, m.Region, applied, lag, contact, free, m.Version, m.StoreVersion, m.ClusterAddr, m.APIURL)
 	}
-	_ = t.flush()
+	_ = t.Flush()
 	for _, m := range c.Members {
 		if p := m.Transfer; p != nil && p.TotalBytes > 0 && m.Status == "alive" {
-			fmt.Fprintf(a.out, "\ncopy of the store for %s: %s of %s sent (%d%%)\n",
+			fmt.Fprintf(a.Out, "\ncopy of the store for %s: %s of %s sent (%d%%)\n",
 				m.StackID, fleet.Rounded(p.SentBytes), fleet.Rounded(p.TotalBytes), 100*p.SentBytes/p.TotalBytes)
 		}
 	}
 }
 
-func (a *app) showCluster(ctx context.Context, c *conn, table func(*app, *client.Cluster)) error {
+func showCluster(ctx context.Context, a *App, c *Conn, table func(*App, *client.Cluster)) error {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	if a.output == "json" {
-		err = a.json(c.body())
+	if a.Output == "json" {
+		err = a.PrintJSON(c.Body())
 	} else {
 		table(a, cluster)
 	}
 	for _, w := range cluster.Warnings {
-		a.say("warning: %s", w)
+		a.Say("warning: %s", w)
 	}
 	if err == nil && cluster.Leader == nil {
-		err = failure(exitUnreachable, errNoLeader, "reads go on; writes wait until more than half of the voters are back")
+		err = Fail(ExitUnreachable, errNoLeader, "reads go on; writes wait until more than half of the voters are back")
 	}
 	return err
 }
@@ -189,23 +189,23 @@ func upgradeState(c *client.Cluster) string {
 	case u.Final:
 		return "final"
 	case u.ReversibleUntil != nil:
-		return "can still go back until " + cell(u.ReversibleUntil)
+		return "can still go back until " + Cell(u.ReversibleUntil)
 	default:
 		return "can still go back; behind: " + strings.Join(u.Behind, ", ")
 	}
 }
 
 // sayUpgrade says how to complete an upgrade that isn't final.
-func (a *app) sayUpgrade(c *client.Cluster) {
+func sayUpgrade(a *App, c *client.Cluster) {
 	u := c.Upgrade
 	if u == nil || u.Final {
 		return
 	}
 	if len(u.Behind) > 0 {
-		a.say("next: upgrade %s, whose release doesn't support store version %d", plain(strings.Join(u.Behind, ", ")), u.StoreVersion)
+		a.Say("next: upgrade %s, whose release doesn't support store version %d", Escape(strings.Join(u.Behind, ", ")), u.StoreVersion)
 		return
 	}
-	a.say("next: once the new release has proved itself, end the way back and use store version %d: agentos cluster finalize", u.StoreVersion)
+	a.Say("next: once the new release has proved itself, end the way back and use store version %d: agentos cluster finalize", u.StoreVersion)
 }
 
 // errNoLeader means that nothing can be written at the moment.
@@ -214,20 +214,20 @@ var errNoLeader = errors.New("the cluster has no leader")
 // worthSaying is how much disk the runs of an organisation take at least before status speaks of it.
 const worthSaying = 100 << 20
 
-// sayStorageOf is sayRunStorage for the runs of one cluster, with the flags that name it.
-func (a *app) sayStorageOf(runs string, s *client.RunStorage, flags string) {
+// SayRunStorage is sayRunStorage for the runs of one cluster, with the flags that name it.
+func SayRunStorage(a *App, runs string, s *client.RunStorage, flags string) {
 	if s.Bytes < worthSaying {
 		return
 	}
 	text := fmt.Sprintf("%s take %s on each node", runs, fleet.Rounded(s.Bytes))
 	if ever := s.KeptForEver; len(ever) > 0 && ever[0].Bytes > 0 {
 		text += fmt.Sprintf(", and those of %s are kept for ever; to delete them 30 days after their end: agentos tenants update %s --run-retention 720h%s",
-			plain(ever[0].TenantID), plain(ever[0].TenantID), flags)
+			Escape(ever[0].TenantID), Escape(ever[0].TenantID), flags)
 	}
-	a.say("%s", text)
+	a.Say("%s", text)
 }
 
-func (a *app) clusterRotateCACommand() *cobra.Command {
+func clusterRotateCACommand(a *App) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "rotate-ca",
@@ -240,8 +240,8 @@ who has not switched, and "cluster retire-ca" stops waiting for them.
 The command is refused if a peer hasn't announced support for CA rotation: its release may be too old, or it was never
 reached. --force rotates anyway; that peer then refuses this cluster's nodes until it is upgraded.`,
 		Example: "  agentos cluster rotate-ca\n  agentos cluster status",
-		Args:    none,
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
+		Args:    NoArgs,
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, _ []string) error {
 			before, err := c.Cluster(cmd.Context())
 			if err != nil {
 				return err
@@ -251,14 +251,14 @@ reached. --force rotates anyway; that peer then refuses this cluster's nodes unt
 				return err
 			}
 			if before.CA != nil && now.CA != nil && before.CA.Fingerprint == now.CA.Fingerprint {
-				a.say("nothing has changed, because the former CA was still trusted; once it isn't, run this again for another one")
+				a.Say("nothing has changed, because the former CA was still trusted; once it isn't, run this again for another one")
 			}
 			if now.CA != nil && now.CA.WaitsFor != nil {
-				a.say("the former CA is trusted until all have followed; see: agentos cluster status")
+				a.Say("the former CA is trusted until all have followed; see: agentos cluster status")
 			}
-			return a.print(c, func(t *table) {
+			return a.PrintResponse(c, func(t *Table) {
 				if now.CA != nil {
-					t.row("fingerprint", now.CA.Fingerprint)
+					t.Row("fingerprint", now.CA.Fingerprint)
 				}
 				caRows(t, now.CA)
 			})
@@ -269,11 +269,11 @@ reached. --force rotates anyway; that peer then refuses this cluster's nodes unt
 }
 
 // caRows prints until when the CA of a cluster is valid, and how far its replacement is.
-func caRows(t *table, ca *client.ClusterCA) {
+func caRows(t *Table, ca *client.ClusterCA) {
 	if ca == nil {
 		return
 	}
-	t.row("CA expires", ca.ExpiresAt)
+	t.Row("CA expires", ca.ExpiresAt)
 	if w := ca.WaitsFor; w != nil {
 		var missing []string
 		for _, m := range w.Members {
@@ -286,6 +286,6 @@ func caRows(t *table, ca *client.ClusterCA) {
 		if len(missing) > 0 {
 			waits = "waits for " + strings.Join(missing, ", ")
 		}
-		t.row("former CA", fmt.Sprintf("trusted until %s at the latest; %s", cell(ca.RetiresAt), waits))
+		t.Row("former CA", fmt.Sprintf("trusted until %s at the latest; %s", Cell(ca.RetiresAt), waits))
 	}
 }

@@ -20,7 +20,7 @@ import (
 // readyPatience is how long "cluster init" waits until the new cluster answers.
 const readyPatience = time.Minute
 
-func (a *app) clusterInitCommand() *cobra.Command {
+func clusterInitCommand(a *App) *cobra.Command {
 	var join, without []string
 	var secretFile, out string
 	cmd := &cobra.Command{
@@ -32,19 +32,19 @@ others join it. Nothing happens if any of them belongs to a cluster already, or 
 
 It can run anywhere in the nodes' network. If its response was lost, run it again: it then prints the same key.`,
 		Example: "  agentos cluster init --join a:8422,b:8422,c:8422 --join-secret-file join.secret --out admin.key",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("join") {
-				join = strings.FieldsFunc(a.getenv(node.EnvName("join"), ""), func(c rune) bool { return c == ',' || c == ' ' })
+				join = strings.FieldsFunc(a.Getenv(node.EnvName("join"), ""), func(c rune) bool { return c == ',' || c == ' ' })
 			}
 			if secretFile == "" {
-				secretFile = a.getenv(node.EnvName("join-secret-file"), "")
+				secretFile = a.Getenv(node.EnvName("join-secret-file"), "")
 			}
 			if len(join) == 0 || secretFile == "" {
-				return usage("%s needs --join and --join-secret-file, as the nodes have them", cmd.CommandPath())
+				return UsageError("%s needs --join and --join-secret-file, as the nodes have them", cmd.CommandPath())
 			}
 			if err := trust.ValidAddresses(append(without, join...)); err != nil {
-				return usage("--join and --without are lists of HOST:PORT, separated by commas")
+				return UsageError("--join and --without are lists of HOST:PORT, separated by commas")
 			}
 			text, err := secret.ReadKey(secretFile)
 			if err != nil {
@@ -54,19 +54,19 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 			if err != nil {
 				return err
 			}
-			file, err := openNewOut(out)
+			file, err := OpenNewOut(out)
 			if err != nil {
 				return err
 			}
-			defer file.discard()
-			addr, made, err := initCluster(cmd.Context(), secret, join, without)
+			defer file.Discard()
+			addr, made, err := Init(cmd.Context(), secret, join, without)
 			if err != nil {
-				return withHint(err, "") // whose message says what to do
+				return WithHint(err, "") // whose message says what to do
 			}
-			if err := a.printInit(made, file); err != nil {
+			if err := printInit(a, made, file); err != nil {
 				return err
 			}
-			return a.confirmInit(cmd.Context(), secret, addr)
+			return ConfirmInit(cmd.Context(), a, secret, addr)
 		},
 	}
 	cmd.Flags().StringSliceVar(&join, "join", nil, "cluster addresses of all nodes (AGENTOS_JOIN)")
@@ -76,9 +76,9 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 	return cmd
 }
 
-// initCluster calls the nodes in turn until one has created the cluster, and returns its address. A node that created it earlier
+// Init calls the nodes in turn until one has created the cluster, and returns its address. A node that created it earlier
 // answers again if its answer was lost, so all are called. The error is that of a node which gave a reason, if any did.
-func initCluster(ctx context.Context, secret trust.JoinSecret, join, without []string) (addr string, made *cluster.InitResponse, err error) {
+func Init(ctx context.Context, secret trust.JoinSecret, join, without []string) (addr string, made *cluster.InitResponse, err error) {
 	req := cluster.InitRequest{Addresses: join, Without: without}
 	var reason, unreachable error
 	var all []string
@@ -104,25 +104,25 @@ func initCluster(ctx context.Context, secret trust.JoinSecret, join, without []s
 	return "", nil, unreachable
 }
 
-func (a *app) printInit(made *cluster.InitResponse, file *outFile) error {
-	key, unwritten := file.put(made.AdminKey)
+func printInit(a *App, made *cluster.InitResponse, file *OutFile) error {
+	key, unwritten := file.PutSecret(made.AdminKey)
 	if key == "" {
 		key = "no longer at " + made.StackID + ": it was moved away from " + node.PlatformKeyName + " in its data directory"
 	}
 	result := map[string]any{
 		"cluster_id": made.ClusterID, "organization": made.Organization, "stack_id": made.StackID, "ca_fingerprint": made.CAFingerprint, "admin_key": key,
 	}
-	return errors.Join(unwritten, a.show(result, func(t *table) {
-		t.row("cluster", made.ClusterID)
-		t.row("organisation", made.Organization)
-		t.row("created by", made.StackID)
-		t.row("CA fingerprint", made.CAFingerprint)
-		t.row("admin key", key)
+	return errors.Join(unwritten, a.PrintResult(result, func(t *Table) {
+		t.Row("cluster", made.ClusterID)
+		t.Row("organisation", made.Organization)
+		t.Row("created by", made.StackID)
+		t.Row("CA fingerprint", made.CAFingerprint)
+		t.Row("admin key", key)
 	}))
 }
 
-// confirmInit confirms to the node that the key has arrived, so that it gives it to nobody else. That succeeds when the cluster works.
-func (a *app) confirmInit(ctx context.Context, secret trust.JoinSecret, addr string) error {
+// ConfirmInit confirms to the node that the key has arrived, so that it gives it to nobody else. That succeeds when the cluster works.
+func ConfirmInit(ctx context.Context, a *App, secret trust.JoinSecret, addr string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, fmt.Errorf("the cluster is created, but did not respond within %v: see the log of the node at %s", readyPatience, addr))
 	defer cancel()
 	confirmed := func() bool {
@@ -130,7 +130,7 @@ func (a *app) confirmInit(ctx context.Context, secret trust.JoinSecret, addr str
 		return err == nil || fault.Is(err, fault.Conflict) // an earlier confirmation, whose answer was lost
 	}
 	if retry.Poll(ctx, 500*time.Millisecond, confirmed) != nil {
-		return failure(exitUnreachable, context.Cause(ctx), "the printed key is valid as soon as the node is ready")
+		return Fail(ExitUnreachable, context.Cause(ctx), "the printed key is valid as soon as the node is ready")
 	}
 	return nil
 }

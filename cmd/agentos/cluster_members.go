@@ -18,7 +18,7 @@ import (
 const changePatience = 60 * time.Second
 
 // await polls the cluster until done returns true. It gives up after changePatience, or as soon as the node can't be reached.
-func await(ctx context.Context, c *conn, what string, done func(*client.Cluster) bool) error {
+func await(ctx context.Context, c *Conn, what string, done func(*client.Cluster) bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, changePatience, fmt.Errorf("%s was requested, and did not happen within %v", what, changePatience))
 	defer cancel()
 
@@ -37,7 +37,7 @@ func await(ctx context.Context, c *conn, what string, done func(*client.Cluster)
 }
 
 // awaitState waits until the called node reports a member's new state.
-func awaitState(ctx context.Context, c *conn, stackID, state string) error {
+func awaitState(ctx context.Context, c *Conn, stackID, state string) error {
 	return await(ctx, c, stackID+" being "+state, func(now *client.Cluster) bool {
 		m := find(now, stackID)
 		return m != nil && m.State == state
@@ -52,15 +52,15 @@ func find(c *client.Cluster, stackID string) *client.Member {
 	return &c.Members[i]
 }
 
-func (a *app) clusterTransferCommand() *cobra.Command {
+func clusterTransferCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer [NODE]",
 		Short: "Transfer leadership to another voter",
 		Long: `Transfer leadership to the voter NODE, or to the one with the most recent log, and wait until it is the
 leader.`,
 		Example: "  agentos cluster transfer\n  agentos cluster transfer stk_acme_node_02",
-		Args:    atMost(1, "one node"),
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		Args:    MaxArgs(1, "one node"),
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			before, err := c.Cluster(cmd.Context())
 			if err != nil {
 				return err
@@ -70,7 +70,7 @@ leader.`,
 				to = args[0]
 			}
 			if to != "" && before.Leader != nil && *before.Leader == to {
-				return a.done("leads already", to)
+				return a.PrintDone("leads already", to)
 			}
 			if _, err := c.TransferLeader(cmd.Context(), to); err != nil {
 				return err
@@ -86,12 +86,12 @@ leader.`,
 			if err != nil {
 				return err
 			}
-			return a.done("leads now", leader)
+			return a.PrintDone("leads now", leader)
 		}),
 	}
 }
 
-func (a *app) clusterDrainCommand() *cobra.Command {
+func clusterDrainCommand(a *App) *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -99,8 +99,8 @@ func (a *app) clusterDrainCommand() *cobra.Command {
 		Long: `Drain a node. It accepts no new runs, reports that it is not ready, and finishes its current runs. It
 gives up its vote and its leadership when other members can take them over. --undo lets it accept runs again.`,
 		Example: "  agentos cluster drain stk_acme_node_03\n  agentos cluster drain stk_acme_node_03 --undo",
-		Args:    exactly(1, "one node"),
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		Args:    ExactArgs(1, "one node"),
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			change, state := c.DrainMember, "draining"
 			if undo {
 				change, state = c.UndrainMember, "active"
@@ -112,12 +112,12 @@ gives up its vote and its leadership when other members can take them over. --un
 				return err
 			}
 			if undo {
-				return a.done("takes runs again", args[0])
+				return a.PrintDone("takes runs again", args[0])
 			}
 			if now, err := c.Cluster(cmd.Context()); err == nil && !slices.ContainsFunc(now.Members, takesRuns) {
-				a.say("warning: no node of the cluster takes new runs now; %s --undo %s lets this one take runs again", cmd.CommandPath(), args[0])
+				a.Say("warning: no node of the cluster takes new runs now; %s --undo %s lets this one take runs again", cmd.CommandPath(), args[0])
 			}
-			return a.done("draining", args[0])
+			return a.PrintDone("draining", args[0])
 		}),
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "let the node take runs again")
@@ -126,7 +126,7 @@ gives up its vote and its leadership when other members can take them over. --un
 
 func takesRuns(m client.Member) bool { return m.State == "active" && m.Status == "alive" }
 
-func (a *app) clusterRemoveCommand() *cobra.Command {
+func clusterRemoveCommand(a *App) *cobra.Command {
 	var sure bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE --yes-really",
@@ -135,14 +135,14 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 committed. No listener accepts its certificate any more, other members continue its runs, and its process ends if it is
 running. The machine can join again, with an empty data directory and a token.`,
 		Example: "  agentos cluster remove stk_acme_node_03 --yes-really",
-		Args:    exactly(1, "one node"),
+		Args:    ExactArgs(1, "one node"),
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
-				return usage("removing %s can't be undone; add --yes-really if you mean it", args[0])
+				return UsageError("removing %s can't be undone; add --yes-really if you mean it", args[0])
 			}
 			return nil
 		},
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			if err := c.RemoveMember(cmd.Context(), args[0]); err != nil {
 				return err
 			}
@@ -153,9 +153,9 @@ running. The machine can join again, with an empty data directory and a token.`,
 				if _, away := errors.AsType[*url.Error](err); !away {
 					return err
 				}
-				a.say("the called node no longer responds; this is what another one reports")
+				a.Say("the called node no longer responds; this is what another one reports")
 			}
-			return a.done("removed", args[0])
+			return a.PrintDone("removed", args[0])
 		}),
 	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")

@@ -11,37 +11,37 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 )
 
-func (a *app) clusterSecretCommand() *cobra.Command {
-	return group(&cobra.Command{
+func clusterSecretCommand(a *App) *cobra.Command {
+	return Group(&cobra.Command{
 		Use:   "secret",
 		Short: "Manage join secrets, which let named nodes join and rejoin",
 		Long: `Manage join secrets. A join secret lets the nodes that it names join and rejoin until it is revoked.
 Start every node with it each time, so that a node that has lost its data directory rejoins automatically.`,
 		Example: "  agentos cluster secret create --nodes stk_a,stk_b,stk_c --offline --out join.secret\n  agentos cluster secret list",
-	}, a.clusterSecretCreateCommand(), &cobra.Command{
-		Use: "list", Short: "List the join secrets, without their values", Example: "  agentos cluster secret list", Args: none,
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
+	}, clusterSecretCreateCommand(a), &cobra.Command{
+		Use: "list", Short: "List the join secrets, without their values", Example: "  agentos cluster secret list", Args: NoArgs,
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, _ []string) error {
 			all, err := c.JoinSecrets().Page(cmd.Context(), "", 0)
 			if err != nil {
 				return err
 			}
-			return a.print(c, func(t *table) {
-				t.narrow = narrow{leave: []string{"created"}, below: []string{"nodes"}}
+			return a.PrintResponse(c, func(t *Table) {
+				t.Layout = Layout{Optional: []string{"created"}, Below: []string{"nodes"}}
 				for _, s := range all.Items {
 					var revoked any = "no"
 					if s.RevokedAt != nil {
 						revoked = *s.RevokedAt
 					}
-					t.row(s.ID, s.Nodes, s.CreatedAt, revoked)
+					t.Row(s.ID, s.Nodes, s.CreatedAt, revoked)
 				}
 			}, "secret", "nodes", "created", "revoked")
 		}),
-	}, a.effect(&cobra.Command{
+	}, a.ActionCommand(&cobra.Command{
 		Use: "revoke SECRET_ID", Short: "Revoke a join secret; nodes that joined with it stay members", Example: "  agentos cluster secret revoke jsc_01M88EWZRKHYCPY2TM4VX7W4N6",
-	}, rolePlatformAdmin, "one join secret's id", "revoked", (*client.Client).RevokeJoinSecret))
+	}, RolePlatformAdmin, "one join secret's id", "revoked", (*client.Client).RevokeJoinSecret))
 }
 
-func (a *app) clusterSecretCreateCommand() *cobra.Command {
+func clusterSecretCreateCommand(a *App) *cobra.Command {
 	var nodes []string
 	var offline bool
 	var out string
@@ -52,16 +52,16 @@ func (a *app) clusterSecretCreateCommand() *cobra.Command {
 and no node is called: start all nodes with it, then run "agentos cluster init". It is shown once: treat it like a
 password.`,
 		Example: "  agentos cluster secret create --nodes stk_a,stk_b,stk_c --offline --out join.secret\n  agentos cluster secret create --nodes stk_d --out d.secret",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(nodes) == 0 {
-				return usage("%s needs --nodes, with the stack ids of the nodes that may join", cmd.CommandPath())
+				return UsageError("%s needs --nodes, with the stack ids of the nodes that may join", cmd.CommandPath())
 			}
-			file, err := openNewOut(out)
+			file, err := OpenNewOut(out)
 			if err != nil {
 				return err
 			}
-			defer file.discard()
+			defer file.Discard()
 			var s *client.JoinSecret
 			if offline {
 				made, err := trust.NewJoinSecret(nodes)
@@ -70,7 +70,7 @@ password.`,
 				}
 				s = &client.JoinSecret{ID: made.ID, Secret: made.Encode(), Nodes: made.Nodes}
 			} else {
-				err := a.with(rolePlatformAdmin, func(c *conn) (err error) {
+				err := a.WithConn(RolePlatformAdmin, func(c *Conn) (err error) {
 					s, err = c.CreateJoinSecret(cmd.Context(), nodes)
 					return err
 				})
@@ -79,12 +79,12 @@ password.`,
 				}
 			}
 			var unwritten error
-			s.Secret, unwritten = file.put(s.Secret)
+			s.Secret, unwritten = file.PutSecret(s.Secret)
 			result := map[string]any{"secret_id": s.ID, "secret": s.Secret, "nodes": s.Nodes}
-			return errors.Join(unwritten, a.show(result, func(t *table) {
-				t.row("secret", s.Secret)
-				t.row("secret id", s.ID)
-				t.row("nodes", strings.Join(s.Nodes, ", "))
+			return errors.Join(unwritten, a.PrintResult(result, func(t *Table) {
+				t.Row("secret", s.Secret)
+				t.Row("secret id", s.ID)
+				t.Row("nodes", strings.Join(s.Nodes, ", "))
 			}))
 		},
 	}
@@ -94,7 +94,7 @@ password.`,
 	return cmd
 }
 
-func (a *app) clusterTokenCreateCommand() *cobra.Command {
+func clusterTokenCreateCommand(a *App) *cobra.Command {
 	var ttl time.Duration
 	var uses int
 	var out string
@@ -104,18 +104,18 @@ func (a *app) clusterTokenCreateCommand() *cobra.Command {
 		Long: `Create a token that lets a node join this cluster. It contains the fingerprint of the cluster's CA, so
 that the new node can authenticate the cluster. It is shown once: treat it like a password.`,
 		Example: "  agentos cluster token create\n  agentos cluster token create --ttl 24h --uses 5 --out join.token",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if uses < 1 {
-				return usage("--uses is %d, which is not 1 or more", uses)
+				return UsageError("--uses is %d, which is not 1 or more", uses)
 			}
-			file, err := openNewOut(out)
+			file, err := OpenNewOut(out)
 			if err != nil {
 				return err
 			}
-			defer file.discard()
+			defer file.Discard()
 			var tok *client.JoinToken
-			err = a.with(rolePlatformAdmin, func(c *conn) (err error) {
+			err = a.WithConn(RolePlatformAdmin, func(c *Conn) (err error) {
 				tok, err = c.CreateJoinToken(cmd.Context(), ttl, uses)
 				return err
 			})
@@ -123,20 +123,20 @@ that the new node can authenticate the cluster. It is shown once: treat it like 
 				return err
 			}
 			var unwritten error
-			tok.Token, unwritten = file.put(tok.Token)
-			return errors.Join(unwritten, a.show(tok, func(t *table) {
-				t.row("token", tok.Token)
-				t.row("token id", tok.ID)
-				t.row("expires", tok.ExpiresAt)
-				t.row("uses", tok.Uses)
-				t.row("CA fingerprint", tok.CAFingerprint)
+			tok.Token, unwritten = file.PutSecret(tok.Token)
+			return errors.Join(unwritten, a.PrintResult(tok, func(t *Table) {
+				t.Row("token", tok.Token)
+				t.Row("token id", tok.ID)
+				t.Row("expires", tok.ExpiresAt)
+				t.Row("uses", tok.Uses)
+				t.Row("CA fingerprint", tok.CAFingerprint)
 				for _, addr := range tok.Addresses {
-					t.row("join through", addr)
+					t.Row("join through", addr)
 				}
 			}))
 		},
 	}
-	cmd.Flags().Var(newSecondsFlag(&ttl, time.Hour), "ttl", "how long it is valid, at most 720h")
+	cmd.Flags().Var(SecondsFlag(&ttl, time.Hour), "ttl", "how long it is valid, at most 720h")
 	cmd.Flags().IntVar(&uses, "uses", 1, "how many nodes can join with it")
 	cmd.Flags().StringVar(&out, "out", "", "write the token to this new file (mode 0600) instead of printing it")
 	return cmd

@@ -19,8 +19,8 @@ func TestClusterStatus_disk(t *testing.T) {
 	defer node.Close()
 	a := testApp()
 	var out, said strings.Builder
-	a.out, a.err = &out, &said
-	if code := a.run(t.Context(), []string{"cluster", "status", "--api-url", node.URL, "--key-file", someKey(t)}); code != exitOK {
+	a.Out, a.Err = &out, &said
+	if code := a.Run(t.Context(), []string{"cluster", "status", "--api-url", node.URL, "--key-file", someKey(t)}); code != ExitOK {
 		t.Fatalf("exit code %d\n%s", code, said.String())
 	}
 	if !strings.Contains(out.String(), "3.0 GiB") {

@@ -18,19 +18,19 @@ const completionPatience = time.Second
 
 // completer returns what can be typed next, each with a description after a tab. args are the arguments before it. An error means
 // that nothing is known, and is never shown.
-type completer func(ctx context.Context, a *app, args []string) ([]string, error)
+type completer func(ctx context.Context, a *App, args []string) ([]string, error)
 
 // listed returns a completer for items that a node lists. as returns an item's id and what it is, or "" for one to leave out.
 func listed[T any](role string, from func(*client.Client) *client.List[T], as func(*T) (id, about string)) completer {
-	return func(ctx context.Context, a *app, _ []string) (found []string, err error) {
-		err = a.with(role, func(c *conn) error {
+	return func(ctx context.Context, a *App, _ []string) (found []string, err error) {
+		err = a.WithConn(role, func(c *Conn) error {
 			page, err := from(c.Client).Page(ctx, "", client.MaxLimit)
 			if err != nil {
 				return err
 			}
 			for i := range page.Items {
 				if id, about := as(&page.Items[i]); id != "" {
-					found = append(found, plain(id)+"\t"+plain(about))
+					found = append(found, Escape(id)+"\t"+Escape(about))
 				}
 			}
 			return nil
@@ -42,19 +42,19 @@ func listed[T any](role string, from func(*client.Client) *client.List[T], as fu
 // arguments returns the completers of arguments, by their names in a command's usage.
 func arguments() map[string]completer {
 	runs := func(c *client.Client) *client.List[client.Run] { return c.Runs(client.RunFilter{}) }
-	peer := func(p *client.KnownPeer) (string, string) { return p.StackID, p.Organization + ", " + peerState(p) }
+	peer := func(p *client.KnownPeer) (string, string) { return p.StackID, p.Organization + ", " + PeerState(p) }
 	return map[string]completer{
-		"RUN": listed(roleUser, runs, func(r *client.Run) (string, string) {
+		"RUN": listed(RoleUser, runs, func(r *client.Run) (string, string) {
 			if r.Labels[fleet.ProbeLabel] != "" {
 				return "", ""
 			}
-			return r.ID, r.AgentID + ", " + r.Status + " " + ago(r.CreatedAt, time.Now())
+			return r.ID, r.AgentID + ", " + r.Status + " " + Ago(r.CreatedAt, time.Now())
 		}),
 		"CALL":  openCalls,
-		"AGENT": listed(roleUser, (*client.Client).Agents, func(v *client.Agent) (string, string) { return v.ID, v.Name }),
-		"TOOL":  listed(roleUser, (*client.Client).Tools, func(v *client.Tool) (string, string) { return v.ID, cut(v.Description, 50) }),
+		"AGENT": listed(RoleUser, (*client.Client).Agents, func(v *client.Agent) (string, string) { return v.ID, v.Name }),
+		"TOOL":  listed(RoleUser, (*client.Client).Tools, func(v *client.Tool) (string, string) { return v.ID, Truncate(v.Description, 50) }),
 		"PEER":  peerNames(true, true),
-		"MEMBER": listed(roleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) {
+		"MEMBER": listed(RoleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) {
 			if p.Source != "member" {
 				return "", ""
 			}
@@ -62,7 +62,7 @@ func arguments() map[string]completer {
 		}),
 		"PEER_ORG":  peerNames(true, false),
 		"PEER_NODE": peerNames(false, true),
-		"NODE": func(_ context.Context, a *app, _ []string) ([]string, error) {
+		"NODE": func(_ context.Context, a *App, _ []string) ([]string, error) {
 			return deployed(a, func(o *fleet.Organization) (found []string) {
 				for _, n := range o.Nodes {
 					found = append(found, n.StackID+"\t"+o.Name)
@@ -70,31 +70,31 @@ func arguments() map[string]completer {
 				return found
 			})
 		},
-		"ORG": func(_ context.Context, a *app, _ []string) ([]string, error) {
+		"ORG": func(_ context.Context, a *App, _ []string) ([]string, error) {
 			return deployed(a, func(o *fleet.Organization) []string { return []string{o.Name} })
 		},
-		"CONTEXT": func(_ context.Context, a *app, _ []string) ([]string, error) {
+		"CONTEXT": func(_ context.Context, a *App, _ []string) ([]string, error) {
 			var all contexts
 			err := a.readConfig(contextsFile, &all)
 			return all.names(), err
 		},
-		"ORGANISATION/AGENT": listed(roleUser, (*client.Client).Catalog, func(v *client.CatalogEntry) (string, string) {
-			return v.Organization + "/" + v.AgentID, price(v.Terms)
+		"ORGANISATION/AGENT": listed(RoleUser, (*client.Client).Catalog, func(v *client.CatalogEntry) (string, string) {
+			return v.Organization + "/" + v.AgentID, FormatPrice(v.Terms)
 		}),
-		"ROUTE":    listed(roleTenantAdmin, (*client.Client).Routes, func(v *client.Route) (string, string) { return v.ID, matches(v.Match) }),
-		"PEERING":  listed(rolePlatformAdmin, (*client.Client).Peerings, peeringName),
-		"TENANT":   listed(rolePlatformAdmin, (*client.Client).Tenants, func(v *client.Tenant) (string, string) { return v.ID, v.Name }),
-		"SCHEDULE": listed(roleUser, (*client.Client).Schedules, func(v *client.Schedule) (string, string) { return v.ID, v.Cron }),
-		"WEBHOOK":  listed(roleTenantAdmin, (*client.Client).Webhooks, func(v *client.Webhook) (string, string) { return v.ID, v.URL }),
-		"FILE":     listed(roleUser, (*client.Client).Files, func(v *client.File) (string, string) { return v.ID, v.Name }),
-		"RULESET":  listed(roleTenantAdmin, (*client.Client).Rulesets, func(v *client.Ruleset) (string, string) { return v.ID, "" }),
+		"ROUTE":    listed(RoleTenantAdmin, (*client.Client).Routes, func(v *client.Route) (string, string) { return v.ID, FormatMatch(v.Match) }),
+		"PEERING":  listed(RolePlatformAdmin, (*client.Client).Peerings, peeringName),
+		"TENANT":   listed(RolePlatformAdmin, (*client.Client).Tenants, func(v *client.Tenant) (string, string) { return v.ID, v.Name }),
+		"SCHEDULE": listed(RoleUser, (*client.Client).Schedules, func(v *client.Schedule) (string, string) { return v.ID, v.Cron }),
+		"WEBHOOK":  listed(RoleTenantAdmin, (*client.Client).Webhooks, func(v *client.Webhook) (string, string) { return v.ID, v.URL }),
+		"FILE":     listed(RoleUser, (*client.Client).Files, func(v *client.File) (string, string) { return v.ID, v.Name }),
+		"RULESET":  listed(RoleTenantAdmin, (*client.Client).Rulesets, func(v *client.Ruleset) (string, string) { return v.ID, "" }),
 	}
 }
 
 // peerNames returns a completer for the known organisations, their nodes as ORG/NODE, or both.
 func peerNames(organizations, nodes bool) completer {
-	all := listed(roleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) { return p.FullName(), peerState(p) })
-	return func(ctx context.Context, a *app, args []string) (found []string, err error) {
+	all := listed(RoleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) { return p.FullName(), PeerState(p) })
+	return func(ctx context.Context, a *App, args []string) (found []string, err error) {
 		names, err := all(ctx, a, args)
 		slices.Sort(names)
 		for _, name := range names {
@@ -118,16 +118,16 @@ func peeringName(p *client.Peering) (name, about string) {
 }
 
 // openCalls completes the calls of the run that is the argument before.
-func openCalls(ctx context.Context, a *app, args []string) ([]string, error) {
+func openCalls(ctx context.Context, a *App, args []string) ([]string, error) {
 	from := func(c *client.Client) *client.List[client.OpenCall] {
 		return c.Calls(client.CallFilter{RunID: args[len(args)-1]})
 	}
-	return listed(roleUser, from, func(v *client.OpenCall) (string, string) { return v.ID, v.ToolID + " needs " + v.Needs })(ctx, a, args)
+	return listed(RoleUser, from, func(v *client.OpenCall) (string, string) { return v.ID, v.ToolID + " needs " + v.Needs })(ctx, a, args)
 }
 
 // deployed returns what names returns for each organisation of the deployment.
-func deployed(a *app, names func(*fleet.Organization) []string) (found []string, err error) {
-	access, err := fleet.ReadAccess(a.stateDir)
+func deployed(a *App, names func(*fleet.Organization) []string) (found []string, err error) {
+	access, err := fleet.ReadAccess(a.StateDir)
 	if err != nil {
 		return nil, err
 	}
@@ -145,13 +145,13 @@ var flagArguments = map[string]string{
 
 // flagValues lists the values of flags that have only a few.
 var flagValues = map[string][]string{
-	"output": {"table", "json"}, "as": {roleUser, roleTenantAdmin, rolePlatformAdmin}, "priority": {"low", "normal", "high"},
+	"output": {"table", "json"}, "as": {RoleUser, RoleTenantAdmin, RolePlatformAdmin}, "priority": {"low", "normal", "high"},
 	"status": {"queued", "running", "waiting", "completed", "failed", "canceled"}, "needs": {"approval", "answer", "result", "run", "timer"},
 	"if-busy": {"reject", "enqueue", "cancel"}, "class": {"public", "internal", "confidential", "restricted"},
 }
 
 // complete lets a shell complete the arguments and flags of a command and of those below it.
-func (a *app) complete(cmd *cobra.Command) {
+func (a *App) complete(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		a.complete(sub)
 	}
@@ -189,8 +189,8 @@ func (a *app) complete(cmd *cobra.Command) {
 	}
 }
 
-// completeTargets lets a shell complete a flag that takes the target of a route.
-func (a *app) completeTargets(cmd *cobra.Command, flag string) {
+// CompleteTargets lets a shell complete a flag that takes the target of a route.
+func (a *App) CompleteTargets(cmd *cobra.Command, flag string) {
 	_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		found, directive := a.suggest(cmd, peerNames(true, true), nil)
 		return append(found, "local"), directive
@@ -198,11 +198,11 @@ func (a *app) completeTargets(cmd *cobra.Command, flag string) {
 }
 
 // suggest asks a completer. It is quick, and silent whatever goes wrong.
-func (a *app) suggest(cmd *cobra.Command, what completer, args []string) ([]string, cobra.ShellCompDirective) {
+func (a *App) suggest(cmd *cobra.Command, what completer, args []string) ([]string, cobra.ShellCompDirective) {
 	if what == nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	a.err = io.Discard
+	a.Err = io.Discard
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionPatience)
 	defer cancel()
 	found, err := what(ctx, a, args)

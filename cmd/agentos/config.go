@@ -16,11 +16,11 @@ import (
 )
 
 // configPath returns the path of a file in the user's configuration directory.
-func (a *app) configPath(file string) (string, error) {
-	if dir := a.getenv("XDG_CONFIG_HOME", ""); dir != "" {
+func (a *App) configPath(file string) (string, error) {
+	if dir := a.Getenv("XDG_CONFIG_HOME", ""); dir != "" {
 		return filepath.Join(dir, "agentos", file), nil
 	}
-	if home := a.getenv("HOME", ""); home != "" {
+	if home := a.Getenv("HOME", ""); home != "" {
 		return filepath.Join(home, ".config", "agentos", file), nil
 	}
 	return "", fmt.Errorf("neither XDG_CONFIG_HOME nor HOME says where %s can be kept", file)
@@ -28,7 +28,7 @@ func (a *app) configPath(file string) (string, error) {
 
 // readConfig decodes a file of the configuration directory into v. It leaves v unchanged if there
 // is no such file or directory.
-func (a *app) readConfig(file string, v any) error {
+func (a *App) readConfig(file string, v any) error {
 	name, noDirectory := a.configPath(file)
 	if noDirectory != nil {
 		return nil
@@ -48,7 +48,7 @@ func (a *app) readConfig(file string, v any) error {
 
 // changeConfig reads a file into v, calls change, and writes v back, readable only by its owner.
 // Concurrent commands wait for each other.
-func (a *app) changeConfig(file string, v any, change func() error) error {
+func (a *App) changeConfig(file string, v any, change func() error) error {
 	name, err := a.configPath(file)
 	if err != nil {
 		return err
@@ -77,20 +77,20 @@ func (a *app) changeConfig(file string, v any, change func() error) error {
 	return node.WriteFile(name, append(raw, '\n'), 0o600)
 }
 
-// envFile returns the path of the settings file next to the state directory, which up writes once and people edit: .agentos.env
+// EnvFile returns the path of the settings file next to the state directory, which up writes once and people edit: .agentos.env
 // for .agentos.
-func (a *app) envFile() string { return filepath.Clean(a.stateDir) + ".env" }
+func (a *App) EnvFile() string { return filepath.Clean(a.StateDir) + ".env" }
 
 // more are the variables that the environment file may contain in addition to the settings of nodes.
 // The last two have no effect; files of earlier releases may set them.
 var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", "AGENTOS_CA_FILE", "AGENTOS_SMTP_ADDRESS", "AGENTOS_ALERT_RECEIVER"}
 
-// readEnvFile reads the environment file, if there is one. It rejects unknown variables that begin with AGENTOS_, because they
+// ReadEnvFile reads the environment file, if there is one. It rejects unknown variables that begin with AGENTOS_, because they
 // are probably typos. So are names in small letters, which would have no effect.
-func (a *app) readEnvFile() (map[string]string, error) {
-	vars, err := node.ReadEnvFile(a.envFile())
+func (a *App) ReadEnvFile() (map[string]string, error) {
+	vars, err := node.ReadEnvFile(a.EnvFile())
 	if err != nil {
-		return nil, failure(exitUsage, err, "each line of it is NAME=VALUE, or a comment")
+		return nil, Fail(ExitUsage, err, "each line of it is NAME=VALUE, or a comment")
 	}
 	known := map[string]bool{}
 	for _, s := range node.Settings() {
@@ -98,7 +98,7 @@ func (a *app) readEnvFile() (map[string]string, error) {
 	}
 	for name := range vars {
 		if strings.HasPrefix(strings.ToUpper(name), "AGENTOS_") && !known[name] && !slices.Contains(more, name) {
-			return nil, failure(exitUsage, fmt.Errorf("%s names %s, which is not a setting", a.envFile(), name), "docs/configuration.md lists every setting")
+			return nil, Fail(ExitUsage, fmt.Errorf("%s names %s, which is not a setting", a.EnvFile(), name), "docs/configuration.md lists every setting")
 		}
 	}
 	return vars, nil

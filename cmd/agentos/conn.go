@@ -14,8 +14,8 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// conn calls one node with one key, and keeps the last response, so that it can be printed as received.
-type conn struct {
+// Conn calls one node with one key, and keeps the last response, so that it can be printed as received.
+type Conn struct {
 	*client.Client
 	base   *client.Client
 	answer client.Answer
@@ -32,19 +32,19 @@ type conn struct {
 // turn is how long a watcher keeps calling an unreachable node before it switches to another.
 const turn = 2 * time.Second
 
-// with calls do with a connection to a node, for which it uses a key of this role.
-func (a *app) with(role string, do func(*conn) error) error {
-	c, err := a.dial(role, client.DefaultPatience)
+// WithConn calls do with a connection to a node, for which it uses a key of this role.
+func (a *App) WithConn(role string, do func(*Conn) error) error {
+	c, err := a.Dial(role, client.DefaultPatience)
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer c.Close()
 	return do(c)
 }
 
-// withTransport calls do with a connection that needs no key, such as one to a node's socket.
-func (a *app) withTransport(transport http.RoundTripper, do func(*conn) error) error {
-	c := &conn{}
+// WithTransport calls do with a connection that needs no key, such as one to a node's socket.
+func (a *App) WithTransport(transport http.RoundTripper, do func(*Conn) error) error {
+	c := &Conn{}
 
 	err := c.open(client.Options{
 		BaseURL: "http://localhost", HTTP: &http.Client{Transport: transport}, UserAgent: "agentos/" + a.Version,
@@ -53,19 +53,19 @@ func (a *app) withTransport(transport http.RoundTripper, do func(*conn) error) e
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer c.Close()
 	return do(c)
 }
 
-// connected returns the body of a command that has nothing to do before it calls a node.
-func (a *app) connected(role string, run func(cmd *cobra.Command, c *conn, args []string) error) func(*cobra.Command, []string) error {
+// Connected returns the body of a command that has nothing to do before it calls a node.
+func (a *App) Connected(role string, run func(cmd *cobra.Command, c *Conn, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		return a.with(role, func(c *conn) error { return run(cmd, c, args) })
+		return a.WithConn(role, func(c *Conn) error { return run(cmd, c, args) })
 	}
 }
 
 // open creates the client, and closes the previous one.
-func (c *conn) open(o client.Options) error {
+func (c *Conn) open(o client.Options) error {
 	base, err := client.New(o)
 	if err != nil {
 		return err
@@ -79,31 +79,31 @@ func (c *conn) open(o client.Options) error {
 	return nil
 }
 
-func (c *conn) close() { c.base.Close() }
+func (c *Conn) Close() { c.base.Close() }
 
 // With returns a client whose calls have further settings, such as a precondition. They act in c's
 // tenant, and set c's last response.
-func (c *conn) With(call client.Call) *client.Client {
+func (c *Conn) With(call client.Call) *client.Client {
 	call.TenantID, call.Answer = c.tenantID, &c.answer
 	return c.base.With(call)
 }
 
-// baseClient returns a client whose calls name no tenant, and leave c's last response unchanged.
-func (c *conn) baseClient() *client.Client { return c.base }
+// BaseClient returns a client whose calls name no tenant, and leave c's last response unchanged.
+func (c *Conn) BaseClient() *client.Client { return c.base }
 
-// concurrent returns a client that may be used while c is in use. It stores its responses in answer.
-func (c *conn) concurrent(answer *client.Answer) *client.Client {
+// Concurrent returns a client that may be used while c is in use. It stores its responses in answer.
+func (c *Conn) Concurrent(answer *client.Answer) *client.Client {
 	return c.aside.Load().With(client.Call{TenantID: c.tenantID, Answer: answer})
 }
 
-// etag returns the ETag of the last response.
-func (c *conn) etag() string { return c.answer.Header.Get("ETag") }
+// ETag returns the ETag of the last response.
+func (c *Conn) ETag() string { return c.answer.Header.Get("ETag") }
 
-// body returns the body of the last response as received.
-func (c *conn) body() json.RawMessage { return c.answer.Body }
+// Body returns the body of the last response as received.
+func (c *Conn) Body() json.RawMessage { return c.answer.Body }
 
-// omit removes a member from the last response, such as a secret that went to a file.
-func (c *conn) omit(member string) (err error) {
+// Omit removes a member from the last response, such as a secret that went to a file.
+func (c *Conn) Omit(member string) (err error) {
 	var body map[string]json.RawMessage
 	if err = json.Unmarshal(c.answer.Body, &body); err == nil {
 		delete(body, member)
@@ -112,11 +112,11 @@ func (c *conn) omit(member string) (err error) {
 	return err
 }
 
-// saveKey writes the secret of k, the key in the last response, to file. If that succeeds, the secret
+// SaveKey writes the secret of k, the key in the last response, to file. If that succeeds, the secret
 // is removed from both k and the response; otherwise it stays, so that it is printed.
-func (c *conn) saveKey(file *outFile, k *client.Key) (err error) {
+func (c *Conn) SaveKey(file *OutFile, k *client.Key) (err error) {
 	secret := k.Secret
-	if k.Secret, err = file.put(secret); k.Secret == secret {
+	if k.Secret, err = file.PutSecret(secret); k.Secret == secret {
 		return err
 	}
 	var body map[string]any
@@ -128,8 +128,8 @@ func (c *conn) saveKey(file *outFile, k *client.Key) (err error) {
 	return err
 }
 
-// journal follows a run to its end. If the node becomes unreachable, it continues at another one, if the deployment has any.
-func (c *conn) journal(ctx context.Context, runID string) iter.Seq2[client.Frame, error] {
+// Journal follows a run to its end. If the node becomes unreachable, it continues at another one, if the deployment has any.
+func (c *Conn) Journal(ctx context.Context, runID string) iter.Seq2[client.Frame, error] {
 	return func(yield func(client.Frame, error) bool) {
 		last, progress := uint64(0), time.Now()
 		for {

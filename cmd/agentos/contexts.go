@@ -9,8 +9,8 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 )
 
-func (a *app) contextsCommand() *cobra.Command {
-	return group(
+func (a *App) contextsCommand() *cobra.Command {
+	return Group(
 		&cobra.Command{
 			Use: "contexts", Aliases: []string{"context"}, Short: "Manage contexts: named cluster URLs and keys",
 			Long: `A context stores a cluster's URLs and the paths of your keys under a name. Select one with
@@ -23,7 +23,7 @@ func (a *app) contextsCommand() *cobra.Command {
 	)
 }
 
-func (a *app) contextsSetCommand() *cobra.Command {
+func (a *App) contextsSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set CONTEXT",
 		Short: "Create or change a context",
@@ -33,10 +33,10 @@ the values that you give. An empty value removes one. Commands of a platform adm
 		Example: "  agentos contexts set acme --api-url https://agents.acme.example\n" +
 			"  agentos contexts set acme --key-file sales.key --ca-file api.crt\n" +
 			"  agentos contexts set acme --admin-url https://127.0.0.1:8424 --admin-key-file admin.key",
-		Args: exactly(1, "one context name"),
+		Args: ExactArgs(1, "one context name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !id.Valid(args[0]) {
-				return usage("%q can't be the name of a context; use letters, digits, '.', '_' and '-'", args[0])
+				return UsageError("%q can't be the name of a context; use letters, digits, '.', '_' and '-'", args[0])
 			}
 			var all contexts
 			err := a.changeConfig(contextsFile, &all, func() error {
@@ -54,7 +54,7 @@ the values that you give. An empty value removes one. Commands of a platform adm
 			if err != nil {
 				return err
 			}
-			return a.done("saved", args[0])
+			return a.PrintDone("saved", args[0])
 		},
 	}
 	cmd.Flags().String("admin-url", "", "URL of the admin listener, if it differs from --api-url")
@@ -85,13 +85,13 @@ func (c *namedContext) update(cmd *cobra.Command) error {
 		if value != "" {
 			var err error
 			if value, err = field.check(value); err != nil {
-				return usage("--%s: %w", field.flag, err)
+				return UsageError("--%s: %w", field.flag, err)
 			}
 		}
 		*field.value = value
 	}
 	if c.APIURL == "" && c.AdminURL == "" {
-		return usage("a context needs --api-url or --admin-url")
+		return UsageError("a context needs --api-url or --admin-url")
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (c *namedContext) update(cmd *cobra.Command) error {
 func checkNodeURL(text string) (string, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return "", usage("it is not of the form https://HOST:PORT")
+		return "", UsageError("it is not of the form https://HOST:PORT")
 	}
 	return text, nil
 }
@@ -120,7 +120,7 @@ func checkCAFile(name string) (string, error) {
 	return filepath.Abs(name)
 }
 
-func (a *app) contextsUseCommand() *cobra.Command {
+func (a *App) contextsUseCommand() *cobra.Command {
 	var unset bool
 	cmd := &cobra.Command{
 		Use:     "use [CONTEXT]",
@@ -129,7 +129,7 @@ func (a *app) contextsUseCommand() *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 || unset == (len(args) == 1) {
-				return usage("agentos contexts use needs one context name, or --none")
+				return UsageError("agentos contexts use needs one context name, or --none")
 			}
 			var all contexts
 			err := a.changeConfig(contextsFile, &all, func() (err error) {
@@ -143,20 +143,20 @@ func (a *app) contextsUseCommand() *cobra.Command {
 			case err != nil:
 				return err
 			case unset:
-				return a.done("using", "no context")
+				return a.PrintDone("using", "no context")
 			case !a.context.current:
-				a.say("warning: AGENTOS_CONTEXT, AGENTOS_API_URL and AGENTOS_STATE_DIR win over the current context")
+				a.Say("warning: AGENTOS_CONTEXT, AGENTOS_API_URL and AGENTOS_STATE_DIR win over the current context")
 			}
-			return a.done("using", args[0])
+			return a.PrintDone("using", args[0])
 		},
 	}
 	cmd.Flags().BoolVar(&unset, "none", false, "unset the current context, so that commands call the deployment of agentos up")
 	return cmd
 }
 
-func (a *app) contextsListCommand() *cobra.Command {
+func (a *App) contextsListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the contexts", Example: "  agentos contexts list", Args: none,
+		Use: "list", Short: "List the contexts", Example: "  agentos contexts list", Args: NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var all contexts
 			if err := a.readConfig(contextsFile, &all); err != nil {
@@ -171,19 +171,19 @@ func (a *app) contextsListCommand() *cobra.Command {
 				Current  string         `json:"current"`
 				Contexts []namedContext `json:"contexts"`
 			}{all.Current, list}
-			return a.show(result, func(t *table) {
+			return a.PrintResult(result, func(t *Table) {
 				for _, c := range list {
-					t.row(c.Name, c.Name == all.Current, c.APIURL, c.AdminURL, c.Tenant)
+					t.Row(c.Name, c.Name == all.Current, c.APIURL, c.AdminURL, c.Tenant)
 				}
 			}, "context", "current", "api", "admin", "tenant")
 		},
 	}
 }
 
-func (a *app) contextsDeleteCommand() *cobra.Command {
+func (a *App) contextsDeleteCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "delete CONTEXT", Short: "Delete a context; its key files stay", Example: "  agentos contexts delete acme",
-		Args: exactly(1, "one context name"),
+		Args: ExactArgs(1, "one context name"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var all contexts
 			err := a.changeConfig(contextsFile, &all, func() error {
@@ -196,15 +196,15 @@ func (a *app) contextsDeleteCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.done("deleted", args[0])
+			return a.PrintDone("deleted", args[0])
 		},
 	}
 }
 
-// warnOfContext says that commands won't call the deployment that was just started.
-func (a *app) warnOfContext() {
+// WarnOfContext says that commands won't call the deployment that was just started.
+func (a *App) WarnOfContext() {
 	if c, err := a.selectedContext(); err == nil && c != nil {
-		a.say("warning: commands call the context %s, not this deployment; "+
+		a.Say("warning: commands call the context %s, not this deployment; "+
 			"agentos contexts use --none changes that, and --org chooses for one command", c.Name)
 	}
 }

@@ -47,9 +47,9 @@ func (c *contexts) get(name string) (namedContext, error) {
 	}
 	hint := "agentos contexts set creates one"
 	if len(c.Contexts) > 0 {
-		hint = "the contexts are " + plain(strings.Join(c.names(), ", "))
+		hint = "the contexts are " + Escape(strings.Join(c.names(), ", "))
 	}
-	return found, failure(exitNotFound, fmt.Errorf("there is no context %q", name), hint)
+	return found, Fail(ExitNotFound, fmt.Errorf("there is no context %q", name), hint)
 }
 
 // contextChoice is how a command line selects its context.
@@ -62,16 +62,16 @@ type contextChoice struct {
 // chooseContext decides which context applies. Flags win over the environment, and both win over
 // the current context. A context's key goes to another node only if --context and --api-url both
 // say so.
-func (a *app) chooseContext(flags *pflag.FlagSet) error {
+func (a *App) chooseContext(flags *pflag.FlagSet) error {
 	deployment := flags.Changed("state-dir") || flags.Changed("org")
 	switch {
 	case a.context.name != "" && deployment:
-		return usage("--context names a cluster, and --state-dir and --org name a deployment; give one of them")
+		return UsageError("--context names a cluster, and --state-dir and --org name a deployment; give one of them")
 	case a.context.name != "":
 	case deployment || flags.Changed("api-url"):
 	default:
-		a.context.name = a.getenv("AGENTOS_CONTEXT", "")
-		a.context.current = a.context.name == "" && a.apiURL == "" && a.getenv("AGENTOS_STATE_DIR", "") == ""
+		a.context.name = a.Getenv("AGENTOS_CONTEXT", "")
+		a.context.current = a.context.name == "" && a.apiURL == "" && a.Getenv("AGENTOS_STATE_DIR", "") == ""
 	}
 	if a.context.name != "" {
 		for name, v := range a.connectionFlags() {
@@ -83,12 +83,12 @@ func (a *app) chooseContext(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// contextGiven reports whether the command line has --context.
-func (a *app) contextGiven() bool { return a.tree.PersistentFlags().Changed("context") }
+// ContextGiven reports whether the command line has --context.
+func (a *App) ContextGiven() bool { return a.tree.PersistentFlags().Changed("context") }
 
 // selectedContext returns the context that applies to this command line, or nil. The file is read
 // only here, so that a damaged one doesn't affect commands that call no node.
-func (a *app) selectedContext() (*namedContext, error) {
+func (a *App) selectedContext() (*namedContext, error) {
 	if a.context.name == "" && !a.context.current {
 		return nil, nil
 	}
@@ -105,23 +105,23 @@ func (a *app) selectedContext() (*namedContext, error) {
 }
 
 // hintAtContexts names the saved contexts if err says that there is no deployment, and none is current.
-func (a *app) hintAtContexts(err error) error {
+func (a *App) hintAtContexts(err error) error {
 	var all contexts
 	if !errors.Is(err, fleet.ErrNoDeployment) || !a.context.current || a.readConfig(contextsFile, &all) != nil || len(all.Contexts) == 0 {
 		return err
 	}
-	return failure(exitNotFound, err, "no context is current: give --context NAME, or run agentos contexts use NAME; "+
-		"the contexts are "+plain(strings.Join(all.names(), ", ")))
+	return Fail(ExitNotFound, err, "no context is current: give --context NAME, or run agentos contexts use NAME; "+
+		"the contexts are "+Escape(strings.Join(all.names(), ", ")))
 }
 
 // fill completes what flags have left open, for a command that needs the given role. as is the
 // role whose key the user asked for, or "".
 func (c *namedContext) fill(at *target, role, as string) {
 	apiURL, keyFile := cmp.Or(c.APIURL, c.AdminURL), c.KeyFile
-	if role == rolePlatformAdmin {
+	if role == RolePlatformAdmin {
 		apiURL = cmp.Or(c.AdminURL, c.APIURL)
 	}
-	if cmp.Or(as, role) == rolePlatformAdmin {
+	if cmp.Or(as, role) == RolePlatformAdmin {
 		keyFile = cmp.Or(c.AdminKeyFile, c.KeyFile)
 	} else if at.keyFile == "" {
 		at.tenant = cmp.Or(at.tenant, c.Tenant)
@@ -134,19 +134,19 @@ func (c *namedContext) fill(at *target, role, as string) {
 // errNoKey is the error for a context that has no key for a command.
 func (c *namedContext) errNoKey(role string) error {
 	flag := "--key-file"
-	if role == rolePlatformAdmin {
+	if role == RolePlatformAdmin {
 		flag = "--admin-key-file"
 	}
-	return failure(exitNotFound, fmt.Errorf("the context %s has no key for this command", c.Name),
+	return Fail(ExitNotFound, fmt.Errorf("the context %s has no key for this command", c.Name),
 		fmt.Sprintf("add one with agentos contexts set %s %s FILE, or sign in with agentos login", c.Name, flag))
 }
 
-// offeringTenant returns the tenant of --tenant, of the context or of the deployment, or "".
-func (a *app) offeringTenant(ctx context.Context) (tenantID string, err error) {
+// DefaultTenant returns the tenant of --tenant, of the context or of the deployment, or "".
+func (a *App) DefaultTenant(ctx context.Context) (tenantID string, err error) {
 	named, err := a.selectedContext()
 	switch {
-	case err != nil || a.tenant != "":
-		return a.tenant, err
+	case err != nil || a.Tenant != "":
+		return a.Tenant, err
 	case named == nil && a.apiURL == "":
 		return node.DefaultTenantID, nil
 	case named == nil:
@@ -154,9 +154,9 @@ func (a *app) offeringTenant(ctx context.Context) (tenantID string, err error) {
 	case named.Tenant != "" || named.KeyFile == "" || a.keyFile != "" || a.as != "":
 		return named.Tenant, nil
 	}
-	err = a.with(roleUser, func(c *conn) error {
+	err = a.WithConn(RoleUser, func(c *Conn) error {
 		who, err := c.WhoAmI(ctx)
-		if err == nil && !slices.Contains(who.Auth.Roles, rolePlatformAdmin) {
+		if err == nil && !slices.Contains(who.Auth.Roles, RolePlatformAdmin) {
 			tenantID = who.Auth.TenantID
 		}
 		return err

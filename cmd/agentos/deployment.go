@@ -13,11 +13,11 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
-// deployCommands returns the top-level commands of this group.
-func deployCommands(a *app) []*cobra.Command {
+// DeployCommands returns the top-level commands of this group.
+func DeployCommands(a *App) []*cobra.Command {
 	return []*cobra.Command{
-		a.upCommand(), a.statusCommand(), a.validateCommand(), a.logsCommand(), a.redeployCommand(),
-		a.restartCommand(), a.downCommand(), a.nukeCommand(), a.testAlertCommand(),
+		upCommand(a), statusCommand(a), validateCommand(a), logsCommand(a), redeployCommand(a),
+		restartCommand(a), downCommand(a), nukeCommand(a), testAlertCommand(a),
 	}
 }
 
@@ -30,34 +30,34 @@ func (d *deployment) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&d.reportDir, "report-dir", "", "directory for the report of this action; reports beside the state directory when left out")
 }
 
-// fleet opens the deployment.
-func (a *app) fleet(d deployment, shape func(*fleet.Options) error) (*fleet.Fleet, error) {
-	if a.contextGiven() {
-		return nil, failure(exitUsage, errors.New("this command acts on the deployment of agentos up, not on a context"),
+// openFleet opens the deployment.
+func openFleet(a *App, d deployment, shape func(*fleet.Options) error) (*fleet.Fleet, error) {
+	if a.ContextGiven() {
+		return nil, Fail(ExitUsage, errors.New("this command acts on the deployment of agentos up, not on a context"),
 			"agentos cluster status shows the cluster of a context")
 	}
-	env, err := a.readEnvFile()
+	env, err := a.ReadEnvFile()
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range node.Settings() {
 		name := node.EnvName(s.Name)
 		if _, ok := env[name]; ok && fleet.PerNode(s.Name) && s.Name != "mode" {
-			return nil, usage("%s names %s, which a deployment decides for each of its nodes; take it out", a.envFile(), name)
+			return nil, UsageError("%s names %s, which a deployment decides for each of its nodes; take it out", a.EnvFile(), name)
 		}
 	}
-	o := fleet.Options{StateDir: a.stateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: a.progress().print}
+	o := fleet.Options{StateDir: a.StateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: newProgress(a).print}
 	if shape != nil {
 		if err := shape(&o); err != nil {
 			return nil, err
 		}
 	}
 	f, err := fleet.Open(o)
-	if err == nil && a.org != "" && f.Exists() {
-		access, missing := fleet.ReadAccess(a.stateDir)
+	if err == nil && a.Org != "" && f.Exists() {
+		access, missing := fleet.ReadAccess(a.StateDir)
 		if missing == nil {
-			if _, unknown := access.Organization(a.org); unknown != nil {
-				return nil, usage("%w", unknown)
+			if _, unknown := access.Organization(a.Org); unknown != nil {
+				return nil, UsageError("%w", unknown)
 			}
 		}
 	}
@@ -65,14 +65,14 @@ func (a *app) fleet(d deployment, shape func(*fleet.Options) error) (*fleet.Flee
 }
 
 // act opens the deployment, performs an action on it, and names the action's report.
-func (a *app) act(d deployment, shape func(*fleet.Options) error, do action) (*fleet.Fleet, *fleet.Report, error) {
-	f, err := a.fleet(d, shape)
+func act(a *App, d deployment, shape func(*fleet.Options) error, do action) (*fleet.Fleet, *fleet.Report, error) {
+	f, err := openFleet(a, d, shape)
 	if err != nil {
 		return nil, nil, err
 	}
 	r, err := do(f)
 	if r != nil && len(r.Files) > 0 {
-		a.say("report: %s", a.near(r.Files[0])) // the one for programs lies beside it
+		a.Say("report: %s", a.ShortPath(r.Files[0])) // the one for programs lies beside it
 	}
 	return f, r, err
 }
@@ -87,8 +87,8 @@ type progress struct {
 	columns int // width of the terminal; 0 if there is none
 }
 
-func (a *app) progress() *progress {
-	p := &progress{w: a.err, columns: screenWidth(a.err)}
+func newProgress(a *App) *progress {
+	p := &progress{w: a.Err, columns: TerminalWidth(a.Err)}
 	if os.Getenv("TERM") == "dumb" { // it can't clear a line
 		p.columns = 0
 	}
@@ -121,9 +121,9 @@ func (p *progress) printTerminal(e fleet.Event) {
 	case fleet.Begin:
 		line = fmt.Sprintf("%-10s …", e.Phase)
 	case fleet.Step:
-		line = fmt.Sprintf("%-10s %s %s", e.Phase, count(e), plain(e.Text))
+		line = fmt.Sprintf("%-10s %s %s", e.Phase, count(e), Escape(e.Text))
 	}
-	fmt.Fprint(p.w, clearLine+cut(line, p.columns-1)) // a full line would move the cursor to the next one
+	fmt.Fprint(p.w, clearLine+Truncate(line, p.columns-1)) // a full line would move the cursor to the next one
 }
 
 func count(e fleet.Event) string { return fmt.Sprintf("%d/%d", e.Done, e.Total) }

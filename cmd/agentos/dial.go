@@ -19,27 +19,27 @@ import (
 
 // Roles for which a deployment stores keys.
 const (
-	roleUser          = "tenant_user"
-	roleTenantAdmin   = "tenant_admin"
-	rolePlatformAdmin = "platform_admin"
+	RoleUser          = "tenant_user"
+	RoleTenantAdmin   = "tenant_admin"
+	RolePlatformAdmin = "platform_admin"
 )
 
-// dial finds the node and a key of this role, unless flags or the environment name others. patience is
+// Dial finds the node and a key of this role, unless flags or the environment name others. patience is
 // how long a stream waits for an unreachable node; 0 means without end.
-func (a *app) dial(role string, patience time.Duration) (*conn, error) {
+func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
 	switch {
 	case patience < 0:
-		return nil, usage("--patience has to be 0 or more")
+		return nil, UsageError("--patience has to be 0 or more")
 	case patience == 0:
 		patience = -1
 	}
-	c := &conn{patience: patience}
+	c := &Conn{patience: patience}
 
 	at, err := a.target(role)
 	if err != nil {
 		return nil, err
 	}
-	if role != rolePlatformAdmin { // who names a tenant in order to administer it, while all other roles act in it
+	if role != RolePlatformAdmin { // who names a tenant in order to administer it, while all other roles act in it
 		c.tenantID = at.tenant
 	}
 	o, err := a.clientOptions(at)
@@ -59,7 +59,7 @@ func (a *app) dial(role string, patience time.Duration) (*conn, error) {
 		}
 	}
 	if err := c.open(*o); err != nil {
-		return nil, usage("%w", err)
+		return nil, UsageError("%w", err)
 	}
 	return c, nil
 }
@@ -73,8 +73,8 @@ type target struct {
 }
 
 // target finds in the context, or else in the deployment, what neither flags nor the environment name.
-func (a *app) target(role string) (target, error) {
-	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile, tenant: a.tenant}
+func (a *App) target(role string) (target, error) {
+	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile, tenant: a.Tenant}
 	named, err := a.selectedContext()
 	if err != nil {
 		return at, err
@@ -95,13 +95,13 @@ func (a *app) target(role string) (target, error) {
 	if named != nil {
 		return at, named.errNoKey(role)
 	}
-	access, err := fleet.ReadAccess(a.stateDir)
+	access, err := fleet.ReadAccess(a.StateDir)
 	if err != nil {
 		return at, a.hintAtContexts(err)
 	}
-	org, err := access.Organization(a.org)
+	org, err := access.Organization(a.Org)
 	if err != nil {
-		return at, usage("%w", err)
+		return at, UsageError("%w", err)
 	}
 	if at.apiURL == "" {
 		if at.apiURL, err = reachable(org); err != nil {
@@ -120,19 +120,19 @@ func (a *app) target(role string) (target, error) {
 		}
 	}
 	if at.keyFile == "" && at.signedIn == nil {
-		tenant := a.tenant
-		if role == rolePlatformAdmin {
+		tenant := a.Tenant
+		if role == RolePlatformAdmin {
 			tenant = ""
 		}
 		if at.keyFile, err = org.Key(tenant, role); err != nil {
-			return at, failure(exitNotFound, err, "give a key with --key-file, or make one with agentos keys issue")
+			return at, Fail(ExitNotFound, err, "give a key with --key-file, or make one with agentos keys issue")
 		}
 	}
 	return at, nil
 }
 
 // clientOptions returns the options for calls that a person waits for.
-func (a *app) clientOptions(at target) (o *client.Options, err error) {
+func (a *App) clientOptions(at target) (o *client.Options, err error) {
 	o = &client.Options{BaseURL: at.apiURL, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second}
 	if a.byToken = at.signedIn != nil; a.byToken {
 		o.Key, err = a.token(at.signedIn)
@@ -147,17 +147,17 @@ func (a *app) clientOptions(at target) (o *client.Options, err error) {
 	}
 	o.Delayed = func(err error) {
 		if err == nil {
-			a.say("no response from %s yet; waiting up to %v, and trying up to %d times", o.BaseURL, o.Timeout, o.Retries+1)
+			a.Say("no response from %s yet; waiting up to %v, and trying up to %d times", o.BaseURL, o.Timeout, o.Retries+1)
 			return
 		}
-		a.say("%s; trying again", a.describe(err))
+		a.Say("%s; trying again", a.DescribeError(err))
 	}
 	o.Behind = sync.OnceFunc(func() {
-		a.say("warning: this node has no leader or is behind its cluster, so what it shows may be out of date")
+		a.Say("warning: this node has no leader or is behind its cluster, so what it shows may be out of date")
 	})
 	if a.pinged != "" {
 		o.Retries = -1
-		o.Delayed = func(error) { a.say("no response from %s yet", plain(a.pinged)) }
+		o.Delayed = func(error) { a.Say("no response from %s yet", Escape(a.pinged)) }
 	}
 	return o, nil
 }
@@ -169,7 +169,7 @@ func readKey(name string) (string, error) {
 		return "", fmt.Errorf("API key: %w", err)
 	}
 	if err != nil {
-		return "", usage("API key: %w", err)
+		return "", UsageError("API key: %w", err)
 	}
 	return key, nil
 }
@@ -203,14 +203,14 @@ func trusted(caFile string) (*x509.CertPool, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, usage("CA certificates: %s holds none", caFile)
+		return nil, UsageError("CA certificates: %s holds none", caFile)
 	}
 	return roots, nil
 }
 
-// workerNodes returns clients for the nodes that a worker may ask: all those of the deployment, or those that the user names.
-func (a *app) workerNodes(fallbacks []string) (nodes []*client.Client, done func(), err error) {
-	at, err := a.target(cmp.Or(a.as, roleTenantAdmin))
+// DialAll returns clients for the nodes that a worker may ask: all those of the deployment, or those that the user names.
+func (a *App) DialAll(fallbacks []string) (nodes []*client.Client, done func(), err error) {
+	at, err := a.target(cmp.Or(a.as, RoleTenantAdmin))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -237,9 +237,9 @@ func (a *app) workerNodes(fallbacks []string) (nodes []*client.Client, done func
 		c, err := client.New(*o)
 		if err != nil {
 			done()
-			return nil, nil, usage("%w", err)
+			return nil, nil, UsageError("%w", err)
 		}
-		all, nodes = append(all, c), append(nodes, c.With(client.Call{TenantID: a.tenant}))
+		all, nodes = append(all, c), append(nodes, c.With(client.Call{TenantID: a.Tenant}))
 	}
 	return nodes, done, nil
 }

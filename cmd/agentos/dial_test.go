@@ -27,13 +27,13 @@ func TestDial_delayed(t *testing.T) {
 	a := testApp()
 	heard, voice := io.Pipe()
 	defer voice.Close()
-	a.err = voice
+	a.Err = voice
 	go func() {
 		defer close(said)
 		line, _ := bufio.NewReader(heard).ReadString('\n')
 		said <- line
 	}()
-	if code := a.run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t)}); code != exitOK {
+	if code := a.Run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t)}); code != ExitOK {
 		t.Errorf("exit code %d", code)
 	}
 }
@@ -56,9 +56,9 @@ func TestDial_otherName(t *testing.T) {
 	}
 	a := testApp()
 	var said strings.Builder
-	a.err = &said
-	code := a.run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t), "--ca-file", ca})
-	if code != exitUnreachable || !strings.Contains(said.String(), "that its certificate has") || strings.Contains(said.String(), "names the certificates to trust") {
+	a.Err = &said
+	code := a.Run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t), "--ca-file", ca})
+	if code != ExitUnreachable || !strings.Contains(said.String(), "that its certificate has") || strings.Contains(said.String(), "names the certificates to trust") {
 		t.Errorf("exit code %d\n%s", code, said.String())
 	}
 }

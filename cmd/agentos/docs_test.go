@@ -37,7 +37,7 @@ func TestCommands_documented(t *testing.T) {
 
 // TestCommands_help: every command has a description and an example, and rejects wrong usage with exit code 2.
 func TestCommands_help(t *testing.T) {
-	each(testApp().root(), func(cmd *cobra.Command) {
+	each(testApp().Root(), func(cmd *cobra.Command) {
 		if cmd.Short == "" || cmd.Example == "" {
 			t.Errorf("%s has no short text or no example", cmd.CommandPath())
 		}
@@ -45,16 +45,16 @@ func TestCommands_help(t *testing.T) {
 			t.Errorf("%s: a short text ends without a full stop", cmd.CommandPath())
 		}
 		a := testApp()
-		if code := a.run(t.Context(), append(strings.Fields(cmd.CommandPath())[1:], "--no-such-flag")); code != exitUsage {
-			t.Errorf("%s --no-such-flag: exit code %d, want %d", cmd.CommandPath(), code, exitUsage)
+		if code := a.Run(t.Context(), append(strings.Fields(cmd.CommandPath())[1:], "--no-such-flag")); code != ExitUsage {
+			t.Errorf("%s --no-such-flag: exit code %d, want %d", cmd.CommandPath(), code, ExitUsage)
 		}
-		if out := a.out.(*bytes.Buffer); out.Len() != 0 {
+		if out := a.Out.(*bytes.Buffer); out.Len() != 0 {
 			t.Errorf("%s --no-such-flag wrote to standard output: %q", cmd.CommandPath(), out)
 		}
 	})
 }
 
-func testApp() *app {
+func testApp() *App {
 	return newApp(strings.NewReader(""), new(bytes.Buffer), new(bytes.Buffer), func(string) (string, bool) { return "", false })
 }
 
@@ -100,7 +100,7 @@ idempotency key, so that a retry creates no second one.
 	for _, c := range exitCodes {
 		fmt.Fprintf(&b, "| %d | %s |\n", c.code, c.meaning)
 	}
-	root := testApp().root()
+	root := testApp().Root()
 	b.WriteString("\n## Flags of every command\n\n")
 	flags(&b, root.PersistentFlags())
 	each(root, func(cmd *cobra.Command) {
@@ -159,15 +159,15 @@ var exitCodes = []struct {
 	code    int
 	meaning string
 }{
-	{exitOK, "success"},
-	{exitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
-	{exitUsage, "usage error: an invalid flag, argument, setting or request"},
-	{exitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
-	{exitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
-	{exitConflict, "conflict: already final, already exists, a different body under the same idempotency key, or a store of a higher version than the binary supports"},
-	{exitLimit, "a rate limit, quota or budget is exceeded"},
-	{exitUnreachable, "the node, or something it needs, could not be reached in time"},
-	{exitRunFailed, "the run that was watched ended `failed` or `canceled`"},
-	{exitCut, "the event stream ended before the run's final event was seen"},
-	{exitInterrupted, "interrupted by a signal"},
+	{ExitOK, "success"},
+	{ExitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
+	{ExitUsage, "usage error: an invalid flag, argument, setting or request"},
+	{ExitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
+	{ExitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
+	{ExitConflict, "conflict: already final, already exists, a different body under the same idempotency key, or a store of a higher version than the binary supports"},
+	{ExitLimit, "a rate limit, quota or budget is exceeded"},
+	{ExitUnreachable, "the node, or something it needs, could not be reached in time"},
+	{ExitRunFailed, "the run that was watched ended `failed` or `canceled`"},
+	{ExitCut, "the event stream ended before the run's final event was seen"},
+	{ExitInterrupted, "interrupted by a signal"},
 }

@@ -24,17 +24,17 @@ import (
 
 // Exit codes. docs/cli.md documents them, and a test keeps the two consistent.
 const (
-	exitOK          = 0
-	exitFailed      = 1
-	exitUsage       = 2
-	exitNotFound    = 3
-	exitForbidden   = 4
-	exitConflict    = 5
-	exitLimit       = 6
-	exitUnreachable = 7
-	exitRunFailed   = 8
-	exitCut         = 9
-	exitInterrupted = 130
+	ExitOK          = 0
+	ExitFailed      = 1
+	ExitUsage       = 2
+	ExitNotFound    = 3
+	ExitForbidden   = 4
+	ExitConflict    = 5
+	ExitLimit       = 6
+	ExitUnreachable = 7
+	ExitRunFailed   = 8
+	ExitCut         = 9
+	ExitInterrupted = 130
 )
 
 // codedError is an error with an exit code and, optionally, a hint at what to do next.
@@ -50,24 +50,24 @@ func (e *codedError) Error() string { return e.err.Error() }
 // Unwrap returns the cause.
 func (e *codedError) Unwrap() error { return e.err }
 
-// failure returns err with an exit code, and with a hint at what to do next, which may be "".
-func failure(code int, err error, hint string) error {
+// Fail returns err with an exit code, and with a hint at what to do next, which may be "".
+func Fail(code int, err error, hint string) error {
 	return &codedError{code: code, err: err, hint: hint}
 }
 
-// withHint returns err with its own exit code and another hint.
-func withHint(err error, hint string) error {
+// WithHint returns err with its own exit code and another hint.
+func WithHint(err error, hint string) error {
 	code, _ := judge(err)
-	return failure(code, err, hint)
+	return Fail(code, err, hint)
 }
 
-// usage returns an error for wrong usage of the command line.
-func usage(format string, args ...any) error {
-	return &codedError{code: exitUsage, err: fmt.Errorf(format, args...)}
+// UsageError returns an error for wrong usage of the command line.
+func UsageError(format string, args ...any) error {
+	return &codedError{code: ExitUsage, err: fmt.Errorf(format, args...)}
 }
 
 // fail prints the error and a hint, if there is one.
-func (a *app) fail(cmd *cobra.Command, err error) {
+func (a *App) fail(cmd *cobra.Command, err error) {
 	code, hint := judge(err)
 	hint = a.fitting(cmd, hint)
 	if _, refused := errors.AsType[*fault.Error](err); refused && cmd != nil && cmd.Parent() != nil && cmd.Parent().Name() == "node" {
@@ -79,24 +79,24 @@ func (a *app) fail(cmd *cobra.Command, err error) {
 	if hint == otherKey && a.byToken {
 		hint = "sign in again: agentos login; if your identity provider has just changed its keys, wait a minute first"
 	}
-	text := a.describe(err)
+	text := a.DescribeError(err)
 	told := strings.Contains(text, "'agentos ") && !strings.Contains(text, " list'") // a command that shows more than a list does
 	if hint == "" && cmd != nil && !told && !errors.Is(err, fs.ErrNotExist) {        // a missing file needs no explanation
 		hint = next(cmd, code)
 	}
 	for line := range strings.Lines(text) {
-		a.say("error: %s", strings.TrimRight(line, "\n"))
+		a.Say("error: %s", strings.TrimRight(line, "\n"))
 	}
 	if failed, ok := errors.AsType[*fleet.FailedError](err); ok {
 		if len(failed.Log) > 0 {
-			a.say("the last lines of %s:", failed.LogFile)
+			a.Say("the last lines of %s:", failed.LogFile)
 			for _, line := range failed.Log {
-				fmt.Fprintln(a.err, "  "+line)
+				fmt.Fprintln(a.Err, "  "+line)
 			}
 		}
 	}
 	if hint != "" {
-		a.say("hint: %s", hint)
+		a.Say("hint: %s", hint)
 	}
 }
 
@@ -110,7 +110,7 @@ const (
 
 // fitting adapts a hint to the command: status and up know nothing about a node that was named explicitly, and after a failed
 // request for a run, the explanation has to be for that run.
-func (a *app) fitting(cmd *cobra.Command, hint string) string {
+func (a *App) fitting(cmd *cobra.Command, hint string) string {
 	switch hint {
 	case hintNone:
 		if cmd != nil && cmd.CommandPath() == "agentos status" {
@@ -154,21 +154,21 @@ func explainLike(cmd *cobra.Command) string {
 			values = list.GetSlice()
 		}
 		for _, v := range values {
-			text += " --" + f.Name + " " + quoted(v)
+			text += " --" + f.Name + " " + ShellQuote(v)
 		}
 	})
 	return text
 }
 
-// quoted quotes a word for a shell, if necessary.
-func quoted(word string) string { return fleet.Quote(plain(word)) }
+// ShellQuote quotes a word for a shell, if necessary.
+func ShellQuote(word string) string { return fleet.Quote(Escape(word)) }
 
 // next returns what to try after an error that has no hint of its own.
 func next(cmd *cobra.Command, code int) string {
 	switch code {
-	case exitUsage:
+	case ExitUsage:
 		return cmd.CommandPath() + " --help"
-	case exitNotFound:
+	case ExitNotFound:
 		if cmd.CommandPath() == "agentos runs create" {
 			return "agentos agents list shows which agents there are"
 		}
@@ -184,13 +184,13 @@ func next(cmd *cobra.Command, code int) string {
 	return ""
 }
 
-// describe formats an error for people: for a node's error, its message and the details needed to follow it up.
-func (a *app) describe(err error) string {
+// DescribeError formats an error for people: for a node's error, its message and the details needed to follow it up.
+func (a *App) DescribeError(err error) string {
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok || errors.Is(err, client.ErrCut) {
 		return err.Error()
 	}
-	text := fmt.Sprintf("%s (%s)", plain(strings.TrimSuffix(inCommands(e.Message), ".")), e.Code)
+	text := fmt.Sprintf("%s (%s)", Escape(strings.TrimSuffix(WithCommands(e.Message), ".")), e.Code)
 	if field, ok := e.Details["field"].(string); ok {
 		text += ", field " + field
 	}
@@ -198,7 +198,7 @@ func (a *app) describe(err error) string {
 		text += fmt.Sprintf(", try again in %v", e.RetryAfter)
 	}
 	if e.CorrelationID != "" && (e.Code == fault.Internal || e.Code == fault.Unavailable || e.Code == fault.Timeout) {
-		text += ", correlation id " + plain(e.CorrelationID)
+		text += ", correlation id " + Escape(e.CorrelationID)
 	}
 	return text
 }
@@ -206,9 +206,9 @@ func (a *app) describe(err error) string {
 // partList matches the API calls that list the parts of an object, for which there are commands.
 var partList = regexp.MustCompile(`GET /v1/(agents|webhooks)/([\w.{}-]+)/(revisions|deliveries)`)
 
-// inCommands replaces the API calls that a node's message recommends with the equivalent commands. Advice in a peer's message is
+// WithCommands replaces the API calls that a node's message recommends with the equivalent commands. Advice in a peer's message is
 // meant for the peer's own users, and is removed.
-func inCommands(message string) string {
+func WithCommands(message string) string {
 	if strings.Contains(message, " does not take the run: ") {
 		message, _, _ = strings.Cut(message, "; see GET /v1/")
 	}
@@ -234,39 +234,39 @@ func judge(err error) (code int, hint string) {
 		return e.code, e.hint
 	}
 	if e, ok := errors.AsType[*fleet.RefusedError](err); ok {
-		return exitUsage, e.Hint
+		return ExitUsage, e.Hint
 	}
 	if e, ok := errors.AsType[*fleet.FailedError](err); ok {
-		return exitFailed, "next, try: " + e.Next
+		return ExitFailed, "next, try: " + e.Next
 	}
 	if _, ok := errors.AsType[*node.FieldError](err); ok {
-		return exitUsage, ""
+		return ExitUsage, ""
 	}
 	if errors.Is(err, fleet.ErrNoDeployment) {
-		return exitNotFound, hintNone
+		return ExitNotFound, hintNone
 	}
 	if errors.Is(err, client.ErrCut) {
-		return exitCut, hintStatus
+		return ExitCut, hintStatus
 	}
 	if e, ok := errors.AsType[*fault.Error](err); ok {
 		return judgeFault(e)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return exitNotFound, ""
+		return ExitNotFound, ""
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return exitUnreachable, hintStatus
+		return ExitUnreachable, hintStatus
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return exitUnreachable, "call the node by a name or address that its certificate has, or give it one with this name, and send it SIGHUP"
+		return ExitUnreachable, "call the node by a name or address that its certificate has, or give it one with this name, and send it SIGHUP"
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return exitUnreachable, "--ca-file names the certificates to trust"
+		return ExitUnreachable, "--ca-file names the certificates to trust"
 	}
 	if _, ok := errors.AsType[*url.Error](err); ok { // any other reason why no response arrived
-		return exitUnreachable, hintUp
+		return ExitUnreachable, hintUp
 	}
-	return exitFailed, ""
+	return ExitFailed, ""
 }
 
 // otherRole is the hint for a key that was selected by its role.
@@ -278,50 +278,50 @@ const otherKey = "the key may have expired or been revoked: agentos keys list --
 func judgeFault(e *fault.Error) (code int, hint string) {
 	switch {
 	case e.Details["listener"] == "admin":
-		return exitNotFound, "admin calls work at the admin listener, https://127.0.0.1:8424 on the node's machine: give that with --api-url"
+		return ExitNotFound, "admin calls work at the admin listener, https://127.0.0.1:8424 on the node's machine: give that with --api-url"
 	case e.Details["listener"] == "api":
-		return exitNotFound, "all calls but those work at the API listener, https://HOST:8420: give that with --api-url"
+		return ExitNotFound, "all calls but those work at the API listener, https://HOST:8420: give that with --api-url"
 	case e.Details["scheme"] == "https":
-		return exitUsage, "give its URL with https://, and its certificate with --ca-file"
+		return ExitUsage, "give its URL with https://, and its certificate with --ca-file"
 	}
 	switch e.Code {
 	case fault.InvalidRequest, fault.MethodNotAllowed, fault.PayloadTooLarge, fault.UnsupportedMediaType:
-		return exitUsage, ""
+		return ExitUsage, ""
 	case fault.NotFound:
-		return exitNotFound, ""
+		return ExitNotFound, ""
 	case fault.Unauthorized:
-		return exitForbidden, otherKey
+		return ExitForbidden, otherKey
 	case fault.Forbidden:
 		if e.Details["field"] == "X-Tenant-Id" {
-			return exitForbidden, "--tenant has to be the tenant that the key belongs to; agentos keys issue --tenant TENANT makes a key for another"
+			return ExitForbidden, "--tenant has to be the tenant that the key belongs to; agentos keys issue --tenant TENANT makes a key for another"
 		}
 		if e.Details["reason"] == "separate_approver" { // no role changes who the requester is
-			return exitForbidden, ""
+			return ExitForbidden, ""
 		}
-		return exitForbidden, otherRole
+		return ExitForbidden, otherRole
 	case fault.PolicyBlocked:
-		return exitForbidden, "the tenant's policy forbids it; change the request, or the policy"
+		return ExitForbidden, "the tenant's policy forbids it; change the request, or the policy"
 	case fault.UnsupportedCapability:
 		kept := strings.Contains(fmt.Sprint(e.Details["missing"]), "input_files") // no route changes that
 		if e.Details["candidates"] != nil && !kept {
-			return exitConflict, hintExplain
+			return ExitConflict, hintExplain
 		}
-		return exitConflict, ""
+		return ExitConflict, ""
 	case fault.Conflict, fault.LoopDetected:
-		return exitConflict, ""
+		return ExitConflict, ""
 	case fault.RateLimited, fault.QuotaExceeded, fault.ContextLengthExceeded, fault.StepLimit:
-		return exitLimit, "agentos tenants quotas TENANT shows the limits, and changes them with --file"
+		return ExitLimit, "agentos tenants quotas TENANT shows the limits, and changes them with --file"
 	case fault.Unavailable, fault.Timeout:
 		if e.Details["service"] == "quorum" {
-			return exitUnreachable, "agentos cluster status shows which members are down"
+			return ExitUnreachable, "agentos cluster status shows which members are down"
 		}
 		if e.Details["service"] == "disk" {
-			return exitUnreachable, "agentos cluster status names the full disks; the runbook AgentOSDiskFull says what frees them"
+			return ExitUnreachable, "agentos cluster status names the full disks; the runbook AgentOSDiskFull says what frees them"
 		}
 		if e.Details["peer"] != nil {
-			return exitUnreachable, "the other organisation's node is down or can't be reached; agentos peers list shows what is known about it"
+			return ExitUnreachable, "the other organisation's node is down or can't be reached; agentos peers list shows what is known about it"
 		}
-		return exitUnreachable, hintUp
+		return ExitUnreachable, hintUp
 	}
-	return exitFailed, ""
+	return ExitFailed, ""
 }

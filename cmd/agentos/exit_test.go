@@ -16,7 +16,7 @@ func TestApp_describe(t *testing.T) {
 		"There is no such route; see GET /v1/federation/routes for those there are.":                    "There is no such route; see 'agentos routes list' for those there are (not_found)",
 		`There is no model "m" that this tenant may use; see GET /v1/models for those there are.`:       `There is no model "m" that this tenant may use; see 'agentos models list' for those there are (not_found)`,
 	} {
-		if got := new(app).describe(fault.New(fault.NotFound, "%s", said)); got != want {
+		if got := new(App).DescribeError(fault.New(fault.NotFound, "%s", said)); got != want {
 			t.Errorf("%s\n got %s\nwant %s", said, got, want)
 		}
 	}
@@ -25,7 +25,7 @@ func TestApp_describe(t *testing.T) {
 // TestJudge_separateApprover: no role changes who the requester is, so the hint suggests none.
 func TestJudge_separateApprover(t *testing.T) {
 	code, hint := judge(fault.New(fault.Forbidden, "No.").With("reason", "separate_approver"))
-	if code != exitForbidden || hint != "" {
+	if code != ExitForbidden || hint != "" {
 		t.Errorf("code %d, hint %q", code, hint)
 	}
 }

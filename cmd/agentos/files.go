@@ -11,52 +11,52 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-func (a *app) filesCommand() *cobra.Command {
-	files := resource[client.File]{noun: "file", id: "one file id", read: roleUser, write: roleUser, print: fileRows}
-	list := listing[client.File]{
-		role: roleUser, plural: "files", from: (*client.Client).Files,
-		heads:  []string{"file", "name", "type", "bytes", "expires"},
-		narrow: narrow{leave: []string{"type"}, below: []string{"name"}},
-		row:    func(t *table, v client.File) { t.row(v.ID, v.Name, v.MediaType, v.Bytes, v.ExpiresAt) },
+func filesCommand(a *App) *cobra.Command {
+	files := Resource[client.File]{Noun: "file", Argument: "one file id", ReadRole: RoleUser, WriteRole: RoleUser, Rows: fileRows}
+	list := Listing[client.File]{
+		Role: RoleUser, Plural: "files", From: (*client.Client).Files,
+		Heads:  []string{"file", "name", "type", "bytes", "expires"},
+		Layout: Layout{Optional: []string{"type"}, Below: []string{"name"}},
+		Row:    func(t *Table, v client.File) { t.Row(v.ID, v.Name, v.MediaType, v.Bytes, v.ExpiresAt) },
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "files", Short: "Upload images, documents and texts for runs",
 			Example: "  agentos files add invoice.pdf\n  agentos files list",
 		},
-		a.filesAddCommand(),
-		list.command(a, &cobra.Command{Use: "list", Short: "List files, the oldest first", Example: "  agentos files list"}),
-		a.filesGetCommand(),
-		files.delete(a, &cobra.Command{Use: "delete FILE", Short: "Delete a file", Example: "  agentos files delete file_01J..."}, (*client.Client).DeleteFile),
+		filesAddCommand(a),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List files, the oldest first", Example: "  agentos files list"}),
+		filesGetCommand(a),
+		files.Delete(a, &cobra.Command{Use: "delete FILE", Short: "Delete a file", Example: "  agentos files delete file_01J..."}, (*client.Client).DeleteFile),
 	)
 }
 
-func fileRows(t *table, f *client.File) {
-	t.row("file", f.ID)
-	t.row("name", f.Name)
-	t.row("type", f.MediaType)
+func fileRows(t *Table, f *client.File) {
+	t.Row("file", f.ID)
+	t.Row("name", f.Name)
+	t.Row("type", f.MediaType)
 	if f.Charset != "" {
-		t.row("charset", f.Charset)
+		t.Row("charset", f.Charset)
 	}
-	t.row("bytes", f.Bytes)
-	t.row("sha256", f.SHA256)
-	t.row("expires", f.ExpiresAt)
+	t.Row("bytes", f.Bytes)
+	t.Row("sha256", f.SHA256)
+	t.Row("expires", f.ExpiresAt)
 }
 
-func (a *app) filesAddCommand() *cobra.Command {
+func filesAddCommand(a *App) *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use: "add PATH", Short: "Upload a file",
 		Long: `Upload a file of up to 16 MiB, for messages to refer to. It is deleted 30 days after its last use.
 Uploading the same file again prints the existing one.`,
 		Example: "  agentos files add invoice.pdf\n  pdftotext invoice.pdf - | agentos files add - --name invoice.txt",
-		Args:    exactly(1, "the path of one file, which may be - for standard input"),
+		Args:    ExactArgs(1, "the path of one file, which may be - for standard input"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			one, err := a.readUpload(args[0], name)
+			one, err := readUpload(a, args[0], name)
 			if err != nil {
 				return err
 			}
-			return fetch(a, roleUser, fileRows, func(c *conn) (*client.File, error) {
+			return Fetch(a, RoleUser, fileRows, func(c *Conn) (*client.File, error) {
 				return c.CreateFile(cmd.Context(), one.name, one.content)
 			})
 		},
@@ -65,36 +65,36 @@ Uploading the same file again prints the existing one.`,
 	return cmd
 }
 
-func (a *app) filesGetCommand() *cobra.Command {
+func filesGetCommand(a *App) *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use: "get FILE", Short: "Show one file, or save it", Example: "  agentos files get file_01J...\n  agentos files get file_01J... --out invoice.pdf",
-		Args: exactly(1, "one file id"),
+		Args: ExactArgs(1, "one file id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			to, err := openOut(out)
+			to, err := OpenOut(out)
 			if err != nil {
 				return err
 			}
-			defer to.discard()
-			return a.with(roleUser, func(c *conn) error {
+			defer to.Discard()
+			return a.WithConn(RoleUser, func(c *Conn) error {
 				f, err := c.GetFile(cmd.Context(), args[0])
 				if err != nil {
 					return err
 				}
 				if to == nil {
-					return a.print(c, func(t *table) { fileRows(t, f) })
+					return a.PrintResponse(c, func(t *Table) { fileRows(t, f) })
 				}
 				content, err := c.FileContent(cmd.Context(), args[0])
 				if err != nil {
 					return err
 				}
 				if _, err = to.Write(content); err == nil {
-					err = to.commit()
+					err = to.Commit()
 				}
 				if err != nil {
 					return err
 				}
-				return a.done("saved", out)
+				return a.PrintDone("saved", out)
 			})
 		},
 	}
@@ -112,24 +112,24 @@ type upload struct {
 }
 
 // readUpload reads a file as it is, or standard input for "-". name replaces that of the path, if it isn't "".
-func (a *app) readUpload(path, name string) (upload, error) {
+func readUpload(a *App, path, name string) (upload, error) {
 	if name == "" && path == "-" {
-		return upload{}, usage("a file from standard input needs a --name")
+		return upload{}, UsageError("a file from standard input needs a --name")
 	}
-	content, err := a.readAtMost(path, maxUpload+1)
-	switch what := sourceOf(path); {
+	content, err := a.ReadAtMost(path, maxUpload+1)
+	switch what := SourceName(path); {
 	case err != nil:
 		return upload{}, err
 	case len(content) == 0:
-		return upload{}, usage("%s is empty", what)
+		return upload{}, UsageError("%s is empty", what)
 	case len(content) > maxUpload:
-		return upload{}, usage("%s is longer than %d MiB, the most that a file may have", what, maxUpload>>20)
+		return upload{}, UsageError("%s is longer than %d MiB, the most that a file may have", what, maxUpload>>20)
 	}
 	return upload{cmp.Or(name, filepath.Base(path)), content}, nil
 }
 
 // attach uploads files, and returns the parts of a message that refer to them.
-func attach(ctx context.Context, c *conn, files []upload) ([]client.InputPart, error) {
+func attach(ctx context.Context, c *Conn, files []upload) ([]client.InputPart, error) {
 	parts := make([]client.InputPart, len(files))
 	for i, one := range files {
 		f, err := c.CreateFile(ctx, one.name, one.content)

@@ -11,52 +11,52 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// exactly rejects any other number of arguments, with our own messages instead of cobra's.
-func exactly(n int, what string) cobra.PositionalArgs {
+// ExactArgs rejects any other number of arguments, with our own messages instead of cobra's.
+func ExactArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) == n:
 			return nil
 		case n == 0:
-			return usage("%s takes no arguments, but %q was given", cmd.CommandPath(), args[0])
+			return UsageError("%s takes no arguments, but %q was given", cmd.CommandPath(), args[0])
 		case len(args) < n:
-			return usage("%s needs %s", cmd.CommandPath(), what)
+			return UsageError("%s needs %s", cmd.CommandPath(), what)
 		}
-		return usage("%s takes %s, but %d arguments were given", cmd.CommandPath(), what, len(args))
+		return UsageError("%s takes %s, but %d arguments were given", cmd.CommandPath(), what, len(args))
 	}
 }
 
-// atMost rejects more than n arguments.
-func atMost(n int, what string) cobra.PositionalArgs {
+// MaxArgs rejects more than n arguments.
+func MaxArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
-			return usage("%s takes %s at most, but %d arguments were given", cmd.CommandPath(), what, len(args))
+			return UsageError("%s takes %s at most, but %d arguments were given", cmd.CommandPath(), what, len(args))
 		}
 		return nil
 	}
 }
 
-func none(cmd *cobra.Command, args []string) error { return exactly(0, "")(cmd, args) }
+func NoArgs(cmd *cobra.Command, args []string) error { return ExactArgs(0, "")(cmd, args) }
 
-// needs refuses a command without a value for each of the flags.
-func needs(flags ...string) func(*cobra.Command, []string) error {
+// RequireFlags refuses a command without a value for each of the flags.
+func RequireFlags(flags ...string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
 		for _, flag := range flags {
 			if cmd.Flags().Lookup(flag).Value.String() == "" {
-				return usage("%s needs --%s", cmd.CommandPath(), flag)
+				return UsageError("%s needs --%s", cmd.CommandPath(), flag)
 			}
 		}
 		return nil
 	}
 }
 
-// fileFlag adds --file. what says what the file holds.
-func fileFlag(cmd *cobra.Command, file *string, what string) {
+// FileFlag adds --file. what says what the file holds.
+func FileFlag(cmd *cobra.Command, file *string, what string) {
 	cmd.Flags().StringVarP(file, "file", "f", "", what+"; - reads standard input")
 }
 
-// timeFlag parses a date, or a date with a time of day. Without an offset, it is in UTC.
-func timeFlag(name, value string, into *time.Time) error {
+// ParseTimeFlag parses a date, or a date with a time of day. Without an offset, it is in UTC.
+func ParseTimeFlag(name, value string, into *time.Time) error {
 	if value == "" {
 		return nil
 	}
@@ -67,15 +67,15 @@ func timeFlag(name, value string, into *time.Time) error {
 			return nil
 		}
 	}
-	return usage("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31", name, value)
+	return UsageError("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31", name, value)
 }
 
 // secondsFlag is a duration that is sent in whole seconds. It refuses what would be rounded to 0,
 // which the API takes for its default.
 type secondsFlag time.Duration
 
-// newSecondsFlag sets d to its default value, and returns it as a flag.
-func newSecondsFlag(d *time.Duration, value time.Duration) *secondsFlag {
+// SecondsFlag sets d to its default value, and returns it as a flag.
+func SecondsFlag(d *time.Duration, value time.Duration) *secondsFlag {
 	*d = value
 	return (*secondsFlag)(d)
 }
@@ -116,17 +116,17 @@ func kindOfValue(name string) string {
 }
 
 // wrongFlag explains an error in the flags of a command.
-func (a *app) wrongFlag(cmd *cobra.Command, err error) error {
+func (a *App) wrongFlag(cmd *cobra.Command, err error) error {
 	if m := wrongDuration.FindStringSubmatch(err.Error()); m != nil {
 		right := m[1] + "s"
 		if m[2] == "d" {
 			days, _ := strconv.Atoi(m[1])
 			right = strconv.Itoa(24*days) + "h"
 		}
-		return failure(exitUsage, fmt.Errorf("%s is %q, which has no unit that is known here", m[3], m[1]+m[2]), "write "+m[3]+" "+right)
+		return Fail(ExitUsage, fmt.Errorf("%s is %q, which has no unit that is known here", m[3], m[1]+m[2]), "write "+m[3]+" "+right)
 	}
 	if m := wrongValue.FindStringSubmatch(err.Error()); m != nil {
-		return usage("%s takes %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
+		return UsageError("%s takes %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
 	}
 	if cmd.HasSubCommands() { // the flag may be that of a command whose name is misspelt
 		flags := cmd.Flags()
@@ -135,5 +135,5 @@ func (a *app) wrongFlag(cmd *cobra.Command, err error) error {
 			return cmd.RunE(cmd, flags.Args())
 		}
 	}
-	return usage("%w", err)
+	return UsageError("%w", err)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/negotiation"
 )
 
-func yes(is bool, why string) string {
+func YesNo(is bool, why string) string {
 	switch {
 	case is:
 		return "yes"
@@ -22,29 +22,29 @@ func yes(is bool, why string) string {
 	return "no"
 }
 
-// counted says how many there are of something.
-func counted(n int, what string) string {
+// Pluralize says how many there are of something.
+func Pluralize(n int, what string) string {
 	if n != 1 {
 		what += "s"
 	}
 	return fmt.Sprintf("%d %s", n, what)
 }
 
-// number formats an amount without an exponent and without trailing zeros.
-func number(v float64) string {
+// FormatNumber formats an amount without an exponent and without trailing zeros.
+func FormatNumber(v float64) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.6f", v), "0"), ".")
 }
 
-// amount formats an optional number; nil means no limit.
-func amount[T any](v *T) string {
+// FormatLimit formats an optional number; nil means no limit.
+func FormatLimit[T any](v *T) string {
 	if v == nil {
 		return "unlimited"
 	}
 	return fmt.Sprint(*v)
 }
 
-// keptFor says how long ended runs are kept.
-func keptFor(ms *int64) string {
+// FormatRetention says how long ended runs are kept.
+func FormatRetention(ms *int64) string {
 	if ms == nil {
 		return "for ever"
 	}
@@ -55,21 +55,21 @@ func keptFor(ms *int64) string {
 	return d.String()
 }
 
-// amountForm ends the message about an amount that can't be parsed.
-const amountForm = "; write it with a decimal point, and without a $ sign or commas"
+// DollarsHint ends the message about an amount that can't be parsed.
+const DollarsHint = "; write it with a decimal point, and without a $ sign or commas"
 
-// parseDollars parses a decimal number without a sign or an exponent.
-func parseDollars(text string) (amount float64, ok bool) {
+// ParseDollars parses a decimal number without a sign or an exponent.
+func ParseDollars(text string) (amount float64, ok bool) {
 	amount, err := strconv.ParseFloat(text, 64)
 	return amount, err == nil && strings.Trim(text, "0123456789.") == ""
 }
 
-func formatDollars(amount float64) string { return strconv.FormatFloat(amount, 'f', -1, 64) }
+func FormatDollars(amount float64) string { return strconv.FormatFloat(amount, 'f', -1, 64) }
 
-// price describes the price in terms in words.
-func price(t client.Terms) string {
+// FormatPrice describes the price in terms in words.
+func FormatPrice(t client.Terms) string {
 	amount := func(usd float64) negotiation.Amount {
-		a, _ := negotiation.ParseAmount(formatDollars(usd)) // nodes send valid ones only
+		a, _ := negotiation.ParseAmount(FormatDollars(usd)) // nodes send valid ones only
 		return a
 	}
 	terms := negotiation.Terms{
@@ -78,8 +78,8 @@ func price(t client.Terms) string {
 	return terms.Price()
 }
 
-// peerState says in a word or two what matters about a peer: whether runs can go there, or else what is in the way.
-func peerState(p *client.KnownPeer) string {
+// PeerState says in a word or two what matters about a peer: whether runs can go there, or else what is in the way.
+func PeerState(p *client.KnownPeer) string {
 	switch {
 	case p.State != "admitted":
 		return p.State
@@ -90,13 +90,13 @@ func peerState(p *client.KnownPeer) string {
 	case !p.Agreement.Usable:
 		return "not usable"
 	case p.Idle:
-		return "usable " + age(p)
+		return "usable " + PeerAge(p)
 	}
 	return "usable"
 }
 
-// age returns how old the information about a peer is.
-func age(p *client.KnownPeer) string {
+// PeerAge returns how old the information about a peer is.
+func PeerAge(p *client.KnownPeer) string {
 	switch {
 	case p.Source == "member":
 		return "-"
@@ -106,8 +106,8 @@ func age(p *client.KnownPeer) string {
 	return time.Since(*p.LastExchangeAt).Round(100*time.Millisecond).String() + " ago"
 }
 
-// matches describes in one line which runs a route applies to.
-func matches(m client.RouteMatch) string {
+// FormatMatch describes in one line which runs a route applies to.
+func FormatMatch(m client.RouteMatch) string {
 	var parts []string
 	add := func(name, value string) {
 		if value != "" {

@@ -14,10 +14,10 @@ import (
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// readFile reads a text file, or standard input for "-", and returns it in UTF-8.
-func (a *app) readFile(name string) ([]byte, error) {
+// ReadFile reads a text file, or standard input for "-", and returns it in UTF-8.
+func (a *App) ReadFile(name string) ([]byte, error) {
 	if name == "-" {
-		raw, err := io.ReadAll(a.in)
+		raw, err := io.ReadAll(a.In)
 		if err != nil {
 			return nil, fmt.Errorf("read standard input: %w", err)
 		}
@@ -30,18 +30,18 @@ func (a *app) readFile(name string) ([]byte, error) {
 // maxText is more than a node accepts in any body, in bytes.
 const maxText = 64 << 20
 
-// readBounded is readFile for input that has to fit in a request: a device without an end must not fill the memory first.
-func (a *app) readBounded(name string) ([]byte, error) {
-	raw, err := a.readAtMost(name, maxText+1)
+// ReadRequestFile is readFile for input that has to fit in a request: a device without an end must not fill the memory first.
+func (a *App) ReadRequestFile(name string) ([]byte, error) {
+	raw, err := a.ReadAtMost(name, maxText+1)
 	if len(raw) > maxText {
-		return nil, usage("%s is longer than %d MiB", sourceOf(name), maxText>>20)
+		return nil, UsageError("%s is longer than %d MiB", SourceName(name), maxText>>20)
 	}
 	return textfile.Decode(raw), err
 }
 
-// readAtMost reads up to n bytes of a file as they are, or of standard input for "-".
-func (a *app) readAtMost(name string, n int64) ([]byte, error) {
-	in := a.in
+// ReadAtMost reads up to n bytes of a file as they are, or of standard input for "-".
+func (a *App) ReadAtMost(name string, n int64) ([]byte, error) {
+	in := a.In
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
@@ -52,65 +52,65 @@ func (a *app) readAtMost(name string, n int64) ([]byte, error) {
 	}
 	raw, err := io.ReadAll(io.LimitReader(in, n))
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", sourceOf(name), err)
+		return nil, fmt.Errorf("read %s: %w", SourceName(name), err)
 	}
 	return raw, nil
 }
 
-// readText returns the value of a flag, or standard input for "-".
-func (a *app) readText(value string) (string, error) {
+// ReadText returns the value of a flag, or standard input for "-".
+func (a *App) ReadText(value string) (string, error) {
 	raw, what, err := []byte(value), "the text", error(nil)
 	if value == "-" {
 		what = "standard input"
-		raw, err = a.readBounded("-")
+		raw, err = a.ReadRequestFile("-")
 	}
 	if err == nil {
 		if wrong := textfile.Check(raw); wrong != nil {
-			a.say("warning: %s: %v; such bytes are sent as U+FFFD", what, wrong)
+			a.Say("warning: %s: %v; such bytes are sent as U+FFFD", what, wrong)
 		}
 	}
 	return string(raw), err
 }
 
-// textFlag returns the text that --text gives, which a command can't do without.
-func (a *app) textFlag(cmd *cobra.Command, value string) (string, error) {
+// ReadTextFlag returns the text that --text gives, which a command can't do without.
+func (a *App) ReadTextFlag(cmd *cobra.Command, value string) (string, error) {
 	if !cmd.Flags().Changed("text") {
-		return "", usage("%s needs --text, which may be - for standard input", cmd.CommandPath())
+		return "", UsageError("%s needs --text, which may be - for standard input", cmd.CommandPath())
 	}
-	return a.readText(value)
+	return a.ReadText(value)
 }
 
-// readObject reads a JSON or YAML object from file, the value of --file, into v. It may be wrapped in a member called noun, as
+// ReadObject reads a JSON or YAML object from file, the value of --file, into v. It may be wrapped in a member called noun, as
 // --output json prints it. Unlike a node, which has to accept what newer clients send, readObject rejects a member that v doesn't
 // have: in a file written by hand, that's a typo.
-func (a *app) readObject(cmd *cobra.Command, file, noun string, v any) error {
+func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 	if file == "" {
-		return usage("%s needs --file, which may be - for standard input", cmd.CommandPath())
+		return UsageError("%s needs --file, which may be - for standard input", cmd.CommandPath())
 	}
-	raw, err := a.readBounded(file)
+	raw, err := a.ReadRequestFile(file)
 	if err != nil {
 		return err
 	}
 	if err := objectfile.Decode(raw, noun, v); err != nil {
-		return usage("%s: %w", sourceOf(file), err)
+		return UsageError("%s: %w", SourceName(file), err)
 	}
 	return nil
 }
 
-// sourceOf names a file, or standard input for "-", in an error.
-func sourceOf(file string) string {
+// SourceName names a file, or standard input for "-", in an error.
+func SourceName(file string) string {
 	if file == "-" {
 		return "standard input"
 	}
 	return file
 }
 
-// readHeaders reads the headers for a server from a file. It returns nil for "".
-func readHeaders(name string) (map[string]string, error) {
+// ReadHeaders reads the headers for a server from a file. It returns nil for "".
+func ReadHeaders(name string) (map[string]string, error) {
 	if name == "" {
 		return nil, nil
 	}
-	raw, err := readSecret(name)
+	raw, err := ReadSecret(name)
 	if err != nil {
 		return nil, err
 	}
@@ -121,21 +121,21 @@ func readHeaders(name string) (map[string]string, error) {
 		}
 		header, value, ok := strings.Cut(line, ":")
 		if !ok || strings.TrimSpace(value) == "" {
-			return nil, usage("%s has a line that isn't NAME: VALUE", name) // the line may be a secret
+			return nil, UsageError("%s has a line that isn't NAME: VALUE", name) // the line may be a secret
 		}
 		headers[textproto.CanonicalMIMEHeaderKey(strings.TrimSpace(header))] = strings.TrimSpace(value)
 	}
 	return headers, nil
 }
 
-// readSecret reads the secret that name refers to, or returns "" for "".
-func readSecret(name string) (string, error) {
+// ReadSecret reads the secret that name refers to, or returns "" for "".
+func ReadSecret(name string) (string, error) {
 	if name == "" {
 		return "", nil
 	}
 	source, err := secret.Parse(name)
 	if err != nil {
-		return "", usage("%w", err)
+		return "", UsageError("%w", err)
 	}
 	raw, err := source.Read()
 	return strings.TrimSpace(string(raw)), err

@@ -14,37 +14,37 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 )
 
-func (a *app) keysCommand() *cobra.Command {
-	list := listing[client.Key]{
-		role: rolePlatformAdmin, plural: "keys", from: func(c *client.Client) *client.List[client.Key] { return c.Keys(a.keysTenant()) },
-		heads:  []string{"key", "principal", "roles", "scopes", "created", "expires"},
-		narrow: narrow{leave: []string{"scopes", "created", "expires"}},
-		row: func(t *table, k client.Key) {
-			t.row(k.ID, k.PrincipalID, k.Roles, len(k.Scopes), k.CreatedAt, k.ExpiresAt)
+func keysCommand(a *App) *cobra.Command {
+	list := Listing[client.Key]{
+		Role: RolePlatformAdmin, Plural: "keys", From: func(c *client.Client) *client.List[client.Key] { return c.Keys(keysTenant(a)) },
+		Heads:  []string{"key", "principal", "roles", "scopes", "created", "expires"},
+		Layout: Layout{Optional: []string{"scopes", "created", "expires"}},
+		Row: func(t *Table, k client.Key) {
+			t.Row(k.ID, k.PrincipalID, k.Roles, len(k.Scopes), k.CreatedAt, k.ExpiresAt)
 		},
 	}
 	revoke := func(c *client.Client, ctx context.Context, keyID string) error {
-		return c.RevokeKey(ctx, a.keysTenant(), keyID)
+		return c.RevokeKey(ctx, keysTenant(a), keyID)
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "keys", Short: "Issue, list, rotate and revoke API keys",
 			Long:    `Issue, list, rotate and revoke the API keys of a tenant (--tenant). A key's secret is shown once, when it is issued.`,
 			Example: "  agentos keys issue --principal svc_ci --out ci.key\n  agentos keys list --tenant tnt_demo",
 		},
-		a.keysIssueCommand(),
-		list.command(a, &cobra.Command{Use: "list", Short: "List the keys of a tenant", Example: "  agentos keys list --tenant tnt_demo"}),
-		a.keysRotateCommand(),
-		a.effect(&cobra.Command{Use: "revoke KEY", Short: "Revoke a key at once", Example: "  agentos keys revoke key_01J..."}, rolePlatformAdmin, "one key id", "revoked", revoke),
+		keysIssueCommand(a),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List the keys of a tenant", Example: "  agentos keys list --tenant tnt_demo"}),
+		keysRotateCommand(a),
+		a.ActionCommand(&cobra.Command{Use: "revoke KEY", Short: "Revoke a key at once", Example: "  agentos keys revoke key_01J..."}, RolePlatformAdmin, "one key id", "revoked", revoke),
 	)
 }
 
 // keysTenant returns the tenant whose keys the command is about.
-func (a *app) keysTenant() string {
-	return cmp.Or(a.tenant, node.DefaultTenantID)
+func keysTenant(a *App) string {
+	return cmp.Or(a.Tenant, node.DefaultTenantID)
 }
 
-func (a *app) keysIssueCommand() *cobra.Command {
+func keysIssueCommand(a *App) *cobra.Command {
 	var k client.KeyCreate
 	var out string
 	var expires time.Duration
@@ -53,17 +53,17 @@ func (a *app) keysIssueCommand() *cobra.Command {
 		Short: "Issue a key",
 		Example: `  agentos keys issue --principal svc_ci --role tenant_service --expires 720h --out ci.key
   agentos keys issue --principal usr_ann --type user --role tenant_user --tenant tnt_mine`,
-		Args:    none,
-		PreRunE: needs("principal"),
+		Args:    NoArgs,
+		PreRunE: RequireFlags("principal"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if expires != 0 {
 				k.ExpiresAt = new(trust.Expiry(time.Now(), expires))
 			}
-			file, err := openNewOut(out)
+			file, err := OpenNewOut(out)
 			if err != nil {
 				return err
 			}
-			return a.newSecret(file, func(c *conn) (*client.Key, error) { return c.IssueKey(cmd.Context(), a.keysTenant(), k) })
+			return newSecret(a, file, func(c *Conn) (*client.Key, error) { return c.IssueKey(cmd.Context(), keysTenant(a), k) })
 		},
 	}
 	cmd.Flags().StringVar(&k.PrincipalID, "principal", "", "principal that owns the key, such as svc_ci or usr_ann")
@@ -77,9 +77,9 @@ func (a *app) keysIssueCommand() *cobra.Command {
 
 // newSecret makes a call that returns a key, and outputs the key's secret once: to the file that --out names, or to standard
 // output.
-func (a *app) newSecret(file *outFile, make func(*conn) (*client.Key, error)) error {
-	defer file.discard()
-	return a.with(rolePlatformAdmin, func(c *conn) error {
+func newSecret(a *App, file *OutFile, make func(*Conn) (*client.Key, error)) error {
+	defer file.Discard()
+	return a.WithConn(RolePlatformAdmin, func(c *Conn) error {
 		k, err := make(c)
 		if err != nil {
 			return err
@@ -87,33 +87,33 @@ func (a *app) newSecret(file *outFile, make func(*conn) (*client.Key, error)) er
 		if k.Secret == "" { // a replayed response doesn't contain it
 			return fmt.Errorf("the key %s was made, but the response with its secret was lost; rotate it again", k.ID)
 		}
-		unwritten := c.saveKey(file, k)
-		return errors.Join(unwritten, a.print(c, func(t *table) {
-			t.row("key", k.ID)
-			t.row("tenant", k.TenantID)
-			t.row("principal", k.PrincipalID)
-			t.row("scopes", k.Scopes)
-			t.row("expires", k.ExpiresAt)
-			t.row("secret", k.Secret)
+		unwritten := c.SaveKey(file, k)
+		return errors.Join(unwritten, a.PrintResponse(c, func(t *Table) {
+			t.Row("key", k.ID)
+			t.Row("tenant", k.TenantID)
+			t.Row("principal", k.PrincipalID)
+			t.Row("scopes", k.Scopes)
+			t.Row("expires", k.ExpiresAt)
+			t.Row("secret", k.Secret)
 		}))
 	})
 }
 
-func (a *app) keysRotateCommand() *cobra.Command {
+func keysRotateCommand(a *App) *cobra.Command {
 	var out string
 	var overlap time.Duration
 	cmd := &cobra.Command{
 		Use:     "rotate KEY",
 		Short:   "Replace the secret of a key; the old one stays valid for the overlap",
 		Example: "  agentos keys rotate key_01J... --overlap 1h --out new.key",
-		Args:    exactly(1, "one key id"),
+		Args:    ExactArgs(1, "one key id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := openOut(out)
+			file, err := OpenOut(out)
 			if err != nil {
 				return err
 			}
-			return a.newSecret(file, func(c *conn) (*client.Key, error) {
-				return c.RotateKey(cmd.Context(), a.keysTenant(), args[0], overlap)
+			return newSecret(a, file, func(c *Conn) (*client.Key, error) {
+				return c.RotateKey(cmd.Context(), keysTenant(a), args[0], overlap)
 			})
 		},
 	}

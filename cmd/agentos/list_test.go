@@ -29,11 +29,11 @@ func TestRunsList_probes(t *testing.T) {
 		"--all --output json --agent agt_whatever": "run_probe run_mine",
 	} {
 		a := testApp()
-		code := a.run(t.Context(), append([]string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t)}, strings.Fields(args)...))
-		out := a.out.(*bytes.Buffer).String()
+		code := a.Run(t.Context(), append([]string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t)}, strings.Fields(args)...))
+		out := a.Out.(*bytes.Buffer).String()
 		for _, id := range []string{"run_probe", "run_mine"} {
 			if code != 0 || strings.Contains(out, id) != strings.Contains(want, id) {
-				t.Errorf("runs list %s: exit code %d, want %s\n%s%s", args, code, want, out, a.err)
+				t.Errorf("runs list %s: exit code %d, want %s\n%s%s", args, code, want, out, a.Err)
 			}
 		}
 	}
@@ -47,9 +47,9 @@ func TestRunsList_waiting(t *testing.T) {
 	defer node.Close()
 	for output, want := range map[string]string{"table": "waiting", "json": `"running"`} {
 		a := testApp()
-		code := a.run(t.Context(), []string{"runs", "list", "--status", "waiting", "--api-url", node.URL, "--key-file", someKey(t), "--output", output})
-		if out := a.out.(*bytes.Buffer).String(); code != 0 || !strings.Contains(out, want) || output == "table" && strings.Contains(out, "running") {
-			t.Errorf("as %s: exit code %d\n%s%s", output, code, out, a.err)
+		code := a.Run(t.Context(), []string{"runs", "list", "--status", "waiting", "--api-url", node.URL, "--key-file", someKey(t), "--output", output})
+		if out := a.Out.(*bytes.Buffer).String(); code != 0 || !strings.Contains(out, want) || output == "table" && strings.Contains(out, "running") {
+			t.Errorf("as %s: exit code %d\n%s%s", output, code, out, a.Err)
 		}
 	}
 }

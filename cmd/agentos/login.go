@@ -20,7 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/signin"
 )
 
-func (a *app) loginCommand() *cobra.Command {
+func (a *App) loginCommand() *cobra.Command {
 	var device, noBrowser bool
 	var secretFile string
 	cmd := &cobra.Command{
@@ -43,7 +43,7 @@ choose a key.`,
 					s.SecretFile, err = filepath.Abs(source.Path)
 				}
 				if err != nil {
-					return usage("--client-secret-file: %w", err)
+					return UsageError("--client-secret-file: %w", err)
 				}
 			}
 			if s.Issuer, err = a.chooseIssuer(cmd.Context(), at, append(args, "")[0]); err != nil {
@@ -55,7 +55,7 @@ choose a key.`,
 			}
 			var session *signin.Session
 			if device {
-				session, err = p.Device(cmd.Context(), func(address, code string) { a.say("open %s and type %s there", plain(address), plain(code)) })
+				session, err = p.Device(cmd.Context(), func(address, code string) { a.Say("open %s and type %s there", Escape(address), Escape(code)) })
 			} else {
 				session, err = a.signInByBrowser(cmd.Context(), p, !noBrowser)
 			}
@@ -77,14 +77,14 @@ choose a key.`,
 }
 
 // chooseIssuer returns the issuer with this name, or the only one.
-func (a *app) chooseIssuer(ctx context.Context, at target, name string) (one client.SignIn, err error) {
+func (a *App) chooseIssuer(ctx context.Context, at target, name string) (one client.SignIn, err error) {
 	roots, err := trusted(at.caFile)
 	if err != nil {
 		return one, err
 	}
 	c, err := client.New(client.Options{BaseURL: at.apiURL, RootCAs: roots, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second})
 	if err != nil {
-		return one, usage("%w", err)
+		return one, UsageError("%w", err)
 	}
 	defer c.Close()
 	all, err := c.SignIns(ctx)
@@ -96,22 +96,22 @@ func (a *app) chooseIssuer(ctx context.Context, at target, name string) (one cli
 		if i.IssuerID == name || name == "" && len(all) == 1 {
 			return i, nil
 		}
-		names = append(names, plain(i.IssuerID))
+		names = append(names, Escape(i.IssuerID))
 	}
 	switch {
 	case len(all) == 0:
-		return one, failure(exitNotFound, fmt.Errorf("%s knows no issuer with which people can sign in", at.apiURL),
+		return one, Fail(ExitNotFound, fmt.Errorf("%s knows no issuer with which people can sign in", at.apiURL),
 			"an administrator adds one with agentos issuers put")
 	case name == "":
-		return one, usage("there are several issuers; name one of %s", strings.Join(names, ", "))
+		return one, UsageError("there are several issuers; name one of %s", strings.Join(names, ", "))
 	}
-	return one, usage("there is no issuer %q with which people can sign in; there are %s", name, strings.Join(names, ", "))
+	return one, UsageError("there is no issuer %q with which people can sign in; there are %s", name, strings.Join(names, ", "))
 }
 
 // signInByBrowser waits until somebody has signed in in a browser on this machine.
-func (a *app) signInByBrowser(ctx context.Context, p *signin.Provider, open bool) (*signin.Session, error) {
+func (a *App) signInByBrowser(ctx context.Context, p *signin.Provider, open bool) (*signin.Session, error) {
 	var attempt signin.Attempt
-	back, err := a.awaitRedirect(ctx, 0, open, func(redirect string) (string, string, error) {
+	back, err := a.AwaitRedirect(ctx, 0, open, func(redirect string) (string, string, error) {
 		attempt = p.Begin(redirect)
 		return attempt.URL, attempt.State, nil
 	})
@@ -121,9 +121,9 @@ func (a *app) signInByBrowser(ctx context.Context, p *signin.Provider, open bool
 	return p.Finish(ctx, attempt, back)
 }
 
-// awaitRedirect sends a browser to the address that begin returns, and returns the parameters with
+// AwaitRedirect sends a browser to the address that begin returns, and returns the parameters with
 // which it comes back to a port of this machine; 0 means a free one.
-func (a *app) awaitRedirect(
+func (a *App) AwaitRedirect(
 	ctx context.Context, port uint16, open bool, begin func(redirect string) (address, state string, err error),
 ) (url.Values, error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port))
@@ -158,9 +158,9 @@ func (a *app) awaitRedirect(
 		<-served
 	}()
 	if open && openBrowser(ctx, address) == nil {
-		a.say("your browser asks you to sign in; if it doesn't, open %s", plain(address))
+		a.Say("your browser asks you to sign in; if it doesn't, open %s", Escape(address))
 	} else {
-		a.say("to sign in, open %s", plain(address))
+		a.Say("to sign in, open %s", Escape(address))
 	}
 	select {
 	case q := <-back:
@@ -191,9 +191,9 @@ func openBrowser(ctx context.Context, address string) error {
 	return exec.CommandContext(ctx, program, address).Run()
 }
 
-func (a *app) logoutCommand() *cobra.Command {
+func (a *App) logoutCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "logout", Short: "Sign out from a node", Example: "  agentos logout", Args: none,
+		Use: "logout", Short: "Sign out from a node", Example: "  agentos logout", Args: NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			at, err := a.nodeURL()
 			if err != nil {
@@ -203,38 +203,38 @@ func (a *app) logoutCommand() *cobra.Command {
 			if err := a.changeLogins(func(all map[string]*signedIn) error { delete(all, name); return nil }); err != nil {
 				return err
 			}
-			return a.done("signed out of", name)
+			return a.PrintDone("signed out of", name)
 		},
 	}
 }
 
-func (a *app) whoamiCommand() *cobra.Command {
+func (a *App) whoamiCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "whoami", Short: "Show the current identity, its roles and its expiry", Example: "  agentos whoami", Args: none,
+		Use: "whoami", Short: "Show the current identity, its roles and its expiry", Example: "  agentos whoami", Args: NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.whoami(cmd) },
 	}
 }
 
-func (a *app) whoami(cmd *cobra.Command) error {
-	return a.with(roleUser, func(c *conn) error {
+func (a *App) whoami(cmd *cobra.Command) error {
+	return a.WithConn(RoleUser, func(c *Conn) error {
 		i, err := c.WhoAmI(cmd.Context())
 		if err != nil {
 			return err
 		}
-		return a.print(c, func(t *table) {
-			t.row("principal", i.Auth.Principal.ID)
+		return a.PrintResponse(c, func(t *Table) {
+			t.Row("principal", i.Auth.Principal.ID)
 			if i.Auth.Principal.DisplayName != "" {
-				t.row("name", i.Auth.Principal.DisplayName)
+				t.Row("name", i.Auth.Principal.DisplayName)
 			}
-			t.row("tenant", i.Auth.TenantID)
-			t.row("roles", strings.Join(i.Auth.Roles, ", "))
+			t.Row("tenant", i.Auth.TenantID)
+			t.Row("roles", strings.Join(i.Auth.Roles, ", "))
 			if i.Auth.Login != nil {
-				t.row("signed in with", i.Auth.Login.IssuerID+", rule "+i.Auth.Login.Rule)
+				t.Row("signed in with", i.Auth.Login.IssuerID+", rule "+i.Auth.Login.Rule)
 			} else {
-				t.row("key", i.KeyID)
+				t.Row("key", i.KeyID)
 			}
 			if i.ExpiresAt != nil {
-				t.row("expires", *i.ExpiresAt)
+				t.Row("expires", *i.ExpiresAt)
 			}
 		})
 	})

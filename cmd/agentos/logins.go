@@ -28,13 +28,13 @@ const loginsFile = "logins.json"
 
 // changeLogins changes that file. Commands that run at the same time wait for each other: many
 // issuers take a refresh token only once.
-func (a *app) changeLogins(change func(all map[string]*signedIn) error) error {
+func (a *App) changeLogins(change func(all map[string]*signedIn) error) error {
 	all := map[string]*signedIn{}
 	return a.changeConfig(loginsFile, &all, func() error { return change(all) })
 }
 
 // signedInAt returns the sign-in for a node's URL, or nil if there is none.
-func (a *app) signedInAt(apiURL string) (*signedIn, error) {
+func (a *App) signedInAt(apiURL string) (*signedIn, error) {
 	if apiURL == "" {
 		return nil, nil
 	}
@@ -53,7 +53,7 @@ func (a *app) signedInAt(apiURL string) (*signedIn, error) {
 const early = 30 * time.Second
 
 // token returns the token of a sign-in, which it renews if that is about to end.
-func (a *app) token(s *signedIn) (string, error) {
+func (a *App) token(s *signedIn) (string, error) {
 	if time.Until(s.Session.Ends) > early {
 		return s.Session.Token, nil
 	}
@@ -80,7 +80,7 @@ func (a *app) token(s *signedIn) (string, error) {
 		return nil
 	})
 	if err != nil {
-		return "", failure(exitForbidden, fmt.Errorf("you are signed in no longer: %w", err), "agentos login")
+		return "", Fail(ExitForbidden, fmt.Errorf("you are signed in no longer: %w", err), "agentos login")
 	}
 	return token, nil
 }
@@ -105,8 +105,8 @@ func (s *signedIn) provider(ctx context.Context) (*signin.Provider, error) {
 }
 
 // nodeURL returns the URL of the node that a command calls, without a key for it.
-func (a *app) nodeURL() (target, error) {
-	at, err := a.target(roleUser)
+func (a *App) nodeURL() (target, error) {
+	at, err := a.target(RoleUser)
 	if at.apiURL != "" {
 		return at, nil // it doesn't matter that there is no key
 	}

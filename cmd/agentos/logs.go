@@ -17,7 +17,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 )
 
-func (a *app) logsCommand() *cobra.Command {
+func logsCommand(a *App) *cobra.Command {
 	var d deployment
 	var last int
 	var follow bool
@@ -25,12 +25,12 @@ func (a *app) logsCommand() *cobra.Command {
 		Use:     "logs [NODE]",
 		Short:   "Print the log of a node, or of all",
 		Example: "  agentos logs --lines 50\n  agentos logs stk_acme_node_01 --follow",
-		Args:    atMost(1, "one node"),
+		Args:    MaxArgs(1, "one node"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if last < 0 {
-				return usage("--lines has to be 0 or more")
+				return UsageError("--lines has to be 0 or more")
 			}
-			f, err := a.fleet(d, nil)
+			f, err := openFleet(a, d, nil)
 			if err != nil {
 				return err
 			}
@@ -41,7 +41,7 @@ func (a *app) logsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.logs(cmd.Context(), files, last, follow)
+			return printLogs(cmd.Context(), a, files, last, follow)
 		},
 	}
 	cmd.Flags().IntVarP(&last, "lines", "n", 100, "how many lines to print from the end of the log")
@@ -51,10 +51,10 @@ func (a *app) logsCommand() *cobra.Command {
 
 // noNode adds the exit code and the hint for a node that the deployment doesn't have.
 func noNode(err error) error {
-	return failure(exitNotFound, err, "agentos status shows which nodes there are")
+	return Fail(ExitNotFound, err, "agentos status shows which nodes there are")
 }
 
-func (a *app) logs(ctx context.Context, files map[string]string, last int, follow bool) error {
+func printLogs(ctx context.Context, a *App, files map[string]string, last int, follow bool) error {
 	type source struct {
 		id   string
 		file *os.File
@@ -88,7 +88,7 @@ func (a *app) logs(ctx context.Context, files map[string]string, last int, follo
 				end = len(text)
 			}
 			s.rest = text[end:]
-			if err := a.printLog(s.id, text[:end], len(files) > 1); err != nil {
+			if err := printLog(a, s.id, text[:end], len(files) > 1); err != nil {
 				return err
 			}
 		}
@@ -100,14 +100,14 @@ func (a *app) logs(ctx context.Context, files map[string]string, last int, follo
 
 // printLog prints complete lines. With JSON output, each line is an object with its node; a line that isn't JSON becomes the
 // object's msg. On a terminal, people get the same in words.
-func (a *app) printLog(id, text string, many bool) error {
-	columns := screenWidth(a.out)
+func printLog(a *App, id, text string, many bool) error {
+	columns := TerminalWidth(a.Out)
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\r\n")
 		entry := map[string]any{}
 		isEntry := json.Unmarshal([]byte(line), &entry) == nil
 		switch {
-		case a.output == "json":
+		case a.Output == "json":
 			if !isEntry {
 				entry = map[string]any{"msg": line}
 			}
@@ -118,13 +118,13 @@ func (a *app) printLog(id, text string, many bool) error {
 			}
 			line = string(raw)
 		case columns > 0 && isEntry:
-			line = strings.Join(fold(inPlainWords(id, entry, many), columns-len(gap)), "\n"+gap)
+			line = strings.Join(Wrap(inPlainWords(id, entry, many), columns-len(Gap)), "\n"+Gap)
 		case many:
-			line = id + "  " + plain(line)
+			line = id + "  " + Escape(line)
 		default:
-			line = plain(line)
+			line = Escape(line)
 		}
-		if _, err := fmt.Fprintln(a.out, line); err != nil {
+		if _, err := fmt.Fprintln(a.Out, line); err != nil {
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func inPlainWords(id string, entry map[string]any, many bool) string {
 	for _, name := range slices.Sorted(maps.Keys(entry)) {
 		text += fmt.Sprintf(" %s=%v", name, entry[name])
 	}
-	return plain(text)
+	return Escape(text)
 }
 
 // seekLines moves file to the beginning of its last n lines.

@@ -19,20 +19,20 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	os.Exit(newApp(os.Stdin, os.Stdout, os.Stderr, os.LookupEnv).run(ctx, os.Args[1:]))
+	os.Exit(newApp(os.Stdin, os.Stdout, os.Stderr, os.LookupEnv).Run(ctx, os.Args[1:]))
 }
 
-func newApp(in io.Reader, out, err io.Writer, env func(string) (string, bool)) *app {
-	return &app{
-		in: in, out: out, err: err, env: env,
+func newApp(in io.Reader, out, err io.Writer, env func(string) (string, bool)) *App {
+	return &App{
+		In: in, Out: out, Err: err, LookupEnv: env,
 		Version: version, Build: build(), StoreVersion: stampedStoreVersion, Commands: commands,
 	}
 }
 
 // commands returns the commands of all groups.
-func commands(a *app) []*cobra.Command {
+func commands(a *App) []*cobra.Command {
 	return slices.Concat(
-		runsCommands(a), agentsCommands(a), modelsCommands(a), tenantsCommands(a),
-		clusterCommands(a), peersCommands(a), deployCommands(a), []*cobra.Command{a.versionCommand()},
+		RunsCommands(a), AgentsCommands(a), ModelsCommands(a), TenantsCommands(a),
+		ClusterCommands(a), PeersCommands(a), DeployCommands(a), []*cobra.Command{versionCommand(a)},
 	)
 }

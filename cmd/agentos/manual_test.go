@@ -41,7 +41,7 @@ func TestCommands_inManual(t *testing.T) {
 						continue
 					}
 					checked++
-					cmd, rest, err := testApp().root().Find(words[1:])
+					cmd, rest, err := testApp().Root().Find(words[1:])
 					if err == nil {
 						if err = cmd.ParseFlags(rest); err == nil {
 							err = cmd.ValidateArgs(cmd.Flags().Args())

@@ -9,76 +9,76 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-func (a *app) memoryCommand() *cobra.Command {
-	return group(
+func memoryCommand(a *App) *cobra.Command {
+	return Group(
 		&cobra.Command{
 			Use: "memory", Short: "Read, write and search the memory of agents",
 			Example: "  agentos memory get kv k\n  agentos memory search notes --query \"what was said\"",
 		},
 		&cobra.Command{
 			Use: "get NAMESPACE KEY", Short: "Show the value stored under a key", Example: "  agentos memory get kv k",
-			Args: exactly(2, "a namespace and a key"),
-			RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
+			Args: ExactArgs(2, "a namespace and a key"),
+			RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
 				m, err := c.GetMemory(cmd.Context(), args[0], args[1])
 				if err != nil {
 					return err
 				}
-				return a.printMemory(c, m)
+				return printMemory(a, c, m)
 			}),
 		},
-		a.memoryPutCommand(),
+		memoryPutCommand(a),
 		&cobra.Command{
 			Use: "delete NAMESPACE KEY", Short: "Delete a value", Example: "  agentos memory delete kv k",
-			Args: exactly(2, "a namespace and a key"),
-			RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
+			Args: ExactArgs(2, "a namespace and a key"),
+			RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
 				if err := c.DeleteMemory(cmd.Context(), args[0], args[1]); err != nil {
 					return err
 				}
-				return a.done("deleted", args[0]+"/"+args[1])
+				return a.PrintDone("deleted", args[0]+"/"+args[1])
 			}),
 		},
-		a.memorySearchCommand(),
+		memorySearchCommand(a),
 	)
 }
 
 // printMemory prints the value alone, or the whole response as JSON.
-func (a *app) printMemory(c *conn, m *client.Memory) error {
-	if a.output == "json" {
-		return a.json(c.body())
+func printMemory(a *App, c *Conn, m *client.Memory) error {
+	if a.Output == "json" {
+		return a.PrintJSON(c.Body())
 	}
-	_, err := fmt.Fprintln(a.out, plain(string(m.Value)))
+	_, err := fmt.Fprintln(a.Out, Escape(string(m.Value)))
 	return err
 }
 
-func (a *app) memoryPutCommand() *cobra.Command {
+func memoryPutCommand(a *App) *cobra.Command {
 	var value, metadata string
 	cmd := &cobra.Command{
 		Use:   "put NAMESPACE KEY --value JSON",
 		Short: "Store a value",
 		Example: `  agentos memory put notes first --value '"met on Monday"' --metadata '{"kind":"note"}'
   agentos memory put kv answer --value 42`,
-		Args: exactly(2, "a namespace and a key"),
+		Args: ExactArgs(2, "a namespace and a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("value") {
-				return usage("%s needs --value, which may be - for standard input", cmd.CommandPath())
+				return UsageError("%s needs --value, which may be - for standard input", cmd.CommandPath())
 			}
-			text, err := a.readText(value)
+			text, err := a.ReadText(value)
 			if err != nil {
 				return err
 			}
 			if !json.Valid([]byte(text)) {
-				return usage("--value is not JSON; text needs quotes: --value '\"text\"'")
+				return UsageError("--value is not JSON; text needs quotes: --value '\"text\"'")
 			}
 			var about map[string]any
 			if metadata != "" && json.Unmarshal([]byte(metadata), &about) != nil {
-				return usage("--metadata is not a JSON object")
+				return UsageError("--metadata is not a JSON object")
 			}
-			return a.with(roleUser, func(c *conn) error {
+			return a.WithConn(RoleUser, func(c *Conn) error {
 				m, err := c.PutMemory(cmd.Context(), args[0], args[1], json.RawMessage(text), about)
 				if err != nil {
 					return err
 				}
-				return a.printMemory(c, m)
+				return printMemory(a, c, m)
 			})
 		},
 	}
@@ -87,23 +87,23 @@ func (a *app) memoryPutCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) memorySearchCommand() *cobra.Command {
+func memorySearchCommand(a *App) *cobra.Command {
 	var q client.MemoryQuery
 	cmd := &cobra.Command{
 		Use:     "search NAMESPACE --query TEXT",
 		Short:   "Search a namespace; the best matches come first",
 		Example: "  agentos memory search notes --query \"met on Monday\" --limit 5",
-		Args:    exactly(1, "one namespace"),
-		PreRunE: needs("query"),
-		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
+		Args:    ExactArgs(1, "one namespace"),
+		PreRunE: RequireFlags("query"),
+		RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
 			found, err := c.SearchMemory(cmd.Context(), args[0], q)
 			if err != nil {
 				return err
 			}
-			return a.print(c, func(t *table) {
-				t.narrow = narrow{below: []string{"value"}, lines: 3}
+			return a.PrintResponse(c, func(t *Table) {
+				t.Layout = Layout{Below: []string{"value"}, MaxLines: 3}
 				for _, r := range found {
-					t.row(r.Key, fmt.Sprintf("%.3f", r.Score), string(r.Value))
+					t.Row(r.Key, fmt.Sprintf("%.3f", r.Score), string(r.Value))
 				}
 			}, "key", "score", "value")
 		}),

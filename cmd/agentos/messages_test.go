@@ -34,8 +34,8 @@ func told(t *testing.T, answers map[string]string, args ...string) (stdout, stde
 	}))
 	defer node.Close()
 	a := testApp()
-	code = a.run(t.Context(), append(args, "--api-url", node.URL, "--key-file", someKey(t)))
-	return a.out.(*bytes.Buffer).String(), a.err.(*bytes.Buffer).String(), code
+	code = a.Run(t.Context(), append(args, "--api-url", node.URL, "--key-file", someKey(t)))
+	return a.Out.(*bytes.Buffer).String(), a.Err.(*bytes.Buffer).String(), code
 }
 
 // TestAudit_reason: the reason why a peering was refused, and the peer, are visible without JSON output.
@@ -86,7 +86,7 @@ func TestPeers_usable(t *testing.T) {
 		if !strings.Contains(out, c.reachable+strings.Repeat(" ", 11-len(c.reachable))+c.usable+" ") {
 			t.Errorf("%+v: %s", c, out)
 		}
-		if _, voice, code := told(t, node, "peers", "ping", "stk_g"); code != exitUnreachable || !strings.Contains(voice, c.ping) {
+		if _, voice, code := told(t, node, "peers", "ping", "stk_g"); code != ExitUnreachable || !strings.Contains(voice, c.ping) {
 			t.Errorf("%+v: exit code %d, %s", c, code, voice)
 		}
 		if out, _, _ = told(t, node, "peers", "show", "stk_g"); !strings.Contains(out, "to act as tnt_b: runs:create agents=agt_x max-runs=5 max-class=internal\n") {
@@ -109,7 +109,7 @@ func TestPeering_invitations(t *testing.T) {
 	_, voice, code := told(t, map[string]string{
 		"POST /v1/federation/peerings": `{"error":{"code":"dependency_unavailable","message":"The listener can't be reached.","details":{"service":"federation","peer":"acme"}}}`,
 	}, "peering", "accept", "aiv_x")
-	if code != exitUnreachable || !strings.Contains(voice, "federation listeners reachable") {
+	if code != ExitUnreachable || !strings.Contains(voice, "federation listeners reachable") {
 		t.Errorf("peering accept: exit code %d, %s", code, voice)
 	}
 }

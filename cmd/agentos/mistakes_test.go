@@ -40,7 +40,7 @@ func TestMistakes(t *testing.T) {
 		"tools add crm --mcp http://127.0.0.1:1":            "start the MCP server",
 		"runs create --agent agt_a --text M\xfcller":        "not UTF-8",
 	} {
-		if _, voice, code := told(t, node, strings.Fields(line)...); code == exitOK || !strings.Contains(voice, want) {
+		if _, voice, code := told(t, node, strings.Fields(line)...); code == ExitOK || !strings.Contains(voice, want) {
 			t.Errorf("agentos %s: code %d, want %q in\n%s", line, code, want, voice)
 		}
 	}
@@ -52,7 +52,7 @@ func TestRetention_short(t *testing.T) {
 		ms := map[string]string{"720s": "720000", "720h": "2592000000"}[period]
 		node := map[string]string{"PATCH /v1/admin/tenants/tnt_a": `{"tenant":{"tenant_id":"tnt_a","run_retention_ms":` + ms + `}}`}
 		_, voice, code := told(t, node, "tenants", "update", "tnt_a", "--run-retention", period)
-		if code != exitOK || strings.Contains(voice, "deletes runs") != want {
+		if code != ExitOK || strings.Contains(voice, "deletes runs") != want {
 			t.Errorf("%s: code %d, %s", period, code, voice)
 		}
 	}

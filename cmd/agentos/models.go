@@ -10,62 +10,62 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// modelsCommands returns the top-level commands of this group.
-func modelsCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{a.modelsCommand(), a.policyCommand(), a.usageCommand()}
+// ModelsCommands returns the top-level commands of this group.
+func ModelsCommands(a *App) []*cobra.Command {
+	return []*cobra.Command{modelsCommand(a), policyCommand(a), usageCommand(a)}
 }
 
-func (a *app) modelsCommand() *cobra.Command {
-	list := a.modelsListCommand()
-	cmd := group(
+func modelsCommand(a *App) *cobra.Command {
+	list := modelsListCommand(a)
+	cmd := Group(
 		&cobra.Command{
 			Use: "models", Short: "Connect model servers, list models and call them",
 			Example: "  agentos models connect openai --key-file openai.key\n  agentos models list\n  agentos models chat --text hello",
 			RunE:    list.RunE, // a bare "models" lists them
 		},
-		list, a.modelsChatCommand(), a.modelsPricesCommand(), a.modelsTestCommand(), a.modelsTierCommand(),
+		list, modelsChatCommand(a), modelsPricesCommand(a), modelsTestCommand(a), modelsTierCommand(a),
 	)
-	cmd.AddCommand(a.backendCommands()...)
+	cmd.AddCommand(backendCommands(a)...)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return usage("%s has no command %q", cmd.CommandPath(), args[0])
+			return UsageError("%s has no command %q", cmd.CommandPath(), args[0])
 		}
 		return nil
 	}
 	return cmd
 }
 
-func (a *app) modelsListCommand() *cobra.Command {
+func modelsListCommand(a *App) *cobra.Command {
 	var unpriced []string
-	list := listing[client.Model]{
-		role: roleUser, plural: "models", from: (*client.Client).Models,
-		heads:  []string{"model", "backend", "can", "context", "tiers"},
-		narrow: narrow{leave: []string{"backend", "can", "context"}},
-		row: func(t *table, m client.Model) {
+	list := Listing[client.Model]{
+		Role: RoleUser, Plural: "models", From: (*client.Client).Models,
+		Heads:  []string{"model", "backend", "can", "context", "tiers"},
+		Layout: Layout{Optional: []string{"backend", "can", "context"}},
+		Row: func(t *Table, m client.Model) {
 			window := "-" // unknown for the models of some servers
 			if m.ContextWindowTokens > 0 {
 				window = fmt.Sprint(m.ContextWindowTokens)
 			}
-			t.row(m.ID, m.Provider, m.Capabilities, window, m.Tiers)
-			if m.Unpriced && !slices.Contains(unpriced, plain(m.ID)) {
-				unpriced = append(unpriced, plain(m.ID))
+			t.Row(m.ID, m.Provider, m.Capabilities, window, m.Tiers)
+			if m.Unpriced && !slices.Contains(unpriced, Escape(m.ID)) {
+				unpriced = append(unpriced, Escape(m.ID))
 			}
 		},
-		end: func() {
+		Footer: func() {
 			if len(unpriced) > 0 {
-				a.say("warning: No price is known for %s. Calls are charged the default price.", strings.Join(unpriced, ", "))
+				a.Say("warning: No price is known for %s. Calls are charged the default price.", strings.Join(unpriced, ", "))
 			}
 		},
 	}
 	return &cobra.Command{
-		Use: "list", Short: "List the models that the tenant may use", Example: "  agentos models list", Args: none,
+		Use: "list", Short: "List the models that the tenant may use", Example: "  agentos models list", Args: NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return list.showAll(cmd.Context(), a)
+			return list.ShowAll(cmd.Context(), a)
 		},
 	}
 }
 
-func (a *app) modelsChatCommand() *cobra.Command {
+func modelsChatCommand(a *App) *cobra.Command {
 	var req client.ChatRequest
 	var text, system string
 	cmd := &cobra.Command{
@@ -75,9 +75,9 @@ func (a *app) modelsChatCommand() *cobra.Command {
 output once it is complete.`,
 		Example: `  agentos models chat --text "hello"
   cat question.txt | agentos models chat --model tier:balanced --text -`,
-		Args: none,
+		Args: NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			text, err := a.textFlag(cmd, text)
+			text, err := a.ReadTextFlag(cmd, text)
 			if err != nil {
 				return err
 			}
@@ -85,7 +85,7 @@ output once it is complete.`,
 				req.Messages = append(req.Messages, client.Message{Role: "system", Content: system})
 			}
 			req.Messages = append(req.Messages, client.Message{Role: "user", Content: text})
-			return a.with(roleUser, func(c *conn) error { return a.chat(cmd, c, req) })
+			return a.WithConn(RoleUser, func(c *Conn) error { return chat(a, cmd, c, req) })
 		},
 	}
 	cmd.Flags().StringVar(&req.Model, "model", "tier:fast", "tier:fast, tier:balanced, tier:premium, or a model's id")
@@ -95,25 +95,25 @@ output once it is complete.`,
 	return cmd
 }
 
-func (a *app) chat(cmd *cobra.Command, c *conn, req client.ChatRequest) error {
-	if a.output == "json" {
+func chat(a *App, cmd *cobra.Command, c *Conn, req client.ChatRequest) error {
+	if a.Output == "json" {
 		if _, err := c.Chat(cmd.Context(), req); err != nil {
 			return err
 		}
-		return a.json(c.body())
+		return a.PrintJSON(c.Body())
 	}
 	var last client.ChatAnswer // the last part, with usage, route and policy outcome
 	begun := false
 	for piece, err := range c.ChatStream(cmd.Context(), req) {
 		if err != nil {
 			if begun {
-				fmt.Fprintln(a.out)
+				fmt.Fprintln(a.Out)
 			}
 			return err
 		}
 		for _, choice := range piece.Choices {
 			begun = begun || choice.Delta.Content != ""
-			if _, err := fmt.Fprint(a.out, lines(choice.Delta.Content)); err != nil {
+			if _, err := fmt.Fprint(a.Out, EscapeLines(choice.Delta.Content)); err != nil {
 				return err
 			}
 		}
@@ -121,9 +121,9 @@ func (a *app) chat(cmd *cobra.Command, c *conn, req client.ChatRequest) error {
 			last = *piece
 		}
 	}
-	fmt.Fprintln(a.out)
+	fmt.Fprintln(a.Out)
 	if last.Route != nil && last.PolicyOutcome != nil {
-		a.say("%s/%s, %d tokens, policy %s", plain(last.Route.Backend), plain(last.Route.Model), last.Usage.TotalTokens, plain(last.PolicyOutcome.Decision))
+		a.Say("%s/%s, %d tokens, policy %s", Escape(last.Route.Backend), Escape(last.Route.Model), last.Usage.TotalTokens, Escape(last.PolicyOutcome.Decision))
 	}
 	return nil
 }

@@ -18,34 +18,34 @@ import (
 )
 
 // backendCommands returns the commands for model servers.
-func (a *app) backendCommands() []*cobra.Command {
+func backendCommands(a *App) []*cobra.Command {
 	const id = "one backend's name"
-	backends := resource[client.ConnectedBackend]{id: id, read: rolePlatformAdmin, print: backendRows}
-	list := listing[client.Backend]{
-		role: rolePlatformAdmin, plural: "backends", from: (*client.Client).Backends,
-		heads:  []string{"backend", "kind", "state"},
-		narrow: narrow{below: []string{"state"}},
-		row: func(t *table, b client.Backend) {
+	backends := Resource[client.ConnectedBackend]{Argument: id, ReadRole: RolePlatformAdmin, Rows: backendRows}
+	list := Listing[client.Backend]{
+		Role: RolePlatformAdmin, Plural: "backends", From: (*client.Client).Backends,
+		Heads:  []string{"backend", "kind", "state"},
+		Layout: Layout{Below: []string{"state"}},
+		Row: func(t *Table, b client.Backend) {
 			state := "answers"
 			if !b.Healthy {
 				state = b.Reason
 			}
-			t.row(b.Name, b.Kind, state)
+			t.Row(b.Name, b.Kind, state)
 		},
 	}
 	return []*cobra.Command{
-		a.modelsConnectCommand(),
-		list.command(a, &cobra.Command{Use: "backends", Short: "List the model backends and their health", Example: "  agentos models backends"}),
-		backends.get(a, &cobra.Command{
+		modelsConnectCommand(a),
+		list.Command(a, &cobra.Command{Use: "backends", Short: "List the model backends and their health", Example: "  agentos models backends"}),
+		backends.Get(a, &cobra.Command{
 			Use: "show NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models show local",
 		}, (*client.Client).GetBackend),
-		a.effect(&cobra.Command{
+		a.ActionCommand(&cobra.Command{
 			Use: "disconnect NAME", Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models disconnect local",
-		}, rolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend),
+		}, RolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend),
 	}
 }
 
-func (a *app) modelsConnectCommand() *cobra.Command {
+func modelsConnectCommand(a *App) *cobra.Command {
 	var b client.BackendPut
 	var file, keyFile, onNodes string
 	var tenants []string
@@ -64,15 +64,15 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 		Example: `  agentos models connect openai --key-file openai.key
   agentos models connect local --kind vllm --url http://127.0.0.1:8000/v1
   agentos models connect work --kind azure --url https://NAME.openai.azure.com/openai/v1 --key-file azure.key`,
-		Args: exactly(1, "a name for the backend"),
+		Args: ExactArgs(1, "a name for the backend"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if file != "" {
-				if err := a.readObject(cmd, file, "backend", &b); err != nil {
+				if err := a.ReadObject(cmd, file, "backend", &b); err != nil {
 					return err
 				}
 			}
 			if keyFile != "" {
-				key, err := a.modelKey(keyFile)
+				key, err := modelKey(a, keyFile)
 				if err != nil {
 					return err
 				}
@@ -84,13 +84,13 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 			if err := credentials.apply(&b); err != nil {
 				return err
 			}
-			if a.tenant != "" {
-				tenants = strings.Split(a.tenant, ",")
+			if a.Tenant != "" {
+				tenants = strings.Split(a.Tenant, ",")
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error {
+			return a.WithConn(RolePlatformAdmin, func(c *Conn) error {
 				got, err := c.PutBackend(cmd.Context(), args[0], b, tenants)
 				if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), args[0]) {
-					return failure(exitUsage, fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", args[0]),
+					return Fail(ExitUsage, fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", args[0]),
 						cmd.CommandPath()+" "+args[0]+" --url http://127.0.0.1:8000/v1")
 				}
 				if f := fault.Of(err); err != nil && f.Details["service"] == args[0] {
@@ -98,15 +98,15 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 					if f.Details["reason"] == "not_ready" {
 						hint = "the server is running: wait, and repeat this command"
 					}
-					return failure(exitUnreachable, err, hint)
+					return Fail(ExitUnreachable, err, hint)
 				}
 				if err == nil {
-					err = a.print(c, func(t *table) { backendRows(t, got) })
+					err = a.PrintResponse(c, func(t *Table) { backendRows(t, got) })
 				}
 				if err != nil {
 					return err
 				}
-				return a.sayTiers(cmd.Context(), c)
+				return sayTiers(cmd.Context(), a, c)
 			})
 		},
 	}
@@ -117,14 +117,14 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
 	f.StringVar(&b.Region, "region", "", "region of the model provider, if it has regions")
 	credentials.define(cmd)
-	fileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
+	FileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
 	return cmd
 }
 
 // modelKey reads the key of a model server from a file, or from standard input for "-".
-func (a *app) modelKey(name string) (string, error) {
+func modelKey(a *App, name string) (string, error) {
 	if name == "-" {
-		text, err := a.readText("-")
+		text, err := a.ReadText("-")
 		return strings.TrimSpace(text), err
 	}
 	key, err := secret.ReadKey(name)
@@ -132,13 +132,13 @@ func (a *app) modelKey(name string) (string, error) {
 		if os.IsNotExist(err) {
 			return "", fmt.Errorf("key of the model server: %w", err)
 		}
-		return "", usage("key of the model server: %w", err)
+		return "", UsageError("key of the model server: %w", err)
 	}
 	return key, nil
 }
 
 // sayTiers says which models answer agents that name a tier.
-func (a *app) sayTiers(ctx context.Context, c *conn) error {
+func sayTiers(ctx context.Context, a *App, c *Conn) error {
 	all, err := c.Tiers().Page(ctx, "", 0)
 	if err != nil {
 		return err
@@ -146,34 +146,34 @@ func (a *app) sayTiers(ctx context.Context, c *conn) error {
 	first := func(t client.Tier) string { return append(t.Models, "")[0] }
 	same := !slices.ContainsFunc(all.Items, func(t client.Tier) bool { return first(t) != first(all.Items[0]) })
 	if m := first(all.Items[0]); same && m != "" {
-		a.say("agents whose model is a tier are answered by %s; agentos models tier changes that", plain(m))
+		a.Say("agents whose model is a tier are answered by %s; agentos models tier changes that", Escape(m))
 	} else if !same {
-		a.say("agentos models tier shows which models answer agents whose model is a tier")
+		a.Say("agentos models tier shows which models answer agents whose model is a tier")
 	}
 	return nil
 }
 
-func backendRows(t *table, b *client.ConnectedBackend) {
-	t.row("backend", b.Name)
-	t.row("kind", b.Kind)
-	t.row("url", b.URL)
+func backendRows(t *Table, b *client.ConnectedBackend) {
+	t.Row("backend", b.Name)
+	t.Row("kind", b.Kind)
+	t.Row("url", b.URL)
 	if b.Region != "" {
-		t.row("region", b.Region)
+		t.Row("region", b.Region)
 	}
 	credentialRows(t, b)
 	if b.Source == "settings" {
-		t.row("source", "settings of the node")
+		t.Row("source", "settings of the node")
 	}
 	const most = 20
 	for i, m := range b.Models {
 		if i == most {
-			t.row("", fmt.Sprintf("and %d more; agentos models list shows them", len(b.Models)-most))
+			t.Row("", fmt.Sprintf("and %d more; agentos models list shows them", len(b.Models)-most))
 			break
 		}
-		t.row("model", modelLine(m))
+		t.Row("model", modelLine(m))
 	}
 	if len(b.Models) == 0 {
-		t.row("models", "none yet")
+		t.Row("models", "none yet")
 	}
 }
 
@@ -192,7 +192,7 @@ func modelLine(m client.Model) string {
 	return strings.Join(parts, "; ")
 }
 
-func (a *app) modelsTestCommand() *cobra.Command {
+func modelsTestCommand(a *App) *cobra.Command {
 	var model string
 	cmd := &cobra.Command{
 		Use:   "test NAME",
@@ -201,23 +201,23 @@ func (a *app) modelsTestCommand() *cobra.Command {
 valid for calls, that the account has credit, and that the model works. It costs a few tokens, which are charged to no
 tenant.`,
 		Example: "  agentos models test local\n  agentos models test openai --model gpt-4o",
-		Args:    exactly(1, "one backend's name"),
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		Args:    ExactArgs(1, "one backend's name"),
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			r, err := c.TestBackend(cmd.Context(), args[0], strings.TrimPrefix(model, args[0]+"/"))
 			if err != nil {
 				return err
 			}
-			if err := a.print(c, func(t *table) {
-				t.row("backend", r.Name)
-				t.row("model", r.Model)
-				t.row("took", fmt.Sprintf("%d ms", r.LatencyMS))
+			if err := a.PrintResponse(c, func(t *Table) {
+				t.Row("backend", r.Name)
+				t.Row("model", r.Model)
+				t.Row("took", fmt.Sprintf("%d ms", r.LatencyMS))
 			}); err != nil {
 				return err
 			}
 			if !r.Healthy {
-				return fmt.Errorf("the test failed: %s", plain(r.Reason))
+				return fmt.Errorf("the test failed: %s", Escape(r.Reason))
 			}
-			a.say("the model answers")
+			a.Say("the model answers")
 			return nil
 		}),
 	}
@@ -241,7 +241,7 @@ func (c *credentialFlags) apply(b *client.BackendPut) (err error) {
 		b.KeyCommand = c.keyCommand
 	}
 	if c.headerFile != "" {
-		if b.Headers, err = readHeaders(c.headerFile); err != nil {
+		if b.Headers, err = ReadHeaders(c.headerFile); err != nil {
 			return err
 		}
 	}
@@ -251,7 +251,7 @@ func (c *credentialFlags) apply(b *client.BackendPut) (err error) {
 			return err
 		}
 		if block, _ := pem.Decode(text); block == nil || strings.Contains(string(text), "PRIVATE KEY") {
-			return usage("%s must hold certificates in PEM form, and no private key", c.caFile)
+			return UsageError("%s must hold certificates in PEM form, and no private key", c.caFile)
 		}
 		b.CAPEM = new(string(text))
 	}
@@ -259,19 +259,19 @@ func (c *credentialFlags) apply(b *client.BackendPut) (err error) {
 }
 
 // credentialRows shows where a backend's key comes from, and its headers and CA.
-func credentialRows(t *table, b *client.ConnectedBackend) {
+func credentialRows(t *Table, b *client.ConnectedBackend) {
 	switch b.Key {
 	case "file":
-		t.row("key", "in "+b.KeyFile+" on each node")
+		t.Row("key", "in "+b.KeyFile+" on each node")
 	case "command":
-		t.row("key", "from the command "+b.KeyCommand+" of each node")
+		t.Row("key", "from the command "+b.KeyCommand+" of each node")
 	default:
-		t.row("key", b.Key)
+		t.Row("key", b.Key)
 	}
 	if len(b.HeaderNames) > 0 {
-		t.row("headers", b.HeaderNames)
+		t.Row("headers", b.HeaderNames)
 	}
 	if b.CAPEM != "" {
-		t.row("ca", "private")
+		t.Row("ca", "private")
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-func (a *app) modelsTierCommand() *cobra.Command {
+func modelsTierCommand(a *App) *cobra.Command {
 	var automatic bool
 	var canary client.Canary
 	cmd := &cobra.Command{
@@ -29,42 +29,42 @@ tier without it removes it.`,
   agentos models tier fast --automatic`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 2 || len(args) == 0 && automatic || len(args) == 2 && automatic {
-				return usage("%s takes a tier, and its models with commas between them or --automatic", cmd.CommandPath())
+				return UsageError("%s takes a tier, and its models with commas between them or --automatic", cmd.CommandPath())
 			}
 			switch {
 			case canary == client.Canary{}:
 			case len(args) != 2:
-				return usage("a canary needs the tier and its usual models as arguments, such as: fast local/qwen3")
+				return UsageError("a canary needs the tier and its usual models as arguments, such as: fast local/qwen3")
 			case canary.Model == "":
-				return usage("--canary is missing: the model to try")
+				return UsageError("--canary is missing: the model to try")
 			case !cmd.Flags().Changed("percent"):
-				return usage("--percent is missing: the canary's share, 1 to 100")
+				return UsageError("--percent is missing: the canary's share, 1 to 100")
 			}
 			return nil
 		},
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			switch {
 			case automatic:
 				if err := c.DeleteTier(cmd.Context(), args[0]); err != nil {
 					return err
 				}
-				return a.done("automatic", args[0])
+				return a.PrintDone("automatic", args[0])
 			case len(args) == 2:
-				return a.setTier(cmd.Context(), c, args[0], args[1], canary)
+				return setTier(cmd.Context(), a, c, args[0], args[1], canary)
 			}
 			all, err := c.Tiers().Page(cmd.Context(), "", 0)
 			if err != nil {
 				return err
 			}
-			return a.print(c, func(table *table) {
-				table.narrow = narrow{leave: []string{"chosen by"}, below: []string{"models"}}
+			return a.PrintResponse(c, func(table *Table) {
+				table.Layout = Layout{Optional: []string{"chosen by"}, Below: []string{"models"}}
 				for _, t := range all.Items {
 					if len(args) == 0 || args[0] == t.Tier {
 						models := strings.Join(t.Models, ", ") + describeCanary(t.Canary)
-						if models == "" && table.onTerminal() { // an empty column would be left out
+						if models == "" && table.OnTerminal() { // an empty column would be left out
 							models = "none is connected"
 						}
-						table.row(t.Tier, models, chooser(t))
+						table.Row(t.Tier, models, chooser(t))
 					}
 				}
 			}, "tier", "models", "chosen by")
@@ -77,7 +77,7 @@ tier without it removes it.`,
 	return cmd
 }
 
-func (a *app) setTier(ctx context.Context, c *conn, tier, models string, canary client.Canary) error {
+func setTier(ctx context.Context, a *App, c *Conn, tier, models string, canary client.Canary) error {
 	var with *client.Canary
 	if canary.Model != "" {
 		with = &canary
@@ -103,8 +103,8 @@ func (a *app) setTier(ctx context.Context, c *conn, tier, models string, canary 
 	} else if with != nil {
 		return errors.New("the tier was set without its canary: the node is of a release that has none")
 	}
-	a.warnOfTier(ctx, c, &all)
-	return a.print(c, func(table *table) { table.row(t.Tier, strings.Join(t.Models, ",")+describeCanary(t.Canary)) })
+	warnOfTier(ctx, a, c, &all)
+	return a.PrintResponse(c, func(table *Table) { table.Row(t.Tier, strings.Join(t.Models, ",")+describeCanary(t.Canary)) })
 }
 
 func describeCanary(c *client.Canary) string {
@@ -122,13 +122,13 @@ func chooser(t client.Tier) string {
 }
 
 // warnOfTier warns of models that their backends don't list. They are only warnings, because a server may get a model later.
-func (a *app) warnOfTier(ctx context.Context, c *conn, t *client.Tier) {
+func warnOfTier(ctx context.Context, a *App, c *Conn, t *client.Tier) {
 	for _, id := range t.Models {
 		name, _, _ := strings.Cut(id, "/")
 		b, err := c.GetBackend(ctx, name)
 		if err != nil || len(b.Models) == 0 || slices.ContainsFunc(b.Models, func(m client.Model) bool { return m.ID == id || m.ID == id+":latest" }) {
 			continue // it is there, or nothing is known
 		}
-		a.say("warning: the backend %s lists no model %s; until it does, this model doesn't serve the tier (agentos models show %s)", plain(name), plain(id), plain(name))
+		a.Say("warning: the backend %s lists no model %s; until it does, this model doesn't serve the tier (agentos models show %s)", Escape(name), Escape(id), Escape(name))
 	}
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
-func (a *app) nodeCommand() *cobra.Command {
+func nodeCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "node",
 		Short:   "Run one node, or check its configuration",
 		Example: "  agentos node run --init --data-dir data\n  agentos node config --print",
 	}
-	cmd.AddCommand(a.nodeRunCommand(), a.nodeConfigCommand())
+	cmd.AddCommand(nodeRunCommand(a), nodeConfigCommand(a))
 	return cmd
 }
 
@@ -37,7 +37,7 @@ func settingFlags(flags *pflag.FlagSet) {
 }
 
 // loadSettings reads the settings of a command that has settingFlags.
-func (a *app) loadSettings(flags *pflag.FlagSet) (*node.Config, error) {
+func loadSettings(a *App, flags *pflag.FlagSet) (*node.Config, error) {
 	given := map[string]string{}
 	flags.Visit(func(f *pflag.Flag) {
 		if _, ok := node.Lookup(f.Name); ok {
@@ -49,50 +49,50 @@ func (a *app) loadSettings(flags *pflag.FlagSet) (*node.Config, error) {
 		return nil, err
 	}
 	if !flags.Changed("config") {
-		file = a.getenv("AGENTOS_CONFIG", "")
+		file = a.Getenv("AGENTOS_CONFIG", "")
 	}
-	vars, err := a.readEnvFile()
+	vars, err := a.ReadEnvFile()
 	if err != nil {
 		return nil, err
 	}
-	config, err := node.Load(node.Sources{Flags: given, Env: a.env, EnvFile: vars, File: file})
+	config, err := node.Load(node.Sources{Flags: given, Env: a.LookupEnv, EnvFile: vars, File: file})
 	if err != nil {
-		return nil, failure(exitUsage, err, "docs/configuration.md lists every setting")
+		return nil, Fail(ExitUsage, err, "docs/configuration.md lists every setting")
 	}
 	config.Options.Build, config.Options.OwnsProcess = a.Build, true
 	config.Options.StoreVersion, err = a.StoreVersion()
 	return config, err
 }
 
-func (a *app) nodeConfigCommand() *cobra.Command {
+func nodeConfigCommand(a *App) *cobra.Command {
 	var check, show bool
 	cmd := &cobra.Command{
 		Use:   "config",
 		Short: "Check a node's settings, or print their values and where each comes from",
 		Example: `  agentos node config --check --config node.yaml
   AGENTOS_REGION=eu-west agentos node config --print`,
-		Args: none,
+		Args: NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if check == show {
-				return usage("%s needs --check or --print", cmd.CommandPath())
+				return UsageError("%s needs --check or --print", cmd.CommandPath())
 			}
-			config, err := a.loadSettings(cmd.Flags())
+			config, err := loadSettings(a, cmd.Flags())
 			if err != nil {
 				return err
 			}
 			if show {
-				if a.output == "json" {
-					return a.json(config.JSON())
+				if a.Output == "json" {
+					return a.PrintJSON(config.JSON())
 				}
-				return config.YAML(a.out)
+				return config.YAML(a.Out)
 			}
 			if err := config.Options.Validate(); err != nil {
-				return failure(exitUsage, err, "docs/configuration.md lists every setting")
+				return Fail(ExitUsage, err, "docs/configuration.md lists every setting")
 			}
-			if a.output == "json" {
-				return a.json(map[string]any{"valid": true})
+			if a.Output == "json" {
+				return a.PrintJSON(map[string]any{"valid": true})
 			}
-			a.say("the configuration is valid")
+			a.Say("the configuration is valid")
 			return nil
 		},
 	}
@@ -102,7 +102,7 @@ func (a *app) nodeConfigCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) nodeRunCommand() *cobra.Command {
+func nodeRunCommand(a *App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run a node until it receives a signal to stop",
@@ -112,28 +112,28 @@ reloads certificates and the log level.`,
 		Example: `  agentos node run --join a:8422,b:8422,c:8422 --join-secret-file join.secret --stack-id stk_a --data-dir data
   agentos node run --init --data-dir data
   agentos node run --data-dir data --openai-base-url https://api.openai.com/v1 --openai-key-file key`,
-		Args: none,
+		Args: NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := a.loadSettings(cmd.Flags())
+			config, err := loadSettings(a, cmd.Flags())
 			if err != nil {
 				return err
 			}
-			return a.runNode(cmd, config)
+			return runNode(a, cmd, config)
 		},
 	}
 	settingFlags(cmd.Flags())
 	return cmd
 }
 
-func (a *app) runNode(cmd *cobra.Command, config *node.Config) error {
+func runNode(a *App, cmd *cobra.Command, config *node.Config) error {
 	ctx := cmd.Context()
 	// Go ends a process whose standard output or error is a broken pipe, unless it handles the signal.
 	// Child processes would inherit signal.Ignore.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	a.becomeDaemon()
+	a.BecomeDaemon()
 	n, err := node.New(config.Options)
 	if err != nil {
-		return failure(exitUsage, err, "agentos node config --check, and docs/configuration.md")
+		return Fail(ExitUsage, err, "agentos node config --check, and docs/configuration.md")
 	}
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
@@ -146,7 +146,7 @@ func (a *app) runNode(cmd *cobra.Command, config *node.Config) error {
 	for {
 		select {
 		case <-hup:
-			again, err := a.loadSettings(cmd.Flags())
+			again, err := loadSettings(a, cmd.Flags())
 			if err == nil {
 				err = n.Reload(again.Options)
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
-func (a *app) nukeCommand() *cobra.Command {
+func nukeCommand(a *App) *cobra.Command {
 	var d deployment
 	var really, hard bool
 	cmd := &cobra.Command{
@@ -22,12 +22,12 @@ kept; a base port other than the default is added to that file.
 If there is no deployment, the command says so and exits with 0. If plan.json is damaged, the processes are still
 stopped, and nothing is removed.`,
 		Example: "  agentos nuke --yes-really\n  agentos nuke --yes-really --hard",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !really {
-				return failure(exitUsage, fmt.Errorf("nuke ends the deployment in %s; add --yes-really if you mean it", a.stateDir), "agentos nuke --yes-really")
+				return Fail(ExitUsage, fmt.Errorf("nuke ends the deployment in %s; add --yes-really if you mean it", a.StateDir), "agentos nuke --yes-really")
 			}
-			return a.end(d, hard, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Nuke(cmd.Context(), hard) })
+			return endDeployment(a, d, hard, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Nuke(cmd.Context(), hard) })
 		},
 	}
 	d.flags(cmd)
@@ -36,7 +36,7 @@ stopped, and nothing is removed.`,
 	return cmd
 }
 
-func (a *app) downCommand() *cobra.Command {
+func downCommand(a *App) *cobra.Command {
 	var d deployment
 	cmd := &cobra.Command{
 		Use:   "down",
@@ -44,18 +44,18 @@ func (a *app) downCommand() *cobra.Command {
 		Long: `Stop the nodes that "agentos up" has started. Their data, keys and settings stay, unfinished runs too, and "agentos up"
 continues with them. If there is no deployment, it says so, and the exit code is 0.`,
 		Example: "  agentos down",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.end(d, false, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Down(cmd.Context()) })
+			return endDeployment(a, d, false, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Down(cmd.Context()) })
 		},
 	}
 	d.flags(cmd)
 	return cmd
 }
 
-// end performs an action that ends the deployment's processes, and prints what is gone and what stays. hard says that its data goes too.
-func (a *app) end(d deployment, hard bool, do action) error {
-	f, r, err := a.act(d, func(o *fleet.Options) error {
+// endDeployment performs an action that ends the deployment's processes, and prints what is gone and what stays. hard says that its data goes too.
+func endDeployment(a *App, d deployment, hard bool, do action) error {
+	f, r, err := act(a, d, func(o *fleet.Options) error {
 		o.Ending = true
 		return nil
 	}, do)
@@ -63,28 +63,28 @@ func (a *app) end(d deployment, hard bool, do action) error {
 		return err
 	}
 	if hard {
-		if err := keepBasePort(a.envFile(), f.BasePort()); err != nil {
-			a.say("warning: the base port %d was not kept for the next agentos up: %v", f.BasePort(), err)
+		if err := keepBasePort(a.EnvFile(), f.BasePort()); err != nil {
+			a.Say("warning: the base port %d was not kept for the next agentos up: %v", f.BasePort(), err)
 		}
 	}
-	if a.output == "json" {
-		return a.json(r)
+	if a.Output == "json" {
+		return a.PrintJSON(r)
 	}
 	if !f.Exists() {
-		fmt.Fprintf(a.out, "nothing   there is no deployment in %s\n", f.StateDir())
+		fmt.Fprintf(a.Out, "nothing   there is no deployment in %s\n", f.StateDir())
 	}
 	done := "removed"
 	if r.Action == "down" {
 		done = "stopped"
 	}
 	for _, what := range r.Removed {
-		fmt.Fprintf(a.out, "%s   %s\n", done, what)
+		fmt.Fprintf(a.Out, "%s   %s\n", done, what)
 	}
-	if _, err := os.Stat(a.envFile()); err == nil && hard {
-		fmt.Fprintf(a.out, "kept      %s, with your settings: the next agentos up takes them\n", a.envFile())
+	if _, err := os.Stat(a.EnvFile()); err == nil && hard {
+		fmt.Fprintf(a.Out, "kept      %s, with your settings: the next agentos up takes them\n", a.EnvFile())
 	}
 	for _, adv := range r.Advice {
-		fmt.Fprintf(a.out, "next      %s: %s\n", adv.What, adv.Command)
+		fmt.Fprintf(a.Out, "next      %s: %s\n", adv.What, adv.Command)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type offerFlags struct {
 	budget                       budgetFlags
 }
 
-func (a *app) offersAddCommand() *cobra.Command {
+func offersAddCommand(a *App) *cobra.Command {
 	var f offerFlags
 	cmd := &cobra.Command{
 		Use:   "add (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
@@ -44,7 +44,7 @@ replaced as a whole, and everything that you leave out stays.`,
 			if err := f.complete(a, cmd, args); err != nil {
 				return err
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) (err error) {
+			return a.WithConn(RolePlatformAdmin, func(c *Conn) (err error) {
 				if f.offer.Terms, err = f.terms(cmd.Context(), cmd.Flags(), c); err != nil {
 					return err
 				}
@@ -52,11 +52,11 @@ replaced as a whole, and everything that you leave out stays.`,
 				if err != nil {
 					return hintAtMissing(err, f.offer.TenantID)
 				}
-				limits := a.offerLimits(cmd.Context(), c, o)
-				return a.print(c, func(t *table) {
+				limits := offerLimits(cmd.Context(), a, c, o)
+				return a.PrintResponse(c, func(t *Table) {
 					offerRows(t, o)
 					if terms := budgetTerms(limits); len(terms) > 0 {
-						t.row("grant's limits", strings.Join(terms, " "))
+						t.Row("grant's limits", strings.Join(terms, " "))
 					}
 				})
 			})
@@ -82,14 +82,14 @@ replaced as a whole, and everything that you leave out stays.`,
 }
 
 // complete fills in f.offer, except for its terms.
-func (f *offerFlags) complete(a *app, cmd *cobra.Command, args []string) error {
+func (f *offerFlags) complete(a *App, cmd *cobra.Command, args []string) error {
 	o := &f.offer
 	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
 	switch {
 	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":
-		return usage("%s needs one agent id, --tool or --model", cmd.CommandPath())
+		return UsageError("%s needs one agent id, --tool or --model", cmd.CommandPath())
 	case o.Organization == "":
-		return usage("%s needs --to, the partner as ORGANISATION/TENANT", cmd.CommandPath())
+		return UsageError("%s needs --to, the partner as ORGANISATION/TENANT", cmd.CommandPath())
 	case len(args) == 1:
 		o.AgentID = args[0]
 	}
@@ -97,18 +97,18 @@ func (f *offerFlags) complete(a *app, cmd *cobra.Command, args []string) error {
 		o.Listed = &f.listed
 	}
 	var err error
-	if o.TenantID, err = a.offeringTenant(cmd.Context()); err != nil {
+	if o.TenantID, err = a.DefaultTenant(cmd.Context()); err != nil {
 		return err
 	}
 	if o.TenantID == "" {
-		return usage("%s needs --tenant, the tenant of yours that has what is offered", cmd.CommandPath())
+		return UsageError("%s needs --tenant, the tenant of yours that has what is offered", cmd.CommandPath())
 	}
 	if f.from != "" {
 		if o.From, err = time.Parse(time.DateOnly, f.from); err != nil {
 			o.From, err = time.Parse(time.RFC3339, f.from)
 		}
 		if err != nil {
-			return usage("--from is %q, which is neither a date such as 2027-01-31 nor an RFC 3339 time", f.from)
+			return UsageError("--from is %q, which is neither a date such as 2027-01-31 nor an RFC 3339 time", f.from)
 		}
 	}
 	var g client.Grant
@@ -130,16 +130,16 @@ func hintAtMissing(err error, tenantID string) error {
 	case "offer.tenant_id":
 		list = "tenants list"
 	case "offer.agent_id":
-		list = "agents list --tenant " + quoted(tenantID)
+		list = "agents list --tenant " + ShellQuote(tenantID)
 	case "offer.tool_id":
-		list = "tools list --tenant " + quoted(tenantID)
+		list = "tools list --tenant " + ShellQuote(tenantID)
 	}
-	return failure(exitNotFound, err, "agentos "+list+" shows what there is")
+	return Fail(ExitNotFound, err, "agentos "+list+" shows what there is")
 }
 
 // offerLimits returns the quotas of an offer's grant, or nil, and warns if its budget is below the cap.
-func (a *app) offerLimits(ctx context.Context, c *conn, o *client.Offer) *client.GrantQuotas {
-	p, err := c.baseClient().GetPeering(ctx, o.PeeringID)
+func offerLimits(ctx context.Context, a *App, c *Conn, o *client.Offer) *client.GrantQuotas {
+	p, err := c.BaseClient().GetPeering(ctx, o.PeeringID)
 	if err != nil {
 		return nil // the offer is stored all the same
 	}
@@ -149,15 +149,15 @@ func (a *app) offerLimits(ctx context.Context, c *conn, o *client.Offer) *client
 	}
 	q := p.Exports[i].Quotas
 	if q != nil && q.Budget != nil && o.Terms.CapUSD > q.Budget.MaxCostUSD {
-		a.say("warning: one run may be charged %s USD, more than the grant's whole budget of %s USD per %s; lower --cap or raise --budget",
-			formatDollars(o.Terms.CapUSD), formatDollars(q.Budget.MaxCostUSD), plain(q.Budget.Window))
+		a.Say("warning: one run may be charged %s USD, more than the grant's whole budget of %s USD per %s; lower --cap or raise --budget",
+			FormatDollars(o.Terms.CapUSD), FormatDollars(q.Budget.MaxCostUSD), Escape(q.Budget.Window))
 	}
 	return q
 }
 
 // terms returns the terms that the flags ask for, or nil if they say nothing about them. What they leave
 // out is taken from the existing offer, so that changing one thing doesn't make it free.
-func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *conn) (*client.Terms, error) {
+func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *Conn) (*client.Terms, error) {
 	priced := slices.ContainsFunc([]string{"per-run", "per-million-in", "per-million-out"}, flags.Changed)
 	if !priced && !slices.ContainsFunc([]string{"cap", "subcontracts", "repeatable"}, flags.Changed) {
 		return nil, nil
@@ -194,11 +194,11 @@ func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *conn) (
 			continue
 		}
 		if strings.ContainsAny(flag.text, "$,") {
-			return nil, usage("--%s is %q, which is not an amount in USD such as 0.50"+amountForm, flag.name, flag.text)
+			return nil, UsageError("--%s is %q, which is not an amount in USD such as 0.50"+DollarsHint, flag.name, flag.text)
 		}
 		amount, err := negotiation.ParseAmount(flag.text)
 		if err != nil {
-			return nil, usage("--%s is %q, but %v, such as 0.50", flag.name, flag.text, err)
+			return nil, UsageError("--%s is %q, but %v, such as 0.50", flag.name, flag.text, err)
 		}
 		*flag.amount = amount.USD()
 	}
@@ -207,7 +207,7 @@ func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *conn) (
 
 // findOffers returns this cluster's offers of an agent. tenantID and to, as ORGANISATION[/TENANT], narrow
 // them unless they are "".
-func findOffers(ctx context.Context, c *conn, tenantID, agentID, to string) (found []client.Offer, err error) {
+func findOffers(ctx context.Context, c *Conn, tenantID, agentID, to string) (found []client.Offer, err error) {
 	organization, theirs, _ := strings.Cut(to, "/")
 	for o, err := range c.Offers().All(ctx) {
 		if err != nil {
@@ -221,7 +221,7 @@ func findOffers(ctx context.Context, c *conn, tenantID, agentID, to string) (fou
 	return found, nil
 }
 
-func (a *app) offersRemoveCommand() *cobra.Command {
+func offersRemoveCommand(a *App) *cobra.Command {
 	var to, toolID, modelRef string
 	cmd := &cobra.Command{
 		Use: "remove (AGENT | --tool TOOL | --model MODEL)", Short: "Withdraw an offer, and remove its agent from the partner's grant",
@@ -230,24 +230,24 @@ in progress keep their terms. If the agent is offered more than once, --to and -
 		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(slices.DeleteFunc(append([]string{toolID, modelRef}, args...), func(s string) bool { return s == "" })) != 1 {
-				return usage("%s needs one agent id or offer id, --tool or --model", cmd.CommandPath())
+				return UsageError("%s needs one agent id or offer id, --tool or --model", cmd.CommandPath())
 			}
 			return nil
 		},
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			if source := cmp.Or(toolID, modelRef); source != "" {
 				args = []string{offer.DerivedAgentID(source)}
 			}
 			offerID := args[0]
 			if !isOfferID(offerID) {
-				found, err := findOffers(cmd.Context(), c, a.tenant, args[0], to)
+				found, err := findOffers(cmd.Context(), c, a.Tenant, args[0], to)
 				switch {
 				case err != nil:
 					return err
 				case len(found) == 0:
 					return fault.New(fault.NotFound, "There is no such offer of %s; 'agentos offers list --own' shows those there are.", args[0])
 				case len(found) > 1:
-					return usage("%s is offered %d times; say which offer is meant, such as --tenant %s --to %s",
+					return UsageError("%s is offered %d times; say which offer is meant, such as --tenant %s --to %s",
 						args[0], len(found), found[0].TenantID, partner(&found[0]))
 				}
 				offerID = found[0].ID
@@ -255,7 +255,7 @@ in progress keep their terms. If the agent is offered more than once, --to and -
 			if err := c.RemoveOffer(cmd.Context(), offerID); err != nil {
 				return err
 			}
-			return a.done("removed", offerID)
+			return a.PrintDone("removed", offerID)
 		}),
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the partner, ORGANISATION or ORGANISATION/TENANT")

@@ -8,30 +8,30 @@ import (
 	"path/filepath"
 )
 
-// outFile is the file that --out names. It is opened before the node is called, so that a mistake in the name has no
+// OutFile is the file that --out names. It is opened before the node is called, so that a mistake in the name has no
 // consequences.
-type outFile struct {
+type OutFile struct {
 	*os.File
 	name     string // as the user gave it
 	replaces string // the path that the complete file is moved to; "" for a pipe or a device, which is written directly
 }
 
-// openOut opens the file that --out names, or returns nil for "". A regular file, or the one that a link points to, is only
+// OpenOut opens the file that --out names, or returns nil for "". A regular file, or the one that a link points to, is only
 // replaced once the new one is complete; a pipe or a device is written directly.
-func openOut(name string) (*outFile, error) {
+func OpenOut(name string) (*OutFile, error) {
 	if name == "" {
 		return nil, nil
 	}
 	info, err := os.Stat(name)
 	if os.IsPathSeparator(name[len(name)-1]) || err == nil && info.IsDir() {
-		return nil, usage("--out names a file, and %s is a directory; add the name of the file", name)
+		return nil, UsageError("--out names a file, and %s is a directory; add the name of the file", name)
 	}
 	if err == nil && !info.Mode().IsRegular() {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
 		if err != nil {
 			return nil, err
 		}
-		return &outFile{File: f, name: name}, nil
+		return &OutFile{File: f, name: name}, nil
 	}
 	replaces := name
 	if _, linkErr := os.Lstat(name); linkErr == nil { // EvalSymlinks fails for a dangling link
@@ -46,25 +46,25 @@ func openOut(name string) (*outFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &outFile{File: f, name: name, replaces: replaces}, nil
+	return &OutFile{File: f, name: name, replaces: replaces}, nil
 }
 
-// openNewOut is openOut for a new secret: it refuses to replace a file, which may contain another secret.
-func openNewOut(name string) (*outFile, error) {
+// OpenNewOut is openOut for a new secret: it refuses to replace a file, which may contain another secret.
+func OpenNewOut(name string) (*OutFile, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-		return nil, failure(exitConflict, fmt.Errorf("%s exists already and may hold a key", name), "choose a file that does not exist yet with --out")
+		return nil, Fail(ExitConflict, fmt.Errorf("%s exists already and may hold a key", name), "choose a file that does not exist yet with --out")
 	}
-	return openOut(name)
+	return OpenOut(name)
 }
 
-// put writes a new secret, and returns what to print in its place. If there is no file, or if it can't be written, that is the secret
+// PutSecret writes a new secret, and returns what to print in its place. If there is no file, or if it can't be written, that is the secret
 // itself: losing it may lock everybody out.
-func (o *outFile) put(secret string) (shown string, err error) {
+func (o *OutFile) PutSecret(secret string) (shown string, err error) {
 	if o == nil || secret == "" {
 		return secret, nil
 	}
 	if _, err = o.WriteString(secret + "\n"); err == nil {
-		err = o.commit()
+		err = o.Commit()
 	}
 	if err != nil {
 		return secret, fmt.Errorf("the secret was made, but can't be written, and is printed instead: %w", err)
@@ -72,8 +72,8 @@ func (o *outFile) put(secret string) (shown string, err error) {
 	return "in " + o.name, nil
 }
 
-// commit syncs the complete file and moves it to its path.
-func (o *outFile) commit() error {
+// Commit syncs the complete file and moves it to its path.
+func (o *OutFile) Commit() error {
 	if o.replaces == "" {
 		return o.Close()
 	}
@@ -91,8 +91,8 @@ func (o *outFile) commit() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// discard removes a file that was not committed. It does nothing if o is nil, as without --out.
-func (o *outFile) discard() {
+// Discard removes a file that was not committed. It does nothing if o is nil, as without --out.
+func (o *OutFile) Discard() {
 	if o == nil {
 		return
 	}

@@ -41,8 +41,8 @@ func mustWrite(t *testing.T, args []string, out string, asked func()) (code int,
 	}))
 	defer node.Close()
 	a := testApp()
-	code = a.run(t.Context(), append(args, "--out", out, "--api-url", node.URL, "--key-file", someKey(t)))
-	return code, a.out.(*bytes.Buffer).String(), a.err.(*bytes.Buffer).String()
+	code = a.Run(t.Context(), append(args, "--out", out, "--api-url", node.URL, "--key-file", someKey(t)))
+	return code, a.Out.(*bytes.Buffer).String(), a.Err.(*bytes.Buffer).String()
 }
 
 // TestOut_directory: a directory where a file belongs is named as the cause, before the node is asked.
@@ -52,7 +52,7 @@ func TestOut_directory(t *testing.T) {
 			dir := t.TempDir()
 			for _, out := range []string{dir, dir + "/", filepath.Join(dir, "missing") + "/"} {
 				code, _, said := mustWrite(t, w.args, out, func() { t.Error("the node was asked all the same") })
-				if code != exitUsage || !strings.Contains(said, "is a directory") {
+				if code != ExitUsage || !strings.Contains(said, "is a directory") {
 					t.Errorf("--out %s: exit code %d, %s", out, code, said)
 				}
 			}
@@ -69,9 +69,9 @@ func TestExport_out(t *testing.T) {
 	dir := t.TempDir()
 	for out, want := range map[string]string{dir + "/": dir + "/tnt_a", dir + "/new/": dir + "/new", dir + "/plain": dir + "/plain"} {
 		a := testApp()
-		code := a.run(t.Context(), []string{"tenants", "export", "tnt_a", "--out", out, "--api-url", node.URL, "--key-file", someKey(t)})
+		code := a.Run(t.Context(), []string{"tenants", "export", "tnt_a", "--out", out, "--api-url", node.URL, "--key-file", someKey(t)})
 		if _, err := os.Stat(filepath.Join(want, "tenant.jsonl")); code != 0 || err != nil {
-			t.Errorf("--out %s: exit code %d, %v, %s", out, code, err, a.err)
+			t.Errorf("--out %s: exit code %d, %v, %s", out, code, err, a.Err)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func TestOut_unwritable(t *testing.T) {
 	for name, w := range writers {
 		t.Run(name, func(t *testing.T) {
 			code, _, said := mustWrite(t, w.args, filepath.Join(t.TempDir(), "missing", "k"), func() { t.Error("the node was asked all the same") })
-			if code != exitNotFound || !strings.Contains(said, "missing/k: no such file or directory") {
+			if code != ExitNotFound || !strings.Contains(said, "missing/k: no such file or directory") {
 				t.Errorf("exit code %d, %s", code, said)
 			}
 		})
@@ -101,7 +101,7 @@ func TestOut_lost(t *testing.T) {
 				t.Fatal(err)
 			}
 			code, out, said := mustWrite(t, w.args, filepath.Join(dir, "k"), func() { _ = os.RemoveAll(dir) })
-			if code == exitOK || !strings.Contains(out, made) || !strings.Contains(said, "printed instead") {
+			if code == ExitOK || !strings.Contains(out, made) || !strings.Contains(said, "printed instead") {
 				t.Errorf("exit code %d, %s\n%s", code, out, said)
 			}
 		})
@@ -118,9 +118,9 @@ func TestOut_there(t *testing.T) {
 			if err := errors.Join(os.WriteFile(file, []byte("old"), 0o644), os.Symlink("file", link), syscall.Mkfifo(pipe, 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			want, wantCode := "old", exitConflict
+			want, wantCode := "old", ExitConflict
 			if w.replaces {
-				want, wantCode = made+"\n", exitOK
+				want, wantCode = made+"\n", ExitOK
 			}
 			for _, out := range []string{link, file} {
 				code, _, said := mustWrite(t, w.args, out, func() {})
@@ -140,7 +140,7 @@ func TestOut_there(t *testing.T) {
 				_, _ = io.ReadFull(reader, b)
 				came <- string(b)
 			}()
-			if code, _, said := mustWrite(t, w.args, pipe, func() {}); code != exitOK {
+			if code, _, said := mustWrite(t, w.args, pipe, func() {}); code != ExitOK {
 				_, _ = reader.WriteString(strings.Repeat("-", len(made)+1))
 				t.Errorf("--out pipe: exit code %d, %s", code, said)
 			}

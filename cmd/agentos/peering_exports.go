@@ -28,7 +28,7 @@ type grantFlags struct {
 // grantSettings are the flags that each set one part of a grant.
 var grantSettings = []string{"scopes", "agents", "max-runs", "budget", "max-run-cost", "max-class", "journal"}
 
-func (a *app) peeringExportsCommand() *cobra.Command {
+func peeringExportsCommand(a *App) *cobra.Command {
 	var f grantFlags
 	cmd := &cobra.Command{
 		Use:   "exports PEERING",
@@ -43,21 +43,21 @@ widen a grant with offers. With --add, an existing grant changes only in the set
 			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
 			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --budget 500/month\n" +
 			"  agentos peering exports globex --none",
-		Args: exactly(1, "one organisation or peering id"),
+		Args: ExactArgs(1, "one organisation or peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			grants, err := a.grants(cmd, &f)
+			grants, err := readGrants(a, cmd, &f)
 			if err != nil {
 				return err
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error {
+			return a.WithConn(RolePlatformAdmin, func(c *Conn) error {
 				change := grantChange{grants: grants, keep: f.add || len(f.remove) > 0, remove: f.remove, scopes: f.addScopes}
 				change.tenants, change.flags = f.tenants, cmd.Flags()
-				p, err := a.changeGrants(cmd.Context(), c, args[0], change)
+				p, err := changeGrants(cmd.Context(), a, c, args[0], change)
 				if err != nil {
 					return err
 				}
-				defer a.warnOfSharedMemory(cmd.Context(), c, p)
-				return a.showPeering(cmd.Context(), c, p)
+				defer warnOfSharedMemory(cmd.Context(), a, c, p)
+				return showPeering(cmd.Context(), a, c, p)
 			})
 		},
 	}
@@ -77,8 +77,8 @@ widen a grant with offers. With --add, an existing grant changes only in the set
 	return cmd
 }
 
-// grants returns the grants that the flags or the file describe.
-func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) {
+// readGrants returns the grants that the flags or the file describe.
+func readGrants(a *App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) {
 	ways := 0
 	for _, given := range []bool{len(f.tenants) > 0, f.file != "", f.none, len(f.remove) > 0} {
 		if given {
@@ -86,19 +86,19 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 		}
 	}
 	if ways != 1 {
-		return nil, usage("%s needs one of --tenant, --file, --remove and --none", cmd.CommandPath())
+		return nil, UsageError("%s needs one of --tenant, --file, --remove and --none", cmd.CommandPath())
 	}
 	if f.add && f.none {
-		return nil, usage("--add goes with --tenant or --file")
+		return nil, UsageError("--add goes with --tenant or --file")
 	}
 	flags := cmd.Flags()
 	if len(f.addScopes) > 0 && len(f.tenants) == 0 {
-		return nil, usage("--add-scope goes with --tenant")
+		return nil, UsageError("--add-scope goes with --tenant")
 	}
 	if len(f.tenants) == 0 || len(f.addScopes) > 0 {
 		for _, name := range grantSettings {
 			if flags.Changed(name) {
-				return nil, usage("--%s goes with --tenant, and not with --add-scope", name)
+				return nil, UsageError("--%s goes with --tenant, and not with --add-scope", name)
 			}
 		}
 	}
@@ -109,16 +109,16 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 		var body struct {
 			Exports []client.Grant `json:"exports"`
 		}
-		if err := a.readObject(cmd, f.file, "peering", &body); err != nil {
+		if err := a.ReadObject(cmd, f.file, "peering", &body); err != nil {
 			return nil, err
 		}
 		if body.Exports == nil {
-			return nil, usage("%s has no exports; --none grants nothing", f.file)
+			return nil, UsageError("%s has no exports; --none grants nothing", f.file)
 		}
 		return body.Exports, nil
 	}
 	if f.maxRuns < 0 {
-		return nil, usage("--max-runs has to be 0 or more")
+		return nil, UsageError("--max-runs has to be 0 or more")
 	}
 	grants := make([]client.Grant, len(f.tenants))
 	for i, pair := range f.tenants {
@@ -127,7 +127,7 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 			ours = theirs
 		}
 		if theirs == "" || ours == "" {
-			return nil, usage("--tenant is %q, which is not THEIRS=OURS", pair)
+			return nil, UsageError("--tenant is %q, which is not THEIRS=OURS", pair)
 		}
 		g := client.Grant{TenantID: theirs, LocalTenantID: ours, Scopes: f.scopes, MaxDataClassification: f.maxClass, Journal: f.journal}
 		if flags.Changed("agents") {
@@ -145,7 +145,7 @@ func (a *app) grants(cmd *cobra.Command, f *grantFlags) ([]client.Grant, error) 
 }
 
 // warnOfSharedMemory warns of tenants whose memory a peering's grants share with other grants.
-func (a *app) warnOfSharedMemory(ctx context.Context, c *conn, p *client.Peering) {
+func warnOfSharedMemory(ctx context.Context, a *App, c *Conn, p *client.Peering) {
 	users := make(map[string][]string) // ORG/TENANT, by our tenant
 	for page, err := range c.Peerings().Pages(ctx) {
 		if err != nil {
@@ -161,9 +161,9 @@ func (a *app) warnOfSharedMemory(ctx context.Context, c *conn, p *client.Peering
 	}
 	for _, g := range p.Exports {
 		if sharing := users[g.LocalTenantID]; usesMemory(&g) && len(sharing) > 1 {
-			a.say("warning: %s share the memory of %s: each can read what the others store. "+
+			a.Say("warning: %s share the memory of %s: each can read what the others store. "+
 				"Give its agents \"memory_owner: partner\", or leave memory:read and memory:write out of --scopes",
-				plain(strings.Join(sharing, ", ")), plain(g.LocalTenantID))
+				Escape(strings.Join(sharing, ", ")), Escape(g.LocalTenantID))
 			delete(users, g.LocalTenantID)
 		}
 	}
@@ -196,9 +196,9 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 		}
 	}
 	if f.maxRunCost != "" {
-		amount, ok := parseDollars(f.maxRunCost)
+		amount, ok := ParseDollars(f.maxRunCost)
 		if !ok {
-			return usage("--max-run-cost is %q, which is not an amount in USD such as 0.50"+amountForm, f.maxRunCost)
+			return UsageError("--max-run-cost is %q, which is not an amount in USD such as 0.50"+DollarsHint, f.maxRunCost)
 		}
 		g.Quotas.MaxRunCostUSD = &amount
 	}
@@ -208,9 +208,9 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 // parseBudget parses the value of --budget, such as 500/month.
 func parseBudget(text string) (*client.GrantBudget, error) {
 	number, window, _ := strings.Cut(text, "/")
-	amount, ok := parseDollars(number)
+	amount, ok := ParseDollars(number)
 	if !ok || window != "minute" && window != "hour" && window != "day" && window != "month" {
-		return nil, usage("--budget is %q, which is not USD per minute, hour, day or month, such as 500/month"+amountForm, text)
+		return nil, UsageError("--budget is %q, which is not USD per minute, hour, day or month, such as 500/month"+DollarsHint, text)
 	}
 	return &client.GrantBudget{MaxCostUSD: amount, Window: window}, nil
 }
@@ -218,18 +218,18 @@ func parseBudget(text string) (*client.GrantBudget, error) {
 // budgetTerms describes a grant's limits on cost, as the flags that set them.
 func budgetTerms(q *client.GrantQuotas) (parts []string) {
 	if q != nil && q.Budget != nil {
-		parts = append(parts, "budget="+formatDollars(q.Budget.MaxCostUSD)+"/"+q.Budget.Window)
+		parts = append(parts, "budget="+FormatDollars(q.Budget.MaxCostUSD)+"/"+q.Budget.Window)
 	}
 	if q != nil && q.MaxRunCostUSD != nil {
-		parts = append(parts, "max-run-cost="+formatDollars(*q.MaxRunCostUSD))
+		parts = append(parts, "max-run-cost="+FormatDollars(*q.MaxRunCostUSD))
 	}
 	return parts
 }
 
 // budgetRows prints how much of each exported grant's budget is in use.
-func budgetRows(t *table, budgets []client.GrantBudgetStatus) {
+func budgetRows(t *Table, budgets []client.GrantBudgetStatus) {
 	for _, b := range budgets {
-		t.row("budget", fmt.Sprintf("their %s: %s of %s USD spent, %s reserved; resets %s", b.TenantID,
-			formatDollars(b.Spent), formatDollars(b.Limit), formatDollars(b.Reserved), b.ResetsAt.UTC().Format("2006-01-02T15:04:05Z")))
+		t.Row("budget", fmt.Sprintf("their %s: %s of %s USD spent, %s reserved; resets %s", b.TenantID,
+			FormatDollars(b.Spent), FormatDollars(b.Limit), FormatDollars(b.Reserved), b.ResetsAt.UTC().Format("2006-01-02T15:04:05Z")))
 	}
 }

@@ -105,7 +105,7 @@ func widening(old, g *client.Grant) string {
 }
 
 // refuseWidening returns an error if a replacement would widen a grant that has offers.
-func (ch grantChange) refuseWidening(ctx context.Context, c *conn, p *client.Peering) error {
+func (ch grantChange) refuseWidening(ctx context.Context, c *Conn, p *client.Peering) error {
 	if ch.merges() {
 		return nil
 	}
@@ -125,8 +125,8 @@ func (ch grantChange) refuseWidening(ctx context.Context, c *conn, p *client.Pee
 		if !slices.ContainsFunc(offers, func(o client.Offer) bool { return offeredUnder(&o, &p.Exports[i]) }) {
 			continue
 		}
-		return failure(exitConflict, fmt.Errorf("the grant for %s has offers, and replacing it would add %s; nothing is changed",
-			plain(g.TenantID), plain(gains)),
+		return Fail(ExitConflict, fmt.Errorf("the grant for %s has offers, and replacing it would add %s; nothing is changed",
+			Escape(g.TenantID), Escape(gains)),
 			"change only the settings that you name: "+ch.addCommand(p, n))
 	}
 	return nil
@@ -135,12 +135,12 @@ func (ch grantChange) refuseWidening(ctx context.Context, c *conn, p *client.Pee
 // addCommand returns the command that merges the change's grants into the existing ones. For a file, it
 // returns the beginning of that for the nth grant.
 func (ch grantChange) addCommand(p *client.Peering, n int) string {
-	text := "agentos peering exports " + quoted(cmp.Or(p.Organization, p.ID)) + " --add"
+	text := "agentos peering exports " + ShellQuote(cmp.Or(p.Organization, p.ID)) + " --add"
 	if len(ch.tenants) == 0 {
-		return text + " --tenant " + quoted(ch.grants[n].TenantID) + " SETTINGS"
+		return text + " --tenant " + ShellQuote(ch.grants[n].TenantID) + " SETTINGS"
 	}
 	for _, pair := range ch.tenants {
-		text += " --tenant " + quoted(pair)
+		text += " --tenant " + ShellQuote(pair)
 	}
 	for _, name := range grantSettings {
 		if f := ch.flags.Lookup(name); f.Changed {
@@ -148,15 +148,15 @@ func (ch grantChange) addCommand(p *client.Peering, n int) string {
 			if list, ok := f.Value.(pflag.SliceValue); ok {
 				value = strings.Join(list.GetSlice(), ",")
 			}
-			text += " --" + name + " " + quoted(value)
+			text += " --" + name + " " + ShellQuote(value)
 		}
 	}
 	return text
 }
 
 // peeringOffers returns this cluster's offers to the partner of p. It leaves c's last response as it is.
-func peeringOffers(ctx context.Context, c *conn, p *client.Peering) (offers []client.Offer, err error) {
-	for o, err := range c.baseClient().Offers().All(ctx) {
+func peeringOffers(ctx context.Context, c *Conn, p *client.Peering) (offers []client.Offer, err error) {
+	for o, err := range c.BaseClient().Offers().All(ctx) {
 		if fault.Is(err, fault.NotFound) { // the node's release has no offers
 			return nil, nil
 		} else if err != nil {
@@ -188,7 +188,7 @@ func (ch grantChange) addScopes(before []client.Grant) ([]client.Grant, error) {
 
 // changeGrants applies a change, and reports the earlier grants that it has removed or replaced.
 // If somebody else changes the peering in between, it starts again, so that no grant is lost.
-func (a *app) changeGrants(ctx context.Context, c *conn, peering string, ch grantChange) (*client.Peering, error) {
+func changeGrants(ctx context.Context, a *App, c *Conn, peering string, ch grantChange) (*client.Peering, error) {
 	const attempts = 5
 	for attempt := 1; ; attempt++ {
 		before, err := c.GetPeering(ctx, peering)
@@ -202,19 +202,19 @@ func (a *app) changeGrants(ctx context.Context, c *conn, peering string, ch gran
 		if err := ch.refuseWidening(ctx, c, before); err != nil {
 			return nil, err
 		}
-		call := client.Call{IfMatch: c.etag()}
+		call := client.Call{IfMatch: c.ETag()}
 		after, err := c.With(call).PutExports(ctx, before.ID, grants)
 		if fault.Is(err, fault.Conflict) && call.IfMatch != "" && attempt < attempts {
 			continue
 		}
 		if err == nil {
-			a.sayLostGrants(before.Exports, after.Exports, ch)
+			sayLostGrants(a, before.Exports, after.Exports, ch)
 		}
 		return after, err
 	}
 }
 
-func (a *app) sayLostGrants(before, after []client.Grant, ch grantChange) {
+func sayLostGrants(a *App, before, after []client.Grant, ch grantChange) {
 	removed := false
 	for _, g := range before {
 		verb, now := "replaced", ""
@@ -229,10 +229,10 @@ func (a *app) sayLostGrants(before, after []client.Grant, ch grantChange) {
 			now = fmt.Sprintf("; it is now for %s, with %s journal=%s",
 				grantedAgents(&after[i]), grantTerms(&after[i]), cmp.Or(after[i].Journal, "full"))
 		}
-		a.say("%s the grant %s=%s for %s", verb, plain(g.TenantID), plain(g.LocalTenantID), plain(grantedAgents(&g)+now))
+		a.Say("%s the grant %s=%s for %s", verb, Escape(g.TenantID), Escape(g.LocalTenantID), Escape(grantedAgents(&g)+now))
 	}
 	if removed && !ch.keep && len(ch.grants) > 0 {
-		a.say("hint: with --add, the grants of other tenants stay")
+		a.Say("hint: with --add, the grants of other tenants stay")
 	}
 }
 

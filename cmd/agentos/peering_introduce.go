@@ -13,10 +13,10 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-func (a *app) peeringIntroduceCommand() *cobra.Command {
+func peeringIntroduceCommand(a *App) *cobra.Command {
 	var me, others, withdraw bool
 	var change client.ConsentChange
-	cmd := a.peeringCall(&cobra.Command{
+	cmd := peeringCall(a, &cobra.Command{
 		Use:   "introduce PEERING (--me | --others) [--withdraw]",
 		Short: "Allow introductions through a partner, or to it",
 		Long: `With --me, the partner gets this organisation's card and may pass it on to its own partners, who can
@@ -32,7 +32,7 @@ with --listed. With --others, the partner gets the cards of your other partners,
 				change.Others = new(others && !withdraw)
 			}
 			if change.Me == nil && change.Others == nil {
-				return usage("%s needs --me, --others or both", cmd.CommandPath())
+				return UsageError("%s needs --me, --others or both", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -45,7 +45,7 @@ with --listed. With --others, the partner gets the cards of your other partners,
 	return cmd
 }
 
-func (a *app) peeringRequestCommand() *cobra.Command {
+func peeringRequestCommand(a *App) *cobra.Command {
 	var r client.NewPeeringRequest
 	var ttl time.Duration
 	cmd := &cobra.Command{
@@ -56,53 +56,53 @@ delivers an invitation that only the owner of the card can use. That partner cou
 fingerprint from the organisation itself, and tell it yours: it needs that to accept. "peering revoke" withdraws the
 request.`,
 		Example: "  agentos peering request initech --via acme --expect-fingerprint 3f9a…",
-		Args:    exactly(1, "one organisation"),
+		Args:    ExactArgs(1, "one organisation"),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if r.Via == "" {
-				return usage("%s needs --via, the partner that introduces it; agentos peers list shows who does", cmd.CommandPath())
+				return UsageError("%s needs --via, the partner that introduces it; agentos peers list shows who does", cmd.CommandPath())
 			}
 			if ttl < time.Second || ttl > 7*24*time.Hour {
-				return usage("--ttl is %v, which is not between 1s and 168h", ttl)
+				return UsageError("--ttl is %v, which is not between 1s and 168h", ttl)
 			}
 			return nil
 		},
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			r.Organization, r.TTLSeconds = args[0], int64(ttl/time.Second)
 			p, err := c.RequestPeering(cmd.Context(), r)
 			if err != nil {
 				return hintAtIntroduction(err)
 			}
 			if i := p.Introduction; i != nil && !i.Verified {
-				a.say("the fingerprint is not verified yet: compare %s with %s's own; "+
+				a.Say("the fingerprint is not verified yet: compare %s with %s's own; "+
 					"if it differs: agentos peering revoke %s --yes-really",
-					plain(i.Fingerprint), plain(i.Organization), quoted(p.ID))
+					Escape(i.Fingerprint), Escape(i.Organization), ShellQuote(p.ID))
 			}
-			a.say("tell %s your fingerprint, %s, but not through %s; it then finds the request in its list of peerings",
-				plain(r.Organization), plain(p.Fingerprints.Ours), plain(r.Via))
-			return a.showPeering(cmd.Context(), c, p)
+			a.Say("tell %s your fingerprint, %s, but not through %s; it then finds the request in its list of peerings",
+				Escape(r.Organization), Escape(p.Fingerprints.Ours), Escape(r.Via))
+			return showPeering(cmd.Context(), a, c, p)
 		}),
 	}
 	cmd.Flags().StringVar(&r.Via, "via", "", "the partner that introduces the organisation")
 	cmd.Flags().StringVar(&r.ExpectFingerprint, "expect-fingerprint", "", "ask only if this is the fingerprint on its card")
 	cmd.Flags().StringVar(&r.URL, "url", "", "URL of the ingress in front of this cluster's web listeners")
-	cmd.Flags().Var(newSecondsFlag(&ttl, 7*24*time.Hour), "ttl", "how long the request is valid, at most 168h")
+	cmd.Flags().Var(SecondsFlag(&ttl, 7*24*time.Hour), "ttl", "how long the request is valid, at most 168h")
 	return cmd
 }
 
 // acceptRequest is "peering accept --request".
-func (a *app) acceptRequest(cmd *cobra.Command, organization string, r client.RequestAcceptance) error {
+func acceptRequest(a *App, cmd *cobra.Command, organization string, r client.RequestAcceptance) error {
 	if r.ExpectFingerprint == "" {
-		return usage("--request needs --expect-fingerprint: ask %s itself for it, "+
-			"because the introducer could have invented the request", plain(organization))
+		return UsageError("--request needs --expect-fingerprint: ask %s itself for it, "+
+			"because the introducer could have invented the request", Escape(organization))
 	}
-	return a.with(rolePlatformAdmin, func(c *conn) error {
+	return a.WithConn(RolePlatformAdmin, func(c *Conn) error {
 		p, err := c.AcceptPeeringRequest(cmd.Context(), organization, r)
 		if err != nil {
 			return hintAtIntroduction(err)
 		}
-		a.say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares",
-			plain(p.Organization))
-		return a.showPeering(cmd.Context(), c, p)
+		a.Say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares",
+			Escape(p.Organization))
+		return showPeering(cmd.Context(), a, c, p)
 	})
 }
 
@@ -112,22 +112,22 @@ func hintAtIntroduction(err error) error {
 	switch {
 	case !ok:
 	case f.Code == fault.Forbidden && f.Details["scope"] == nil:
-		return failure(exitForbidden, err, "nothing is paired; talk to the other organisation directly")
+		return Fail(ExitForbidden, err, "nothing is paired; talk to the other organisation directly")
 	case f.Details["service"] == "federation":
-		return failure(exitUnreachable, err, "agentos peers check finds the cause, with the introducer's name")
+		return Fail(ExitUnreachable, err, "agentos peers check finds the cause, with the introducer's name")
 	}
 	return err
 }
 
-func (a *app) peeringDeclineCommand() *cobra.Command {
+func peeringDeclineCommand(a *App) *cobra.Command {
 	var via string
-	cmd := a.effect(&cobra.Command{
+	cmd := a.ActionCommand(&cobra.Command{
 		Use:   "decline ORGANISATION",
 		Short: "Decline an organisation's request for a peering",
 		Long: `Decline an organisation's request for a peering. It isn't notified, and can't repeat the request
 until that has expired.`,
 		Example: "  agentos peering decline globex",
-	}, rolePlatformAdmin, "one organisation", "declined", func(c *client.Client, ctx context.Context, name string) error {
+	}, RolePlatformAdmin, "one organisation", "declined", func(c *client.Client, ctx context.Context, name string) error {
 		return c.DeclinePeeringRequest(ctx, name, via)
 	})
 	cmd.Flags().StringVar(&via, "via", "", "decline only the request that this partner has delivered")
@@ -136,18 +136,18 @@ until that has expired.`,
 
 // printRequests prints the open requests below the list of peerings. It leaves their fingerprints out:
 // one that is copied from here proves nothing.
-func (a *app) printRequests(requests []client.PeeringRequest) {
+func printRequests(a *App, requests []client.PeeringRequest) {
 	if len(requests) == 0 {
 		return
 	}
-	fmt.Fprintln(a.out)
-	t := a.newTable("request from", "via", "trust domain", "expires")
+	fmt.Fprintln(a.Out)
+	t := a.NewTable("request from", "via", "trust domain", "expires")
 	for _, r := range requests {
-		t.row(r.Organization, r.Via, r.TrustDomain, r.ExpiresAt)
+		t.Row(r.Organization, r.Via, r.TrustDomain, r.ExpiresAt)
 	}
-	_ = t.flush() // the table above has reported a broken output
-	name := quoted(requests[0].Organization)
-	a.say("ask %[1]s itself for its fingerprint, then: agentos peering accept --request %[1]s --expect-fingerprint FINGERPRINT; "+
+	_ = t.Flush() // the table above has reported a broken output
+	name := ShellQuote(requests[0].Organization)
+	a.Say("ask %[1]s itself for its fingerprint, then: agentos peering accept --request %[1]s --expect-fingerprint FINGERPRINT; "+
 		"or: agentos peering decline %[1]s", name)
 }
 
@@ -160,18 +160,18 @@ func peeringPartner(p *client.Peering) string {
 }
 
 // introductionRows prints how a peering came about, and the consent to introductions.
-func introductionRows(t *table, p *client.Peering) {
+func introductionRows(t *Table, p *client.Peering) {
 	if i := p.Introduction; i != nil {
-		t.row("introduced by", i.Via)
+		t.Row("introduced by", i.Via)
 		if p.Fingerprints.Theirs == "" {
-			t.row("only for fingerprint", i.Fingerprint)
+			t.Row("only for fingerprint", i.Fingerprint)
 		}
 	}
 	if p.Introduce.Me && p.State != "revoked" {
-		t.row("introductions", "they may tell their partners of us")
+		t.Row("introductions", "they may tell their partners of us")
 	}
 	if p.Introduce.Others && p.State != "revoked" {
-		t.row("introductions", "we tell them of our other partners")
+		t.Row("introductions", "we tell them of our other partners")
 	}
 }
 
@@ -200,7 +200,7 @@ func cardFacts(p *client.KnownPeer) []fact {
 		{"fingerprint", p.Card.Fingerprint + " (not verified)"},
 		{"addresses", set(p.Card.Addresses)},
 		{"offers", set(p.Card.Offers)},
-		{"card expires", cell(p.Card.ExpiresAt)},
+		{"card expires", Cell(p.Card.ExpiresAt)},
 	}
 	if p.Card.Conflict {
 		list = append(list, fact{"conflict", p.Reason})

@@ -15,7 +15,7 @@ import (
 
 // statementItems returns the lines of statements by ledger. An adjustment replaces its disputed line.
 func statementItems(
-	ctx context.Context, c *conn, found *client.Statements, standings []receipt.Standing,
+	ctx context.Context, c *Conn, found *client.Statements, standings []receipt.Standing,
 ) (map[string][]receipt.Item, error) {
 	all := map[string][]receipt.Item{}
 	for i, s := range standings {
@@ -58,17 +58,17 @@ func withItems(found *client.Statements, items map[string][]receipt.Item) itemiz
 	return out
 }
 
-func (a *app) itemsTable(items []receipt.Item) *table {
-	t := a.newTable("run", "completed", "tenant", "agent", "status", "state", "tokens", "amount", "terms")
-	t.narrow = narrow{leave: []string{"tenant", "status", "completed", "tokens"}, below: []string{"terms", "agent"}}
+func itemsTable(a *App, items []receipt.Item) *Table {
+	t := a.NewTable("run", "completed", "tenant", "agent", "status", "state", "tokens", "amount", "terms")
+	t.Layout = Layout{Optional: []string{"tenant", "status", "completed", "tokens"}, Below: []string{"terms", "agent"}}
 	for _, i := range items {
 		state := receiptState(&client.ReceiptSummary{State: string(i.State), Dispute: i.Dispute})
-		t.row(i.RunID, i.CompletedAt, i.OriginTenant, i.AgentID, i.Status, state, rowTokens(i.Row()), i.Amount, rowPrice(i.Row()))
+		t.Row(i.RunID, i.CompletedAt, i.OriginTenant, i.AgentID, i.Status, state, rowTokens(i.Row()), i.Amount, rowPrice(i.Row()))
 	}
 	return t
 }
 
-func (a *app) peeringAdjustCommand() *cobra.Command {
+func peeringAdjustCommand(a *App) *cobra.Command {
 	var month, dollars string
 	cmd := &cobra.Command{
 		Use: "adjust PEERING RUN --amount USD", Short: "Settle a disputed run with an amount that both sides sign",
@@ -76,15 +76,15 @@ func (a *app) peeringAdjustCommand() *cobra.Command {
 partner proposes the same amount, both sides sign an adjustment line, which replaces the disputed line and is final.
 Until then you can propose another amount. A proposal expires after 30 days.`,
 		Example: "  agentos peering adjust globex run_01M88EWXW9Q029AP8RK462PMSR --amount 0.10 --month 2026-12",
-		Args:    exactly(2, "one organisation or peering id, and one run id"),
-		PreRunE: needs("amount"),
+		Args:    ExactArgs(2, "one organisation or peering id, and one run id"),
+		PreRunE: RequireFlags("amount"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			amount, err := negotiation.ParseAmount(dollars)
 			if err != nil {
-				return usage("--amount is %q: %w", dollars, err)
+				return UsageError("--amount is %q: %w", dollars, err)
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error {
-				return a.adjust(cmd.Context(), c, statementOptions{peering: args[0], month: month}, args[1], amount)
+			return a.WithConn(RolePlatformAdmin, func(c *Conn) error {
+				return adjust(cmd.Context(), a, c, statementOptions{peering: args[0], month: month}, args[1], amount)
 			})
 		},
 	}
@@ -93,7 +93,7 @@ Until then you can propose another amount. A proposal expires after 30 days.`,
 	return cmd
 }
 
-func (a *app) adjust(ctx context.Context, c *conn, o statementOptions, runID string, amount negotiation.Amount) error {
+func adjust(ctx context.Context, a *App, c *Conn, o statementOptions, runID string, amount negotiation.Amount) error {
 	found, standings, err := getStatements(ctx, c, o)
 	if err != nil {
 		return err
@@ -110,19 +110,19 @@ func (a *app) adjust(ctx context.Context, c *conn, o statementOptions, runID str
 		if _, err := c.ProposeAdjustment(ctx, o.peering, i.Ledger, proposal); err != nil {
 			return err
 		}
-		a.say("both sides sign it within minutes after the partner has named the same amount")
-		return a.print(c, func(t *table) {
-			t.row("run", i.RunID)
-			t.row("disputed", fmt.Sprintf("%v (%s)", i.Amount, i.Dispute))
-			t.row("proposed", amount)
+		a.Say("both sides sign it within minutes after the partner has named the same amount")
+		return a.PrintResponse(c, func(t *Table) {
+			t.Row("run", i.RunID)
+			t.Row("disputed", fmt.Sprintf("%v (%s)", i.Amount, i.Dispute))
+			t.Row("proposed", amount)
 		})
 	}
-	err = fmt.Errorf("the statements for %s have no disputed line of %s", plain(found.Month), plain(runID))
-	return failure(exitNotFound, err, "--month chooses another month")
+	err = fmt.Errorf("the statements for %s have no disputed line of %s", Escape(found.Month), Escape(runID))
+	return Fail(ExitNotFound, err, "--month chooses another month")
 }
 
 // reportClosing says how far the last two months with a partner are signed, after a revocation.
-func (a *app) reportClosing(ctx context.Context, c *conn, peering string) error {
+func reportClosing(ctx context.Context, a *App, c *Conn, peering string) error {
 	present, standings, err := getStatements(ctx, c, statementOptions{peering: peering})
 	if err != nil {
 		return err
@@ -136,10 +136,10 @@ func (a *app) reportClosing(ctx context.Context, c *conn, peering string) error 
 	}
 	for _, s := range standings {
 		if s.State != receipt.Agreed {
-			a.say("warning: the statement for %s of %s stays %s; export it, and compare it with the partner's",
-				s.Month, plain(direction(s)), plain(string(s.State)))
+			a.Say("warning: the statement for %s of %s stays %s; export it, and compare it with the partner's",
+				s.Month, Escape(direction(s)), Escape(string(s.State)))
 		} else if s.Month == month {
-			a.say("both sides have signed the closing statement for %s of %s: %v", s.Month, plain(direction(s)),
+			a.Say("both sides have signed the closing statement for %s of %s: %v", s.Month, Escape(direction(s)),
 				s.Total(receipt.Agreed).Amount)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 )
 
-func (a *app) peeringAddressesCommand() *cobra.Command {
+func peeringAddressesCommand(a *App) *cobra.Command {
 	var addresses []string
-	return a.peeringCall(&cobra.Command{
+	return peeringCall(a, &cobra.Command{
 		Use:   "addresses PEERING HOST:PORT|URL...",
 		Short: "Set the addresses of the other organisation's nodes",
 		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, one of a load
@@ -20,7 +20,7 @@ itself. The nodes at these addresses must still present a certificate of that or
 		Example: "  agentos peering addresses globex federation.globex.example:8421",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return usage("%s needs an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
+				return UsageError("%s needs an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
 			}
 			addresses = args[1:]
 			return nil
@@ -30,7 +30,7 @@ itself. The nodes at these addresses must still present a certificate of that or
 	})
 }
 
-func (a *app) peeringTrustCommand() *cobra.Command {
+func peeringTrustCommand(a *App) *cobra.Command {
 	var file, fingerprint string
 	var raw []byte
 	cmd := &cobra.Command{
@@ -43,9 +43,9 @@ directory there, and compare the fingerprint over another channel. Grants and ru
 		Example: "  agentos peering trust globex --ca globex-ca.crt --expect-fingerprint 3f9a…",
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if file == "" {
-				return usage("%s needs the certificates: --ca FILE", cmd.CommandPath())
+				return UsageError("%s needs the certificates: --ca FILE", cmd.CommandPath())
 			}
-			if raw, err = a.readBounded(file); err != nil {
+			if raw, err = a.ReadRequestFile(file); err != nil {
 				return err
 			}
 			authorities, _, err := trust.ParseBundle(raw)
@@ -53,23 +53,23 @@ directory there, and compare the fingerprint over another channel. Grants and ru
 				return err
 			}
 			if shown := trust.Fingerprint(authorities[0]); fingerprint != "" && trust.PlainFingerprint(fingerprint) != shown {
-				return usage("the first certificate in %s has the fingerprint %s, which is not the expected one: nothing has changed", file, shown)
+				return UsageError("the first certificate in %s has the fingerprint %s, which is not the expected one: nothing has changed", file, shown)
 			}
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&file, "ca", "", "file with the CA certificates; - for standard input")
 	cmd.Flags().StringVar(&fingerprint, "expect-fingerprint", "", "change nothing unless this is the fingerprint of the first; colons and case are ignored")
-	return a.peeringCall(cmd, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
+	return peeringCall(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
 		p, err := c.PutPeeringCA(ctx, name, string(raw))
 		if err == nil && fingerprint == "" {
-			a.say("compare %s with the fingerprint that the other organisation tells you; until then, stop the traffic: agentos peering suspend %s", p.Fingerprints.Theirs, p.ID)
+			a.Say("compare %s with the fingerprint that the other organisation tells you; until then, stop the traffic: agentos peering suspend %s", p.Fingerprints.Theirs, p.ID)
 		}
 		return p, err
 	})
 }
 
-func (a *app) peeringReattachCommand() *cobra.Command {
+func peeringReattachCommand(a *App) *cobra.Command {
 	var r client.Reattachment
 	cmd := &cobra.Command{
 		Use:   "reattach PEERING --cluster ID",
@@ -85,14 +85,14 @@ With the peering's current cluster id, the command only replaces a stopped ledge
 it.`,
 		Example: "  agentos peering reattach globex --cluster clu_01M88ES9KKSZH2BFJ05704HH47",
 
-		PreRunE: needs("cluster"),
+		PreRunE: RequireFlags("cluster"),
 	}
 	cmd.Flags().StringVar(&r.ClusterID, "cluster", "", `id of its cluster, as "agentos restore" or "agentos cluster status" prints it there`)
 	cmd.Flags().BoolVar(&r.Unseen, "unseen", false, "accept an id that the other organisation hasn't shown to this node")
-	return a.peeringCall(cmd, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
+	return peeringCall(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
 		p, err := c.ReattachPeering(ctx, name, r)
 		if err == nil {
-			a.say("next, test it: agentos peers check %s", plain(p.Organization))
+			a.Say("next, test it: agentos peers check %s", Escape(p.Organization))
 		}
 		return p, err
 	})

@@ -18,7 +18,7 @@ import (
 	"github.com/nexixai/agentos/peer/receipt"
 )
 
-func (a *app) peeringStatementCommand() *cobra.Command {
+func peeringStatementCommand(a *App) *cobra.Command {
 	var o statementOptions
 	var csv string
 	var all bool
@@ -36,33 +36,33 @@ receipts list" also has the others.
 			"\n  agentos peering statement --all --month 2026-12 --lines --csv runs.csv",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if all {
-				return none(cmd, args)
+				return NoArgs(cmd, args)
 			}
-			return exactly(1, "one organisation or peering id, or --all")(cmd, args)
+			return ExactArgs(1, "one organisation or peering id, or --all")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			month, dir := o.month, o.dir
 			if all && dir != "" {
-				return usage("an export is for one partner; name it instead of --all")
+				return UsageError("an export is for one partner; name it instead of --all")
 			}
 			if cmd.Flags().Changed("month") && !receipt.Month(month).Valid() {
-				return usage("--month is %q, and has to be a year and a month, such as 2026-12", month)
+				return UsageError("--month is %q, and has to be a year and a month, such as 2026-12", month)
 			}
 			if _, err := os.Lstat(dir); dir != "" && err == nil {
-				return usage("%s exists already; choose a new directory", dir)
+				return UsageError("%s exists already; choose a new directory", dir)
 			}
 			if info, err := os.Stat(csv); err == nil && info.IsDir() {
-				return usage("--csv names a file, and %s is a directory; add the name of the file", csv)
+				return UsageError("--csv names a file, and %s is a directory; add the name of the file", csv)
 			}
-			file, err := openOut(csv)
+			file, err := OpenOut(csv)
 			if err != nil {
 				return err
 			}
-			defer file.discard()
+			defer file.Discard()
 			if o.csv = file; !all {
 				o.peering = args[0]
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error { return a.statement(cmd.Context(), c, o) })
+			return a.WithConn(RolePlatformAdmin, func(c *Conn) error { return showStatement(cmd.Context(), a, c, o) })
 		},
 	}
 	cmd.Flags().StringVar(&o.month, "month", "", "the month in UTC, such as 2026-12; the current one when left out")
@@ -76,12 +76,12 @@ receipts list" also has the others.
 // statementOptions are the arguments of "peering statement". peering is "" for all partners.
 type statementOptions struct {
 	peering, month, dir string
-	csv                 *outFile
+	csv                 *OutFile
 	lines               bool
 }
 
 // getStatements returns the statements that o selects, as received and decoded.
-func getStatements(ctx context.Context, c *conn, o statementOptions) (*client.Statements, []receipt.Standing, error) {
+func getStatements(ctx context.Context, c *Conn, o statementOptions) (*client.Statements, []receipt.Standing, error) {
 	var found *client.Statements
 	var err error
 	if o.peering == "" {
@@ -103,28 +103,28 @@ func getStatements(ctx context.Context, c *conn, o statementOptions) (*client.St
 	return found, standings, nil
 }
 
-func (a *app) statement(ctx context.Context, c *conn, o statementOptions) error {
+func showStatement(ctx context.Context, a *App, c *Conn, o statementOptions) error {
 	found, standings, err := getStatements(ctx, c, o)
 	if err != nil {
 		return err
 	}
-	body := c.body()
+	body := c.Body()
 	for _, s := range found.Statements {
 		for _, problem := range s.Problems {
-			a.say("warning: %s", plain(problem))
+			a.Say("warning: %s", Escape(problem))
 		}
 		for _, p := range s.Proposals {
-			a.say("the adjustment of %s to %v waits for the partner to name the same amount",
-				plain(p.RunID), receipt.Nanos(p.AmountNUSD))
+			a.Say("the adjustment of %s to %v waits for the partner to name the same amount",
+				Escape(p.RunID), receipt.Nanos(p.AmountNUSD))
 		}
 	}
 	if len(standings) == 0 {
-		nothing := fmt.Errorf("no runs with %s are recorded for %s", plain(cmp.Or(o.peering, "partners")), plain(found.Month))
+		nothing := fmt.Errorf("no runs with %s are recorded for %s", Escape(cmp.Or(o.peering, "partners")), Escape(found.Month))
 		if o.dir != "" {
 			nothing = fmt.Errorf("%w, so there is nothing signed to export, and no file is written", nothing)
-			return failure(exitNotFound, nothing, "--month chooses another month")
+			return Fail(ExitNotFound, nothing, "--month chooses another month")
 		}
-		a.say("%v", nothing)
+		a.Say("%v", nothing)
 	}
 	var items map[string][]receipt.Item
 	text := receipt.CSV(standings)
@@ -143,22 +143,22 @@ func (a *app) statement(ctx context.Context, c *conn, o statementOptions) error 
 		if _, err := o.csv.Write(text); err != nil {
 			return err
 		}
-		if err := o.csv.commit(); err != nil {
+		if err := o.csv.Commit(); err != nil {
 			return err
 		}
 	}
 	switch {
-	case a.output != "json":
-		return a.printStatements(standings, formerLedgers(ctx, c, found.Statements), items)
+	case a.Output != "json":
+		return printStatements(a, standings, formerLedgers(ctx, c, found.Statements), items)
 	case o.lines:
-		return a.json(withItems(found, items))
+		return a.PrintJSON(withItems(found, items))
 	}
-	return a.json(body)
+	return a.PrintJSON(body)
 }
 
 // formerLedgers returns the ledgers of a revoked peering, or of a cluster that a restore has replaced.
 // It leaves out those about which the node can't be asked.
-func formerLedgers(ctx context.Context, c *conn, statements []client.Statement) map[string]bool {
+func formerLedgers(ctx context.Context, c *Conn, statements []client.Statement) map[string]bool {
 	former := map[string]bool{}
 	cluster, unknown := c.Cluster(ctx)
 	for _, s := range statements {
@@ -180,7 +180,7 @@ func direction(s receipt.Standing) string {
 
 // printStatements prints statements by direction, former ledgers first, and the total of a direction
 // that has several. items replace the rows unless they are nil.
-func (a *app) printStatements(standings []receipt.Standing, former map[string]bool, items map[string][]receipt.Item) error {
+func printStatements(a *App, standings []receipt.Standing, former map[string]bool, items map[string][]receipt.Item) error {
 	groups := map[string][]receipt.Standing{}
 	for _, first := range []bool{true, false} {
 		for _, s := range standings {
@@ -191,18 +191,18 @@ func (a *app) printStatements(standings []receipt.Standing, former map[string]bo
 	}
 	for i, name := range slices.Sorted(maps.Keys(groups)) {
 		if i > 0 {
-			fmt.Fprintln(a.out)
+			fmt.Fprintln(a.Out)
 		}
 		group := groups[name]
-		if err := a.printLedgers(group, former, items); err != nil {
+		if err := printLedgers(a, group, former, items); err != nil {
 			return err
 		}
 		if len(group) > 1 {
-			fmt.Fprintln(a.out)
-			t := a.newTable()
-			t.row("total", fmt.Sprintf("%s, %s, in %d ledgers", group[0].Month, name, len(group)))
+			fmt.Fprintln(a.Out)
+			t := a.NewTable()
+			t.Row("total", fmt.Sprintf("%s, %s, in %d ledgers", group[0].Month, name, len(group)))
 			totalRows(t, group...)
-			if err := t.flush(); err != nil {
+			if err := t.Flush(); err != nil {
 				return err
 			}
 		}
@@ -210,41 +210,41 @@ func (a *app) printStatements(standings []receipt.Standing, former map[string]bo
 	return nil
 }
 
-func (a *app) printLedgers(standings []receipt.Standing, former map[string]bool, items map[string][]receipt.Item) error {
+func printLedgers(a *App, standings []receipt.Standing, former map[string]bool, items map[string][]receipt.Item) error {
 	for i, s := range standings {
 		if i > 0 {
-			fmt.Fprintln(a.out)
+			fmt.Fprintln(a.Out)
 		}
-		t := a.newTable()
+		t := a.NewTable()
 		statementRows(t, s)
 		if former[s.Ledger] {
-			t.row("ledger", "former: from before a restore, or of a revoked peering")
+			t.Row("ledger", "former: from before a restore, or of a revoked peering")
 		}
-		if err := t.flush(); err != nil {
+		if err := t.Flush(); err != nil {
 			return err
 		}
-		fmt.Fprintln(a.out)
+		fmt.Fprintln(a.Out)
 		if items == nil {
-			t = a.rowsTable(s)
+			t = rowsTable(a, s)
 		} else {
-			t = a.itemsTable(items[s.Ledger])
+			t = itemsTable(a, items[s.Ledger])
 		}
-		if err := t.flush(); err != nil {
+		if err := t.Flush(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *app) rowsTable(s receipt.Standing) *table {
-	t := a.newTable("state", "month", "tenant", "host tenant", "agent", "runs", "tokens", "amount", "terms")
-	t.narrow = narrow{leave: []string{"host tenant", "tokens"}, below: []string{"terms"}}
+func rowsTable(a *App, s receipt.Standing) *Table {
+	t := a.NewTable("state", "month", "tenant", "host tenant", "agent", "runs", "tokens", "amount", "terms")
+	t.Layout = Layout{Optional: []string{"host tenant", "tokens"}, Below: []string{"terms"}}
 	for _, r := range s.Rows {
 		month := string(r.Month)
 		if r.Month < s.Month {
 			month += " (correction)"
 		}
-		t.row(r.State, month, r.OriginTenant, r.ExecutorTenant, r.AgentID, r.Runs, rowTokens(r), r.Amount, rowPrice(r))
+		t.Row(r.State, month, r.OriginTenant, r.ExecutorTenant, r.AgentID, r.Runs, rowTokens(r), r.Amount, rowPrice(r))
 	}
 	return t
 }
@@ -267,34 +267,34 @@ func rowPrice(r receipt.Row) string {
 }
 
 // statementRows says whose statement it is, how far it is signed, and its totals.
-func statementRows(t *table, s receipt.Standing) {
+func statementRows(t *Table, s receipt.Standing) {
 	origin, executor := s.Origin.Organization, s.Executor.Organization
-	t.row("statement", fmt.Sprintf("%s, %s (%s)", s.Month, direction(s), s.Ledger))
-	t.row("state", string(s.State)+": "+map[receipt.State]string{
+	t.Row("statement", fmt.Sprintf("%s, %s (%s)", s.Month, direction(s), s.Ledger))
+	t.Row("state", string(s.State)+": "+map[receipt.State]string{
 		receipt.Provisional: "the sums can still change, and are not signed by both",
 		receipt.Unsettled:   "only " + executor + " has signed the sums",
 		receipt.Agreed:      "both have signed the sums",
 		receipt.Disputed:    origin + " has signed that these are not its sums",
 	}[s.State])
-	t.row("sha256", s.Hash())
+	t.Row("sha256", s.Hash())
 	totalRows(t, s)
 }
 
 // totalRows adds up the statements' rows by state.
-func totalRows(t *table, standings ...receipt.Standing) {
+func totalRows(t *Table, standings ...receipt.Standing) {
 	for _, state := range receipt.States() {
 		var total receipt.Total
 		for _, s := range standings {
 			total.Add(s.Total(state))
 		}
 		if total.Runs > 0 || state == receipt.Agreed {
-			t.row(state, fmt.Sprintf("%v for %s", total.Amount, counted(int(total.Runs), "run")))
+			t.Row(state, fmt.Sprintf("%v for %s", total.Amount, Pluralize(int(total.Runs), "run")))
 		}
 	}
 }
 
 // exportStatements writes an export. The directory appears only when it is complete.
-func exportStatements(ctx context.Context, c *conn, dir string, found *client.Statements, standings []receipt.Standing) error {
+func exportStatements(ctx context.Context, c *Conn, dir string, found *client.Statements, standings []receipt.Standing) error {
 	part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
 	if at, ok := errors.AsType[*os.PathError](err); ok {
 		at.Path = dir
@@ -322,7 +322,7 @@ func exportStatements(ctx context.Context, c *conn, dir string, found *client.St
 
 // exportWriter writes the files of an export, and collects the signers of its pages.
 type exportWriter struct {
-	c       *conn
+	c       *Conn
 	dir     string
 	signers []receipt.Signer
 	known   map[receipt.Hash]bool
@@ -348,7 +348,7 @@ func (x *exportWriter) ledger(ctx context.Context, peeringID string, s receipt.S
 
 // eachPage visits the pages of a statement in order. It holds one response at a time.
 func eachPage(
-	ctx context.Context, c *conn, peeringID string, s receipt.Standing,
+	ctx context.Context, c *Conn, peeringID string, s receipt.Standing,
 	visit func(number int64, page json.RawMessage, signers []json.RawMessage) error,
 ) error {
 	for number := s.FirstPage; number <= s.End(); {

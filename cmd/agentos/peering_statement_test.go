@@ -36,7 +36,7 @@ func TestPeeringStatement_noRuns(t *testing.T) {
 	node := map[string]string{"GET /v1/federation/peerings/globex/statements": `{"month":"2026-12","statements":[]}`}
 	path := filepath.Join(t.TempDir(), "out")
 	_, voice, code := told(t, node, "peering", "statement", "globex", "--export", path)
-	if code != exitNotFound || !strings.Contains(voice, "nothing signed to export") {
+	if code != ExitNotFound || !strings.Contains(voice, "nothing signed to export") {
 		t.Errorf("--export: code %d\n%s", code, voice)
 	}
 	_, voice, code = told(t, node, "peering", "statement", "globex", "--csv", path)

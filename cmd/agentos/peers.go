@@ -14,13 +14,13 @@ import (
 	"github.com/nexixai/agentos/peer/carrier"
 )
 
-// peersCommands returns the top-level commands of this group.
-func peersCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{a.peeringCommand(), a.peersCommand(), a.offersCommand(), a.receiptsCommand()}
+// PeersCommands returns the top-level commands of this group.
+func PeersCommands(a *App) []*cobra.Command {
+	return []*cobra.Command{peeringCommand(a), peersCommand(a), offersCommand(a), receiptsCommand(a)}
 }
 
-func (a *app) peersCommand() *cobra.Command {
-	return group(
+func peersCommand(a *App) *cobra.Command {
+	return Group(
 		&cobra.Command{
 			Use: "peers", Short: "Inspect other organisations' nodes and what was negotiated with them",
 			Long: `Inspect the known nodes: those of paired organisations, and those of the cluster itself. The commands show what the called
@@ -29,32 +29,32 @@ node knows; ping and check contact the peer, and show asks it for the titles of 
 A peer is named ORG/NODE, ORG for that organisation's most available node, or NODE if no other organisation has a node of that name.`,
 			Example: "  agentos peers list\n  agentos peers show globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",
 		},
-		a.peersListCommand(), a.peersShowCommand(), a.peersCompareCommand(), a.peersPingCommand(), a.peersCheckCommand(),
+		peersListCommand(a), peersShowCommand(a), peersCompareCommand(a), peersPingCommand(a), peersCheckCommand(a),
 	)
 }
 
-func (a *app) peersListCommand() *cobra.Command {
+func peersListCommand(a *App) *cobra.Command {
 	away := []client.AwayPeer{}
-	list := listing[client.KnownPeer]{
-		role: roleUser, plural: "peers", from: (*client.Client).Peers, beside: map[string]any{"unreachable": &away},
-		heads: []string{"stack", "organisation", "region", "source", "state", "reachable", "usable", "free", "last seen", "address", "capabilities"},
-		row: func(t *table, k client.KnownPeer) {
-			t.row(k.StackID, k.Organization, k.Region, k.Source, k.State, k.Reachable, usable(&k), k.FreeSlots, age(&k), k.Address, abilities(&k))
+	list := Listing[client.KnownPeer]{
+		Role: RoleUser, Plural: "peers", From: (*client.Client).Peers, Members: map[string]any{"unreachable": &away},
+		Heads: []string{"stack", "organisation", "region", "source", "state", "reachable", "usable", "free", "last seen", "address", "capabilities"},
+		Row: func(t *Table, k client.KnownPeer) {
+			t.Row(k.StackID, k.Organization, k.Region, k.Source, k.State, k.Reachable, usable(&k), k.FreeSlots, PeerAge(&k), k.Address, abilities(&k))
 		},
-		screen: &view[client.KnownPeer]{
-			heads:  []string{"node", "organisation", "region", "state", "free", "address", "capabilities"},
-			narrow: narrow{leave: []string{"region"}, below: []string{"capabilities"}},
-			row: func(t *table, k client.KnownPeer) {
-				t.row(k.StackID, k.Organization, k.Region, peerState(&k), k.FreeSlots, k.Address, abilities(&k))
+		Terminal: &View[client.KnownPeer]{
+			Heads:  []string{"node", "organisation", "region", "state", "free", "address", "capabilities"},
+			Layout: Layout{Optional: []string{"region"}, Below: []string{"capabilities"}},
+			Row: func(t *Table, k client.KnownPeer) {
+				t.Row(k.StackID, k.Organization, k.Region, PeerState(&k), k.FreeSlots, k.Address, abilities(&k))
 			},
 		},
-		end: func() {
+		Footer: func() {
 			for _, w := range away {
-				a.say("unreachable: %s of %s at %s: %s", cell(w.StackID), plain(w.Organization), plain(carrier.Describe(w.Address)), plain(w.Reason))
+				a.Say("unreachable: %s of %s at %s: %s", Cell(w.StackID), Escape(w.Organization), Escape(carrier.Describe(w.Address)), Escape(w.Reason))
 			}
 		},
 	}
-	return list.command(a, &cobra.Command{
+	return list.Command(a, &cobra.Command{
 		Use: "list", Short: "List known nodes, and addresses that don't respond",
 		Long: `List the known nodes: those of this cluster and of paired organisations, with their states and
 capabilities. Runs can go to a node that is usable. Organisations that a partner introduces come last, in the state
@@ -63,74 +63,74 @@ seen; "peering request" asks one of them for a peering. Addresses that don't res
 	})
 }
 
-func (a *app) peersShowCommand() *cobra.Command {
+func peersShowCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show PEER",
 		Short: "Show a peer's capabilities and offers, the agreement with it, and what is missing",
 		Long: `Show the capabilities that a peer reports, what was negotiated with it, how old that is, and why each missing capability is
 missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
 		Example: "  agentos peers show globex\n  agentos peers show globex/stk_globex_node_01 --output json",
-		Args:    exactly(1, "one peer"),
-		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
-			p, err := a.getPeer(cmd.Context(), c, args[0])
+		Args:    ExactArgs(1, "one peer"),
+		RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
+			p, err := getPeer(cmd.Context(), a, c, args[0])
 			if err != nil {
 				return err
 			}
-			if a.output == "json" {
-				return a.json(c.body())
+			if a.Output == "json" {
+				return a.PrintJSON(c.Body())
 			}
-			t := a.newTable()
+			t := a.NewTable()
 			for _, f := range facts(p) {
-				t.row(f.name, f.value)
+				t.Row(f.name, f.value)
 			}
-			if err := t.flush(); err != nil {
+			if err := t.Flush(); err != nil {
 				return err
 			}
-			if err := a.showOffers(cmd.Context(), c, p); err != nil {
+			if err := showOffers(cmd.Context(), a, c, p); err != nil {
 				return err
 			}
-			return a.showMissing(p)
+			return showMissing(a, p)
 		}),
 	}
 }
 
 // showMissing prints what a peer doesn't offer.
-func (a *app) showMissing(p *client.KnownPeer) error {
+func showMissing(a *App, p *client.KnownPeer) error {
 	if p.Agreement == nil || len(p.Agreement.Missing) == 0 {
 		return nil
 	}
-	fmt.Fprintln(a.out)
-	t := a.newTable("missing", "why")
+	fmt.Fprintln(a.Out)
+	t := a.NewTable("missing", "why")
 	for _, m := range p.Agreement.Missing {
-		t.row(m.Name, m.Reason)
+		t.Row(m.Name, m.Reason)
 	}
-	return t.flush()
+	return t.Flush()
 }
 
-func (a *app) peersPingCommand() *cobra.Command {
+func peersPingCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ping PEER",
 		Short: "Ping a peer from the node",
 		Long: `Ping a peer from the node, over the connection that runs would use, and show the round-trip time. If the
 peer doesn't respond, the error contains its address and the reason.`,
 		Example: "  agentos peers ping globex\n  agentos peers ping globex/stk_globex_node_01",
-		Args:    exactly(1, "one peer"),
+		Args:    ExactArgs(1, "one peer"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a.expectPeer(args[0])
-			return a.with(roleUser, func(c *conn) error {
+			a.ExpectPeer(args[0])
+			return a.WithConn(RoleUser, func(c *Conn) error {
 				pong, err := c.PingPeer(cmd.Context(), args[0])
 				if err != nil {
 					return notInForce(cmd.Context(), c, args[0], err)
 				}
-				if a.output == "json" {
-					return a.json(c.body())
+				if a.Output == "json" {
+					return a.PrintJSON(c.Body())
 				}
 				text := fmt.Sprintf("%s of %s answered at %s in %.2f ms (ready: %s, free slots: %d)",
-					plain(pong.StackID), plain(pong.Organization), plain(carrier.Describe(pong.Address)), pong.TookMS, yes(pong.Ready, ""), pong.FreeSlots)
-				if columns := screenWidth(a.out); columns > 0 {
-					text = strings.Join(fold(text, columns), "\n")
+					Escape(pong.StackID), Escape(pong.Organization), Escape(carrier.Describe(pong.Address)), pong.TookMS, YesNo(pong.Ready, ""), pong.FreeSlots)
+				if columns := TerminalWidth(a.Out); columns > 0 {
+					text = strings.Join(Wrap(text, columns), "\n")
 				}
-				_, err = fmt.Fprintln(a.out, text)
+				_, err = fmt.Fprintln(a.Out, text)
 				return err
 			})
 		},
@@ -138,7 +138,7 @@ peer doesn't respond, the error contains its address and the reason.`,
 }
 
 // notInForce returns err, or a clearer error if there is nothing to wait for, because the peering was suspended or revoked here.
-func notInForce(ctx context.Context, c *conn, stackID string, err error) error {
+func notInForce(ctx context.Context, c *Conn, stackID string, err error) error {
 	if !fault.Is(err, fault.Unavailable) {
 		return err
 	}
@@ -155,15 +155,15 @@ func notInForce(ctx context.Context, c *conn, stackID string, err error) error {
 	default:
 		return err
 	}
-	return failure(exitUnreachable, fmt.Errorf("%s was not contacted: the peering with %s is %s", plain(stackID), plain(p.Organization), p.State), hint)
+	return Fail(ExitUnreachable, fmt.Errorf("%s was not contacted: the peering with %s is %s", Escape(stackID), Escape(p.Organization), p.State), hint)
 }
 
 // getPeer returns the peer that an argument names, and warns if the name also applies to others.
-func (a *app) getPeer(ctx context.Context, c *conn, name string) (*client.KnownPeer, error) {
+func getPeer(ctx context.Context, a *App, c *Conn, name string) (*client.KnownPeer, error) {
 	p, err := c.GetPeer(ctx, name)
 	if err == nil && len(p.Namesakes) > 0 {
-		a.say("warning: the name %s is ambiguous: this is %s, of this cluster; for another, use %s",
-			plain(name), plain(p.FullName()), plain(fault.Enumerate(p.Namesakes)))
+		a.Say("warning: the name %s is ambiguous: this is %s, of this cluster; for another, use %s",
+			Escape(name), Escape(p.FullName()), Escape(fault.Enumerate(p.Namesakes)))
 	}
 	return p, err
 }
@@ -173,7 +173,7 @@ const titlesPatience = 3 * time.Second
 
 // showOffers prints the offers that a peer has reported. Reports have no titles, so it asks the
 // catalog of each tenant for them, and does without if the peer doesn't answer or the key may not.
-func (a *app) showOffers(ctx context.Context, c *conn, p *client.KnownPeer) error {
+func showOffers(ctx context.Context, a *App, c *Conn, p *client.KnownPeer) error {
 	if p.Capabilities == nil || len(p.Capabilities.Offers) == 0 {
 		return nil
 	}
@@ -181,18 +181,18 @@ func (a *app) showOffers(ctx context.Context, c *conn, p *client.KnownPeer) erro
 	defer cancel()
 	titles := make(map[[2]string]string) // by tenant and agent
 	var asked []string
-	fmt.Fprintln(a.out)
-	t := a.newTable("offer", "title", "price", "for tenant")
+	fmt.Fprintln(a.Out)
+	t := a.NewTable("offer", "title", "price", "for tenant")
 	for _, o := range p.Capabilities.Offers {
 		if p.Reachable && !slices.Contains(asked, o.TenantID) {
 			asked = append(asked, o.TenantID)
-			for e, err := range c.baseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
+			for e, err := range c.BaseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
 				if err == nil && e.Organization == p.Organization && e.Details != nil {
 					titles[[2]string{o.TenantID, e.AgentID}] = e.Details.Name
 				}
 			}
 		}
-		t.row(p.Organization+"/"+o.AgentID, cut(titles[[2]string{o.TenantID, o.AgentID}], 60), prices(o.Terms, o.Announced), o.TenantID)
+		t.Row(p.Organization+"/"+o.AgentID, Truncate(titles[[2]string{o.TenantID, o.AgentID}], 60), prices(o.Terms, o.Announced), o.TenantID)
 	}
-	return t.flush()
+	return t.Flush()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-func (a *app) peersCheckCommand() *cobra.Command {
+func peersCheckCommand(a *App) *cobra.Command {
 	var o client.CheckOptions
 	cmd := &cobra.Command{
 		Use:   "check PEER",
@@ -25,19 +25,19 @@ key.
 
 The exit code is 1 if a step fails. Steps that the peer's release doesn't support are skipped, and don't count as passed.`,
 		Example: "  agentos peers check globex\n  agentos peers check globex/agentos-0 --agent agt_globex_summarizer_v1",
-		Args:    exactly(1, "one peer"),
-		RunE: a.connected(rolePlatformAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		Args:    ExactArgs(1, "one peer"),
+		RunE: a.Connected(RolePlatformAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			result, err := checkPeer(cmd.Context(), c, args[0], o)
 			if err != nil {
 				return err
 			}
-			if a.output == "json" {
-				err = a.json(c.body())
+			if a.Output == "json" {
+				err = a.PrintJSON(c.Body())
 			} else {
-				err = a.printCheck(result)
+				err = printCheck(a, result)
 			}
 			if err == nil && result.Failed > 0 {
-				err = failure(exitFailed, fmt.Errorf("%s failed", counted(result.Failed, "step")), "")
+				err = Fail(ExitFailed, fmt.Errorf("%s failed", Pluralize(result.Failed, "step")), "")
 			}
 			return err
 		}),
@@ -48,7 +48,7 @@ The exit code is 1 if a step fails. Steps that the peer's release doesn't suppor
 }
 
 // checkPeer checks the peering of an organisation or, if there is none of that name, of a node.
-func checkPeer(ctx context.Context, c *conn, name string, o client.CheckOptions) (*client.PeeringCheck, error) {
+func checkPeer(ctx context.Context, c *Conn, name string, o client.CheckOptions) (*client.PeeringCheck, error) {
 	if !strings.Contains(name, "/") {
 		if result, err := c.CheckPeering(ctx, name, o); !fault.Is(err, fault.NotFound) {
 			return result, err
@@ -59,47 +59,47 @@ func checkPeer(ctx context.Context, c *conn, name string, o client.CheckOptions)
 	case err != nil:
 		return nil, err
 	case len(p.Namesakes) > 0:
-		return nil, usage("%s is a member of this cluster; to check a peer of that name, use %s",
-			plain(name), plain(fault.Enumerate(p.Namesakes)))
+		return nil, UsageError("%s is a member of this cluster; to check a peer of that name, use %s",
+			Escape(name), Escape(fault.Enumerate(p.Namesakes)))
 	case p.PeeringID == "":
-		return nil, usage("%s is of this cluster; 'agentos cluster status' checks that", plain(name))
+		return nil, UsageError("%s is of this cluster; 'agentos cluster status' checks that", Escape(name))
 	}
 	o.StackID = p.StackID
 	return c.CheckPeering(ctx, p.PeeringID, o)
 }
 
 // printCheck prints one line per step, below a heading for its group and path, and then a summary.
-func (a *app) printCheck(r *client.PeeringCheck) error {
+func printCheck(a *App, r *client.PeeringCheck) error {
 	const indent = "           "
 	var out strings.Builder
-	width := screenWidth(a.out)
+	width := TerminalWidth(a.Out)
 	wrapped := func(first, text string) {
 		parts := []string{text}
 		if width > 0 {
-			parts = fold(text, max(width-len(indent), 20))
+			parts = Wrap(text, max(width-len(indent), 20))
 		}
 		out.WriteString(first + strings.Join(parts, "\n"+indent) + "\n")
 	}
 	heading := ""
 	for _, s := range r.Steps {
-		next := plain(s.Group)
+		next := Escape(s.Group)
 		if s.Member != "" {
-			next += " from " + plain(s.Member)
+			next += " from " + Escape(s.Member)
 		}
 		if next != heading {
 			heading = next
 			out.WriteString(heading + "\n")
 		}
-		status := strings.Replace(plain(s.Status), "failed", "FAILED", 1)
+		status := strings.Replace(Escape(s.Status), "failed", "FAILED", 1)
 		wrapped(fmt.Sprintf("  %-9s", status), stepText(&s))
 		if s.Remedy != "" {
-			wrapped(indent, "fix: "+plain(s.Remedy))
+			wrapped(indent, "fix: "+Escape(s.Remedy))
 		}
 	}
 	took := time.Duration(r.TookMS) * time.Millisecond
 	fmt.Fprintf(&out, "%s: %d passed, %d failed, %d skipped in %v\n",
-		plain(cmp.Or(r.Organization, r.PeeringID)), r.Passed, r.Failed, r.Skipped, took)
-	_, err := fmt.Fprint(a.out, out.String())
+		Escape(cmp.Or(r.Organization, r.PeeringID)), r.Passed, r.Failed, r.Skipped, took)
+	_, err := fmt.Fprint(a.Out, out.String())
 	return err
 }
 
@@ -122,5 +122,5 @@ func stepText(s *client.CheckStep) string {
 	if s.Reason != "" {
 		text += ": " + s.Reason
 	}
-	return plain(text)
+	return Escape(text)
 }

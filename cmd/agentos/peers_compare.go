@@ -44,7 +44,7 @@ func abilities(p *client.KnownPeer) string {
 		parts = append(parts, "tiers "+set(c.Models.Tiers))
 	}
 	if len(c.Tools) > 0 {
-		parts = append(parts, counted(len(c.Tools), "tool"))
+		parts = append(parts, Pluralize(len(c.Tools), "tool"))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -69,10 +69,10 @@ func facts(p *client.KnownPeer) []fact {
 		{"source", p.Source},
 		{"state", p.State},
 		{"peering", p.PeeringID},
-		{"reachable", yes(p.Reachable, p.Reason)},
-		{"ready", yes(p.Ready, "")},
+		{"reachable", YesNo(p.Reachable, p.Reason)},
+		{"ready", YesNo(p.Ready, "")},
 		{"free slots", strconv.Itoa(p.FreeSlots)},
-		{"last seen", age(p)},
+		{"last seen", PeerAge(p)},
 	}
 	if ag := p.Agreement; ag != nil {
 		list = append(list, fact{"usable", usable(p)}, fact{"agreed contract", ag.Contract}, fact{"agreed features", set(ag.Features)})
@@ -83,7 +83,7 @@ func facts(p *client.KnownPeer) []fact {
 	}
 	list = append(list, fact{"speaks contract", c.Contract.Min + " to " + c.Contract.Max})
 	for _, name := range slices.Sorted(maps.Keys(c.Supports)) {
-		list = append(list, fact{"supports " + name, yes(c.Supports[name], "")})
+		list = append(list, fact{"supports " + name, YesNo(c.Supports[name], "")})
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Limits)) {
 		list = append(list, fact{"limit " + name, strconv.FormatInt(c.Limits[name], 10)})
@@ -106,70 +106,70 @@ func facts(p *client.KnownPeer) []fact {
 // set formats a set of names in sorted order, as two peers may report it in different orders.
 func set(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ", ") }
 
-func (a *app) peersCompareCommand() *cobra.Command {
+func peersCompareCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "compare PEER PEER",
 		Short:   "Show two peers side by side, with a mark where they differ",
 		Example: "  agentos peers compare globex initech\n  agentos peers compare globex/agentos-0 globex/agentos-1",
-		Args:    exactly(2, "two peers"),
-		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
+		Args:    ExactArgs(2, "two peers"),
+		RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
 			var both [2]*client.KnownPeer
 			var err error
 			for i, name := range args {
-				if both[i], err = a.getPeer(cmd.Context(), c, name); err != nil {
+				if both[i], err = getPeer(cmd.Context(), a, c, name); err != nil {
 					return err
 				}
 			}
 			rows := sideBySide(both)
-			if a.output == "json" {
+			if a.Output == "json" {
 				differ := []string{}
 				for _, r := range rows {
 					if r.left != r.right {
 						differ = append(differ, r.name)
 					}
 				}
-				return a.json(map[string]any{"peers": both, "differences": differ})
+				return a.PrintJSON(map[string]any{"peers": both, "differences": differ})
 			}
-			return a.compare(args, rows)
+			return printComparison(a, args, rows)
 		}),
 	}
 }
 
-// compare prints both sides of each line, as wide as the screen allows.
-func (a *app) compare(stackIDs []string, rows []pairOf) error {
-	t := a.newTable("", "", "first", "second")
+// printComparison prints both sides of each line, as wide as the screen allows.
+func printComparison(a *App, stackIDs []string, rows []pairOf) error {
+	t := a.NewTable("", "", "first", "second")
 	most := 36
-	if t.onTerminal() {
+	if t.OnTerminal() {
 		names := 0
 		for _, r := range rows {
-			names = max(names, textWidth(r.name))
+			names = max(names, TextWidth(r.name))
 		}
-		t.heads[2], t.heads[3] = plain(stackIDs[0]), plain(stackIDs[1])
-		most = max((screenWidth(a.out)-names-len("differs")-3*len(gap))/2, 16)
+		t.Heads[2], t.Heads[3] = Escape(stackIDs[0]), Escape(stackIDs[1])
+		most = max((TerminalWidth(a.Out)-names-len("differs")-3*len(Gap))/2, 16)
 		widest := 0
 		for i := range rows {
 			r := &rows[i]
 			r.left, r.right = strings.ReplaceAll(r.left, ",", ", "), strings.ReplaceAll(r.right, ",", ", ") // so that long lists can be broken
 			for word := range strings.FieldsSeq(r.left + " " + r.right) {
-				widest = max(widest, textWidth(word))
+				widest = max(widest, TextWidth(word))
 			}
 		}
 		if widest > most {
-			return a.compareBelow(rows)
+			return compareBelow(a, rows)
 		}
 	}
 	for _, r := range rows {
 		r.print(t, most)
 	}
-	return t.flush()
+	return t.Flush()
 }
 
 // compareBelow prints the second side below the first, where there is no room for two of the longest names beside each other.
-func (a *app) compareBelow(rows []pairOf) error {
-	t := a.newTable()
+func compareBelow(a *App, rows []pairOf) error {
+	t := a.NewTable()
 	names := 0
 	for _, r := range rows {
-		names = max(names, textWidth(r.name))
+		names = max(names, TextWidth(r.name))
 	}
 	for _, r := range rows {
 		mark, sides := "same", []string{r.left}
@@ -178,20 +178,20 @@ func (a *app) compareBelow(rows []pairOf) error {
 		}
 		name := r.name
 		for _, side := range sides {
-			for _, line := range fold(strings.Join(strings.Fields(side), " "), screenWidth(a.out)-names-len("differs")-2*len(gap)) {
-				t.row(name, mark, line)
+			for _, line := range Wrap(strings.Join(strings.Fields(side), " "), TerminalWidth(a.Out)-names-len("differs")-2*len(Gap)) {
+				t.Row(name, mark, line)
 				name, mark = " ", " "
 			}
 		}
 	}
-	return t.flush()
+	return t.Flush()
 }
 
 // pairOf is one line about two peers.
 type pairOf struct{ name, left, right string }
 
 // print prints the line as one row, or as several when a value has more than so many characters.
-func (p pairOf) print(t *table, most int) {
+func (p pairOf) print(t *Table, most int) {
 	left, right := folded(p.left, most), folded(p.right, most)
 	mark := "same"
 	if p.left != p.right {
@@ -207,7 +207,7 @@ func (p pairOf) print(t *table, most int) {
 				cells[at+2] = parts[i]
 			}
 		}
-		t.row(cells...)
+		t.Row(cells...)
 	}
 }
 

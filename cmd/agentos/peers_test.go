@@ -18,14 +18,14 @@ func TestPeers_sideBySide(t *testing.T) {
 		return p
 	}
 	var out strings.Builder
-	table := (&app{out: &out}).newTable()
+	table := (&App{Out: &out}).NewTable()
 	for _, row := range sideBySide([2]*client.KnownPeer{peer("sha256:"+strings.Repeat("a", 64), "fast", "balanced"), peer(strings.Repeat("one, ", 40), "balanced", "fast")}) {
 		if differs := row.left != row.right; differs != (row.name == "digest") {
 			t.Errorf("%s: %q and %q differ: %v", row.name, row.left, row.right, differs)
 		}
 		row.print(table, 36)
 	}
-	if err := table.flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(out.String()) {

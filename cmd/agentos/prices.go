@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/model/meter"
 )
 
-func (a *app) modelsPricesCommand() *cobra.Command {
+func modelsPricesCommand(a *App) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "prices",
@@ -26,16 +26,16 @@ token. A file without a default price keeps the current default. A model that is
 the node knows for it, or else the default price.`,
 		Example: `  agentos models prices --output json > prices.json
   agentos models prices --file prices.json`,
-		Args: none,
+		Args: NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var wanted client.Prices
 			if file != "" {
 				var err error
-				if wanted, err = a.readPrices(file); err != nil {
+				if wanted, err = readPrices(a, file); err != nil {
 					return err
 				}
 			}
-			return a.with(rolePlatformAdmin, func(c *conn) error {
+			return a.WithConn(RolePlatformAdmin, func(c *Conn) error {
 				p, err := c.GetPrices(cmd.Context())
 				if err == nil && file != "" {
 					wanted.Default = cmp.Or(wanted.Default, p.Default)
@@ -44,30 +44,30 @@ the node knows for it, or else the default price.`,
 				if err != nil {
 					return err
 				}
-				return a.print(c, func(t *table) {
-					if t.onTerminal() {
-						t.heads = []string{"MODEL", "USD A MILLION IN", "OUT"}
+				return a.PrintResponse(c, func(t *Table) {
+					if t.OnTerminal() {
+						t.Heads = []string{"MODEL", "USD A MILLION IN", "OUT"}
 					} else {
-						t.row("model", "USD a million in", "out")
+						t.Row("model", "USD a million in", "out")
 					}
 					for _, name := range slices.Sorted(maps.Keys(p.Models)) {
-						t.row(name, number(p.Models[name].Input), number(p.Models[name].Output))
+						t.Row(name, FormatNumber(p.Models[name].Input), FormatNumber(p.Models[name].Output))
 					}
 					if p.Default != nil {
-						t.row("any other", number(p.Default.Input), number(p.Default.Output))
+						t.Row("any other", FormatNumber(p.Default.Input), FormatNumber(p.Default.Output))
 					}
 				})
 			})
 		},
 	}
-	fileFlag(cmd, &file, "JSON or YAML file with the new price list")
+	FileFlag(cmd, &file, "JSON or YAML file with the new price list")
 	return cmd
 }
 
 // readPrices reads a price list from a file. The prices are converted here, because an older node would take a model with prices per
 // token for a free one.
-func (a *app) readPrices(file string) (client.Prices, error) {
-	raw, err := a.readBounded(file)
+func readPrices(a *App, file string) (client.Prices, error) {
+	raw, err := a.ReadRequestFile(file)
 	if err != nil {
 		return client.Prices{}, err
 	}
@@ -80,27 +80,27 @@ func (a *app) readPrices(file string) (client.Prices, error) {
 		err = objectfile.Decode(raw, "prices", &list)
 	}
 	if err != nil {
-		return client.Prices{}, usage("%s: %w", sourceOf(file), err)
+		return client.Prices{}, UsageError("%s: %w", SourceName(file), err)
 	}
 	request := meter.PriceRequest{AsOf: list.AsOf, Models: make(map[string]meter.ModelPriceRequest, len(list.Models))}
 	for name, raw := range list.Models {
 		if request.Models[name], err = priceOf(raw); err != nil {
-			return client.Prices{}, usage("%s: %w", sourceOf(file), objectfile.Explain(strictjson.Within("models."+name, err)))
+			return client.Prices{}, UsageError("%s: %w", SourceName(file), objectfile.Explain(strictjson.Within("models."+name, err)))
 		}
 	}
 	if list.Default != nil {
 		price, err := priceOf(list.Default)
 		if err != nil {
-			return client.Prices{}, usage("%s: %w", sourceOf(file), objectfile.Explain(strictjson.Within("default", err)))
+			return client.Prices{}, UsageError("%s: %w", SourceName(file), objectfile.Explain(strictjson.Within("default", err)))
 		}
 		request.Default = &price
 	}
 	prices, skipped, err := request.List()
 	if err != nil {
-		return client.Prices{}, usage("%s: %w", sourceOf(file), objectfile.Explain(err))
+		return client.Prices{}, UsageError("%s: %w", SourceName(file), objectfile.Explain(err))
 	}
 	for _, w := range skipped.Warnings() {
-		a.say("warning: %s", plain(w))
+		a.Say("warning: %s", Escape(w))
 	}
 	return forClient(prices), nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
-// json writes v as indented JSON.
-func (a *app) json(v any) error {
+// PrintJSON writes v as indented JSON.
+func (a *App) PrintJSON(v any) error {
 	var encoded, safe strings.Builder
 	enc := json.NewEncoder(&encoded)
 	enc.SetEscapeHTML(false)
@@ -29,31 +29,31 @@ func (a *app) json(v any) error {
 			safe.WriteRune(r)
 		}
 	}
-	_, err := fmt.Fprint(a.out, safe.String())
+	_, err := fmt.Fprint(a.Out, safe.String())
 	return err
 }
 
-// show prints a result: v as JSON, or else the table that rows fills.
-func (a *app) show(v any, rows func(*table), heads ...string) error {
-	if a.output == "json" {
-		return a.json(v)
+// PrintResult prints a result: v as JSON, or else the table that rows fills.
+func (a *App) PrintResult(v any, rows func(*Table), heads ...string) error {
+	if a.Output == "json" {
+		return a.PrintJSON(v)
 	}
-	t := a.newTable(heads...)
+	t := a.NewTable(heads...)
 	rows(t)
-	return t.flush()
+	return t.Flush()
 }
 
-// jsonLines writes each value as one line, otherwise unchanged.
-func (a *app) jsonLines(values ...json.RawMessage) error {
-	text, err := appendLines(nil, values...)
+// PrintJSONLines writes each value as one line, otherwise unchanged.
+func (a *App) PrintJSONLines(values ...json.RawMessage) error {
+	text, err := AppendLines(nil, values...)
 	if err == nil {
-		_, err = a.out.Write(text)
+		_, err = a.Out.Write(text)
 	}
 	return err
 }
 
-// appendLines appends each JSON value to text as one line, otherwise unchanged.
-func appendLines(text []byte, values ...json.RawMessage) ([]byte, error) {
+// AppendLines appends each JSON value to text as one line, otherwise unchanged.
+func AppendLines(text []byte, values ...json.RawMessage) ([]byte, error) {
 	b := bytes.NewBuffer(text)
 	for _, v := range values {
 		if err := json.Compact(b, v); err != nil {
@@ -64,8 +64,8 @@ func appendLines(text []byte, values ...json.RawMessage) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// cell formats a value for a table.
-func cell(c any) string {
+// Cell formats a value for a table.
+func Cell(c any) string {
 	var s string
 	switch v := c.(type) {
 	case nil:
@@ -79,7 +79,7 @@ func cell(c any) string {
 		if v == nil {
 			return "-"
 		}
-		return cell(*v)
+		return Cell(*v)
 	case time.Duration: // 24h, not 24h0m0s
 		s = v.String()
 		for _, zero := range []string{"m0s", "h0m"} {
@@ -95,19 +95,19 @@ func cell(c any) string {
 	if s == "" {
 		return "-"
 	}
-	return plain(s)
+	return Escape(s)
 }
 
-// readableJSON returns a text that is JSON without its escapes of printable characters, such as \u0026, and any other as it is.
-func readableJSON(s string) string {
+// ReadableJSON returns a text that is JSON without its escapes of printable characters, such as \u0026, and any other as it is.
+func ReadableJSON(s string) string {
 	if !strings.Contains(s, `\u`) || !json.Valid([]byte(s)) {
 		return s
 	}
 	return string(strictjson.Readable(json.RawMessage(s)))
 }
 
-// plain escapes control characters in text from elsewhere, so that a terminal shows them instead of obeying them.
-func plain(s string) string {
+// Escape escapes control characters in text from elsewhere, so that a terminal shows them instead of obeying them.
+func Escape(s string) string {
 	clean := func(r rune) bool {
 		return unicode.IsControl(r) || r == '\u2028' || r == '\u2029' || unicode.Is(unicode.Cf, r)
 	}
@@ -130,52 +130,52 @@ func plain(s string) string {
 	return b.String()
 }
 
-// lines is plain for text that keeps its line breaks and tabs.
-func lines(s string) string {
+// EscapeLines is plain for text that keeps its line breaks and tabs.
+func EscapeLines(s string) string {
 	parts := strings.Split(s, "\n")
 	for i, p := range parts {
 		inner := strings.Split(strings.TrimSuffix(p, "\r"), "\t")
 		for j := range inner {
-			inner[j] = plain(inner[j])
+			inner[j] = Escape(inner[j])
 		}
 		parts[i] = strings.Join(inner, "\t")
 	}
 	return strings.Join(parts, "\n")
 }
 
-// print prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
-func (a *app) print(c *conn, rows func(*table), heads ...string) error {
+// PrintResponse prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
+func (a *App) PrintResponse(c *Conn, rows func(*Table), heads ...string) error {
 	for _, w := range c.answer.Warnings() {
-		a.say("warning: %s", plain(w))
+		a.Say("warning: %s", Escape(w))
 	}
 	if names := c.answer.Ignored(); len(names) > 0 {
-		a.say("warning: the node doesn't know %s", plain(strings.Join(names, ", ")))
+		a.Say("warning: the node doesn't know %s", Escape(strings.Join(names, ", ")))
 	}
-	if a.output == "json" {
-		return a.json(c.body())
+	if a.Output == "json" {
+		return a.PrintJSON(c.Body())
 	}
-	t := a.newTable(heads...)
+	t := a.NewTable(heads...)
 	rows(t)
-	if t.screen > 0 && t.heads != nil && len(t.rows) == 0 {
-		a.say("there is nothing to show")
+	if t.screen > 0 && t.Heads != nil && len(t.rows) == 0 {
+		a.Say("there is nothing to show")
 		return nil
 	}
-	return t.flush()
+	return t.Flush()
 }
 
-// done reports an action whose response contains no object.
-func (a *app) done(what, name string) error {
-	if a.output == "json" {
-		return a.json(map[string]any{what: name})
+// PrintDone reports an action whose response contains no object.
+func (a *App) PrintDone(what, name string) error {
+	if a.Output == "json" {
+		return a.PrintJSON(map[string]any{what: name})
 	}
-	a.say("%s %s", what, name)
+	a.Say("%s %s", what, name)
 	return nil
 }
 
-// near shortens a path below the working directory to a relative one, for people. Programs get the whole path.
-func (a *app) near(path string) string {
+// ShortPath shortens a path below the working directory to a relative one, for people. Programs get the whole path.
+func (a *App) ShortPath(path string) string {
 	here, err := os.Getwd()
-	if err != nil || screenWidth(a.out) == 0 {
+	if err != nil || TerminalWidth(a.Out) == 0 {
 		return path
 	}
 	if short, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(short) {

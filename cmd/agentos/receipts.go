@@ -18,19 +18,19 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 )
 
-func (a *app) receiptsCommand() *cobra.Command {
-	return group(
+func receiptsCommand(a *App) *cobra.Command {
+	return Group(
 		&cobra.Command{
 			Use: "receipts", Short: "Get and verify the signed receipts of runs between organisations",
 			Long: `Get and verify receipts. Both organisations sign what a run between them has cost, a few seconds after its end.
 "agentos peering statement" adds the receipts of a month up.`,
 			Example: "  agentos receipts get run_01M88EWXW9Q029AP8RK462PMSR --out receipt.json\n  agentos receipts verify receipt.json",
 		},
-		a.receiptsGetCommand(), a.receiptsVerifyCommand(), a.receiptsListCommand(),
+		receiptsGetCommand(a), receiptsVerifyCommand(a), receiptsListCommand(a),
 	)
 }
 
-func (a *app) receiptsGetCommand() *cobra.Command {
+func receiptsGetCommand(a *App) *cobra.Command {
 	var q client.ReceiptQuery
 	var out string
 	cmd := &cobra.Command{
@@ -38,17 +38,17 @@ func (a *app) receiptsGetCommand() *cobra.Command {
 		Long: `Show the receipt of a run that another organisation sent or executed. It stays after the run has been deleted. A receipt
 holds no input or output, only their salted hashes, unless you add them with --content.`,
 		Example: "  agentos receipts get run_01M88EWXW9Q029AP8RK462PMSR --out receipt.json --content",
-		Args:    exactly(1, "one run id"),
+		Args:    ExactArgs(1, "one run id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if q.Content && out == "" && a.output != "json" {
-				return usage("--content needs --out FILE or --output json")
+			if q.Content && out == "" && a.Output != "json" {
+				return UsageError("--content needs --out FILE or --output json")
 			}
-			file, err := openOut(out)
+			file, err := OpenOut(out)
 			if err != nil {
 				return err
 			}
-			defer file.discard()
-			return a.with(roleUser, func(c *conn) error {
+			defer file.Discard()
+			return a.WithConn(RoleUser, func(c *Conn) error {
 				r, err := c.GetReceipt(cmd.Context(), args[0], q)
 				if err == nil && file != nil {
 					err = writeReceipt(file, r)
@@ -57,9 +57,9 @@ holds no input or output, only their salted hashes, unless you add them with --c
 					return err
 				}
 				if r.Summary.State == string(receipt.Unsettled) {
-					a.say("the origin has not countersigned it yet; get it again later for both signatures")
+					a.Say("the origin has not countersigned it yet; get it again later for both signatures")
 				}
-				return a.print(c, func(t *table) { receiptRows(t, &r.Summary) })
+				return a.PrintResponse(c, func(t *Table) { receiptRows(t, &r.Summary) })
 			})
 		},
 	}
@@ -69,14 +69,14 @@ holds no input or output, only their salted hashes, unless you add them with --c
 	return cmd
 }
 
-func writeReceipt(file *outFile, r *client.Receipt) error {
+func writeReceipt(file *OutFile, r *client.Receipt) error {
 	enc := json.NewEncoder(file)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	if err := enc.Encode(r); err != nil {
 		return err
 	}
-	return file.commit()
+	return file.Commit()
 }
 
 func receiptCost(s *client.ReceiptSummary) string {
@@ -94,19 +94,19 @@ func receiptState(s *client.ReceiptSummary) string {
 	return s.State
 }
 
-func receiptRows(t *table, s *client.ReceiptSummary) {
-	t.row("receipt", s.ID)
-	t.row("run", s.RunID)
-	t.row("origin", s.Origin+", tenant "+s.TenantID)
-	t.row("executor", s.Executor+", agent "+s.AgentID)
-	t.row("status", s.Status)
-	t.row("completed", s.CompletedAt)
-	t.row("tokens", fmt.Sprintf("%d in, %d out", s.Usage.InputTokens, s.Usage.OutputTokens))
-	t.row("cost", receiptCost(s))
-	t.row("state", receiptState(s))
+func receiptRows(t *Table, s *client.ReceiptSummary) {
+	t.Row("receipt", s.ID)
+	t.Row("run", s.RunID)
+	t.Row("origin", s.Origin+", tenant "+s.TenantID)
+	t.Row("executor", s.Executor+", agent "+s.AgentID)
+	t.Row("status", s.Status)
+	t.Row("completed", s.CompletedAt)
+	t.Row("tokens", fmt.Sprintf("%d in, %d out", s.Usage.InputTokens, s.Usage.OutputTokens))
+	t.Row("cost", receiptCost(s))
+	t.Row("state", receiptState(s))
 }
 
-func (a *app) receiptsVerifyCommand() *cobra.Command {
+func receiptsVerifyCommand(a *App) *cobra.Command {
 	var expected []string
 	cmd := &cobra.Command{
 		Use: "verify FILE|DIR", Short: "Verify a receipt or an exported statement, without a node",
@@ -117,16 +117,16 @@ Anybody can sign with a CA of their own, so name both organisations' fingerprint
 has them. Each expected organisation must have signed, unless the sums are provisional. Exit code 0 means that the files
 are authentic. The printed state shows whether both sides agree.`,
 		Example: "  agentos receipts verify receipt.json --expect acme=5581… --expect globex=26e7…\n  agentos receipts verify globex-2026-12",
-		Args:    exactly(1, "one file or directory"),
+		Args:    ExactArgs(1, "one file or directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			expect, err := parseExpect(expected)
 			if err != nil {
 				return err
 			}
 			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
-				return a.verifyExport(cmd.Context(), args[0], expect)
+				return verifyExport(cmd.Context(), a, args[0], expect)
 			}
-			return a.verifyReceipt(args[0], expect)
+			return verifyReceipt(a, args[0], expect)
 		},
 	}
 	cmd.Flags().StringArrayVar(&expected, "expect", nil,
@@ -139,7 +139,7 @@ func parseExpect(flags []string) (receipt.Expect, error) {
 	for _, flag := range flags {
 		name, fingerprint, _ := strings.Cut(flag, "=")
 		if fingerprint = trust.PlainFingerprint(fingerprint); name == "" || !trust.ValidFingerprint(fingerprint) {
-			return nil, usage("--expect is %q, and has to be ORG=FINGERPRINT, with all 64 hexadecimal digits", flag)
+			return nil, UsageError("--expect is %q, and has to be ORG=FINGERPRINT, with all 64 hexadecimal digits", flag)
 		}
 		expect[name] = append(expect[name], fingerprint)
 	}
@@ -150,18 +150,18 @@ func notVerified(name string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	return failure(exitFailed, fmt.Errorf("%s is not verified: %s", plain(name), plain(err.Error())), "")
+	return Fail(ExitFailed, fmt.Errorf("%s is not verified: %s", Escape(name), Escape(err.Error())), "")
 }
 
-func (a *app) verifyReceipt(name string, expect receipt.Expect) error {
-	raw, err := a.readAtMost(name, receipt.MaxReceiptBytes+1)
+func verifyReceipt(a *App, name string, expect receipt.Expect) error {
+	raw, err := a.ReadAtMost(name, receipt.MaxReceiptBytes+1)
 	if err != nil {
 		return err
 	}
 	r, err := receipt.DecodeReceipt(raw)
 	if err != nil {
 		hint := "give a file of 'agentos receipts get --out', or the whole directory of 'agentos peering statement --export'"
-		return failure(exitFailed, notVerified(name, err), hint)
+		return Fail(ExitFailed, notVerified(name, err), hint)
 	}
 	authorities, err := r.Verify(expect)
 	if err != nil {
@@ -185,10 +185,10 @@ func (a *app) verifyReceipt(name string, expect receipt.Expect) error {
 	if r.Content != nil {
 		verified.Content = append(verified.Content, "output")
 	}
-	return a.printVerified(verified, authorities, func(t *table) {
+	return printVerified(a, verified, authorities, func(t *Table) {
 		receiptRows(t, &verified.Summary)
 		if r.Content != nil {
-			t.row("content", strings.Join(verified.Content, " and ")+" as signed")
+			t.Row("content", strings.Join(verified.Content, " and ")+" as signed")
 		}
 	})
 }
@@ -201,7 +201,7 @@ type verifiedStatement struct {
 	Statement *receipt.Statement `json:"statement"`
 }
 
-func (a *app) verifyExport(ctx context.Context, dir string, expect receipt.Expect) error {
+func verifyExport(ctx context.Context, a *App, dir string, expect receipt.Expect) error {
 	e, err := receipt.VerifyExport(ctx, os.DirFS(dir), expect)
 	if err != nil {
 		return notVerified(dir, err)
@@ -215,54 +215,54 @@ func (a *app) verifyExport(ctx context.Context, dir string, expect receipt.Expec
 	for _, s := range e.Statements {
 		verified.Statements = append(verified.Statements, verifiedStatement{s.State, s.Hash(), s.Evidence != nil, s.Statement})
 	}
-	return a.printVerified(verified, e.Authorities, func(t *table) {
-		t.row("export", fmt.Sprintf("%s, by %s at %s", counted(int(e.Pages), "page"), e.By.Organization, cell(e.Time)))
+	return printVerified(a, verified, e.Authorities, func(t *Table) {
+		t.Row("export", fmt.Sprintf("%s, by %s at %s", Pluralize(int(e.Pages), "page"), e.By.Organization, Cell(e.Time)))
 		for _, s := range e.Statements {
 			statementRows(t, s)
 			if s.Evidence != nil {
-				t.row("stopped", "the manifest has a signed head that contradicts the ledger")
+				t.Row("stopped", "the manifest has a signed head that contradicts the ledger")
 			}
 		}
 	})
 }
 
 // printVerified prints what was verified, and warns of signers that nothing identifies.
-func (a *app) printVerified(result any, authorities []receipt.Authority, rows func(*table)) error {
+func printVerified(a *App, result any, authorities []receipt.Authority, rows func(*Table)) error {
 	if slices.ContainsFunc(authorities, func(ca receipt.Authority) bool { return !ca.Expected }) {
-		defer a.say("warning: anybody can sign under a CA of their own; compare the fingerprints, or give --expect for both organisations")
+		defer a.Say("warning: anybody can sign under a CA of their own; compare the fingerprints, or give --expect for both organisations")
 	}
-	return a.show(result, func(t *table) {
+	return a.PrintResult(result, func(t *Table) {
 		rows(t)
 		for _, ca := range authorities {
 			note := "not compared"
 			if ca.Expected {
 				note = "as expected"
 			}
-			t.row("signed by", fmt.Sprintf("%s=%s (%s)", ca.Organization, ca.Fingerprint, note))
+			t.Row("signed by", fmt.Sprintf("%s=%s (%s)", ca.Organization, ca.Fingerprint, note))
 		}
 	})
 }
 
-func (a *app) receiptsListCommand() *cobra.Command {
-	var p page
+func receiptsListCommand(a *App) *cobra.Command {
+	var p Paging
 	var f client.ReceiptFilter
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the tenant's receipts, newest first",
 		Long: `List the tenant's receipts, and its ledger lines that are not signed yet; --output json has those as
 unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 		Example: "  agentos receipts list\n  agentos receipts list --partner globex --month 2026-12 --state disputed --all",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			err := a.listReceipts(cmd.Context(), roleTenantAdmin, f, p)
-			if f.TenantID = a.tenant; err != nil && a.tenant != "" { // there may be no key of that tenant
-				if a.listReceipts(cmd.Context(), rolePlatformAdmin, f, p) == nil {
+			err := listReceipts(cmd.Context(), a, RoleTenantAdmin, f, p)
+			if f.TenantID = a.Tenant; err != nil && a.Tenant != "" { // there may be no key of that tenant
+				if listReceipts(cmd.Context(), a, RolePlatformAdmin, f, p) == nil {
 					return nil
 				}
 			}
 			return err
 		},
 	}
-	p.flags(cmd)
+	p.AddFlags(cmd)
 	cmd.Flags().StringVar(&f.Organization, "partner", "", "only runs sent to this organisation or received from it")
 	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
 	cmd.Flags().StringVar(&f.Month, "month", "", "only runs that ended in this month in UTC, such as 2026-12")
@@ -282,18 +282,18 @@ func (u *unsignedLines) UnmarshalJSON(raw []byte) error {
 	return err
 }
 
-func (a *app) listReceipts(ctx context.Context, role string, f client.ReceiptFilter, p page) error {
+func listReceipts(ctx context.Context, a *App, role string, f client.ReceiptFilter, p Paging) error {
 	unsigned := unsignedLines{}
-	list := listing[client.Receipt]{
-		role: role, plural: "receipts", optional: map[string]any{"unsigned_lines": &unsigned},
-		from:   func(c *client.Client) *client.List[client.Receipt] { return c.FindReceipts(f) },
-		heads:  []string{"run", "agent", "origin", "executor", "status", "cost", "state", "completed"},
-		narrow: narrow{leave: []string{"origin", "status", "executor", "completed"}},
-		row: func(t *table, r client.Receipt) {
+	list := Listing[client.Receipt]{
+		Role: role, Plural: "receipts", OptionalMembers: map[string]any{"unsigned_lines": &unsigned},
+		From:   func(c *client.Client) *client.List[client.Receipt] { return c.FindReceipts(f) },
+		Heads:  []string{"run", "agent", "origin", "executor", "status", "cost", "state", "completed"},
+		Layout: Layout{Optional: []string{"origin", "status", "executor", "completed"}},
+		Row: func(t *Table, r client.Receipt) {
 			s := &r.Summary
-			t.row(s.RunID, s.AgentID, s.Origin, s.Executor, s.Status, receiptCost(s), receiptState(s), s.CompletedAt)
+			t.Row(s.RunID, s.AgentID, s.Origin, s.Executor, s.Status, receiptCost(s), receiptState(s), s.CompletedAt)
 		},
-		amend: func(all []client.Receipt) []client.Receipt {
+		Amend: func(all []client.Receipt) []client.Receipt {
 			for _, line := range unsigned {
 				all = append(all, client.Receipt{Summary: line})
 			}
@@ -301,5 +301,5 @@ func (a *app) listReceipts(ctx context.Context, role string, f client.ReceiptFil
 			return all
 		},
 	}
-	return list.show(ctx, a, p)
+	return list.Show(ctx, a, p)
 }

@@ -99,7 +99,7 @@ func private(t *testing.T, name string) {
 // Requirements: O4.
 func TestReports(t *testing.T) {
 	f, as := mustUp(t)
-	as("tnt_demo", roleUser) // the keys are there
+	as("tnt_demo", RoleUser) // the keys are there
 	for action, do := range map[string]func(context.Context) (*fleet.Report, error){"validate": f.Validate, "redeploy": f.Redeploy} {
 		if _, err := do(t.Context()); err != nil {
 			t.Fatalf("%s: %v", action, err)

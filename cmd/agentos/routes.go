@@ -11,17 +11,17 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-func (a *app) routesCommand() *cobra.Command {
-	routes := resource[client.Route]{noun: "route", id: "one route id", read: roleTenantAdmin, write: roleTenantAdmin, print: routeRows}
-	list := listing[client.Route]{
-		role: roleTenantAdmin, plural: "routes", from: (*client.Client).Routes,
-		heads:  []string{"route", "matches", "leads to", "lost after"},
-		narrow: narrow{leave: []string{"lost after"}, below: []string{"matches"}},
-		row: func(t *table, v client.Route) {
-			t.row(v.ID, matches(v.Match), targets(v.Targets), lostAfter(v.LostAfterMS))
+func routesCommand(a *App) *cobra.Command {
+	routes := Resource[client.Route]{Noun: "route", Argument: "one route id", ReadRole: RoleTenantAdmin, WriteRole: RoleTenantAdmin, Rows: routeRows}
+	list := Listing[client.Route]{
+		Role: RoleTenantAdmin, Plural: "routes", From: (*client.Client).Routes,
+		Heads:  []string{"route", "matches", "leads to", "lost after"},
+		Layout: Layout{Optional: []string{"lost after"}, Below: []string{"matches"}},
+		Row: func(t *Table, v client.Route) {
+			t.Row(v.ID, FormatMatch(v.Match), targets(v.Targets), lostAfter(v.LostAfterMS))
 		},
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "routes", Short: "Manage and explain where a tenant's runs are placed",
 			Long: `Manage where a tenant's runs are placed. A route splits runs by weight between this cluster, single
@@ -29,39 +29,39 @@ nodes and peers. Of the routes that match a run, the most specific one applies. 
 cluster.`,
 			Example: "  agentos routes list\n  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex\n  agentos routes explain --agent agt_globex_summarizer_v1",
 		},
-		list.command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
-		routes.get(a, &cobra.Command{Use: "show ROUTE", Short: "Show one route", Example: "  agentos routes show rte_globex"}, (*client.Client).GetRoute),
-		a.routesPutCommand(),
-		routes.delete(a, &cobra.Command{
+		list.Command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
+		routes.Get(a, &cobra.Command{Use: "show ROUTE", Short: "Show one route", Example: "  agentos routes show rte_globex"}, (*client.Client).GetRoute),
+		routesPutCommand(a),
+		routes.Delete(a, &cobra.Command{
 			Use: "delete ROUTE", Short: "Delete a route; runs that it has placed stay where they are", Example: "  agentos routes delete rte_globex",
 		}, (*client.Client).DeleteRoute),
-		a.routesExplainCommand(),
+		routesExplainCommand(a),
 	)
 }
 
-func routeRows(t *table, v *client.Route) {
-	t.row("route", v.ID)
-	t.row("matches", matches(v.Match))
+func routeRows(t *Table, v *client.Route) {
+	t.Row("route", v.ID)
+	t.Row("matches", FormatMatch(v.Match))
 	peers := "peers get"
 	for _, target := range v.Targets {
-		t.row("leads to", targets([]client.RouteTarget{target}))
+		t.Row("leads to", targets([]client.RouteTarget{target}))
 		if target.Terms != nil {
-			t.row("accepted price", price(*target.Terms))
+			t.Row("accepted price", FormatPrice(*target.Terms))
 		}
 		if a := target.Announced; a != nil {
-			t.row("accepted later", price(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
+			t.Row("accepted later", FormatPrice(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
 		}
 		if target.Redact != nil {
-			t.row("this peer gets", "everything "+redactionExposure(*target.Redact))
+			t.Row("this peer gets", "everything "+redactionExposure(*target.Redact))
 			peers = "other peers get"
 		}
 	}
 	if leavesCluster(v) {
-		t.row(peers, "input, history, answers and files, "+redactionExposure(v.Redact))
+		t.Row(peers, "input, history, answers and files, "+redactionExposure(v.Redact))
 	}
-	t.row("lost after", lostAfter(v.LostAfterMS))
-	t.row("on lost", onLost(v.OnLost))
-	t.row("updated", v.UpdatedAt)
+	t.Row("lost after", lostAfter(v.LostAfterMS))
+	t.Row("on lost", onLost(v.OnLost))
+	t.Row("updated", v.UpdatedAt)
 }
 
 // targets describes in one line where a route leads, with any weights other than 1.

@@ -19,7 +19,7 @@ type explainFlags struct {
 	limits                              limitFlags
 }
 
-func (a *app) routesExplainCommand() *cobra.Command {
+func routesExplainCommand(a *App) *cobra.Command {
 	var f explainFlags
 	cmd := &cobra.Command{
 		Use:   "explain --agent AGENT",
@@ -28,8 +28,8 @@ func (a *app) routesExplainCommand() *cobra.Command {
 created. The first node is chosen; others that pass every check are tried after it.`,
 		Example: `  agentos routes explain --agent agt_globex_summarizer_v1
   agentos routes explain --agent agt_sample_echo_v1 --label team=red --class confidential --region eu-1`,
-		Args:    none,
-		PreRunE: needs("agent"),
+		Args:    NoArgs,
+		PreRunE: RequireFlags("agent"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			labels, err := labelFlags(f.labels)
 			if err != nil {
@@ -46,13 +46,13 @@ created. The first node is chosen; others that pass every check are tried after 
 					ask.Selector = &f.selector
 				}
 			}
-			return a.with(roleTenantAdmin, func(c *conn) error {
+			return a.WithConn(RoleTenantAdmin, func(c *Conn) error {
 				e, err := c.ExplainRoute(cmd.Context(), ask)
 				if err != nil {
 					return err
 				}
-				defer a.warnOfRedaction(cmd.Context(), c, e.Redact)
-				return a.printExplanation(c, e)
+				defer warnOfRedaction(cmd.Context(), a, c, e.Redact)
+				return printExplanation(a, c, e)
 			})
 		},
 	}
@@ -75,9 +75,9 @@ created. The first node is chosen; others that pass every check are tried after 
 }
 
 // printExplanation prints the decision, and then for each candidate the checks that failed, or that none did.
-func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
-	if a.output == "json" {
-		return a.json(c.body())
+func printExplanation(a *App, c *Conn, e *client.RouteExplanation) error {
+	if a.Output == "json" {
+		return a.PrintJSON(c.Body())
 	}
 	target, route := "nowhere", "none matches"
 	if e.Decision.Target != nil {
@@ -86,32 +86,32 @@ func (a *app) printExplanation(c *conn, e *client.RouteExplanation) error {
 	if e.Decision.RouteID != nil {
 		route = *e.Decision.RouteID
 	}
-	head := a.newTable()
-	if head.onTerminal() {
+	head := a.NewTable()
+	if head.OnTerminal() {
 		if e.Decision.Target == nil {
-			head.row("goes to", target)
+			head.Row("goes to", target)
 		}
 		groupRows(head, e.Candidates)
-		head.row("by route", route)
+		head.Row("by route", route)
 		redactionRow(head, e.Candidates, e.Redact)
 		onLostRow(head, e)
-		return head.flush()
+		return head.Flush()
 	}
-	head.row("goes to", target)
-	head.row("by route", route)
+	head.Row("goes to", target)
+	head.Row("by route", route)
 	redactionRow(head, e.Candidates, e.Redact)
 	onLostRow(head, e)
-	if err := head.flush(); err != nil {
+	if err := head.Flush(); err != nil {
 		return err
 	}
-	t := a.newTable("node", "organisation", "goes there", "check", "why")
+	t := a.NewTable("node", "organisation", "goes there", "check", "why")
 	for _, candidate := range e.Candidates {
 		verdict, reasons := judged(&candidate)
 		for _, r := range reasons {
-			t.row(candidate.StackID, candidate.Organization, verdict, r.Check, r.Detail)
+			t.Row(candidate.StackID, candidate.Organization, verdict, r.Check, r.Detail)
 		}
 	}
-	return t.flush()
+	return t.Flush()
 }
 
 // chosenName returns the name of the chosen node, as ORG/NODE if another candidate has the same one.
@@ -156,7 +156,7 @@ func judged(c *client.Candidate) (verdict string, reasons []client.Reason) {
 }
 
 // groupRows prints the candidates, those of an organisation that have the same reasons together.
-func groupRows(t *table, candidates []client.Candidate) {
+func groupRows(t *Table, candidates []client.Candidate) {
 	type group struct {
 		verdict, organization string
 		nodes                 []string
@@ -180,25 +180,25 @@ func groupRows(t *table, candidates []client.Candidate) {
 		if len(g.nodes) > 0 {
 			who = strings.Join(g.nodes, ", ") + " of " + who
 		}
-		t.row(map[string]string{"yes": "goes to", "next": "else to", "no": "not to"}[g.verdict], who)
+		t.Row(map[string]string{"yes": "goes to", "next": "else to", "no": "not to"}[g.verdict], who)
 		for _, r := range g.reasons {
-			t.row(" ", r.Check+": "+r.Detail)
+			t.Row(" ", r.Check+": "+r.Detail)
 		}
 	}
 }
 
 // redactionRow says how a run is sent, if the chosen candidate belongs to another organisation.
-func redactionRow(t *table, candidates []client.Candidate, policyID string) {
+func redactionRow(t *Table, candidates []client.Candidate, policyID string) {
 	for _, c := range candidates {
 		if c.Chosen && slices.ContainsFunc(c.Reasons, func(r client.Reason) bool { return r.Check == "grant" }) {
-			t.row("sent", redactionExposure(policyID))
+			t.Row("sent", redactionExposure(policyID))
 		}
 	}
 }
 
 // onLostRow says that the explained run would be replaced, if it would.
-func onLostRow(t *table, e *client.RouteExplanation) {
+func onLostRow(t *Table, e *client.RouteExplanation) {
 	if e.OnLost != "" {
-		t.row("on lost", onLost(e.OnLost))
+		t.Row("on lost", onLost(e.OnLost))
 	}
 }

@@ -21,7 +21,7 @@ type routeFlags struct {
 	lostAfter                        time.Duration
 }
 
-func (a *app) routesPutCommand() *cobra.Command {
+func routesPutCommand(a *App) *cobra.Command {
 	var f routeFlags
 	cmd := &cobra.Command{
 		Use:   "put ROUTE (--to TARGET | --file FILE | --on-lost ACTION)",
@@ -40,30 +40,30 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
   agentos routes put rte_canary --label team=red --to local=95 --to globex=5
   agentos routes put rte_globex_agt_summarizer --lost-after 30s --on-lost replace
   agentos routes put rte_eu --file route.yaml`,
-		Args: exactly(1, "one route id"),
+		Args: ExactArgs(1, "one route id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := a.routeOf(cmd, &f)
+			v, err := routeOf(a, cmd, &f)
 			if err != nil {
 				return err
 			}
-			return a.with(roleTenantAdmin, func(c *conn) error {
-				put, err := a.putRoute(cmd, c, args[0], v, &f)
+			return a.WithConn(RoleTenantAdmin, func(c *Conn) error {
+				put, err := putRoute(a, cmd, c, args[0], v, &f)
 				if err != nil {
 					return err
 				}
-				err = a.print(c, func(t *table) { routeRows(t, put) })
+				err = a.PrintResponse(c, func(t *Table) { routeRows(t, put) })
 				if err == nil {
-					a.warnOfRoute(cmd.Context(), c, put)
-					a.warnOfRedaction(cmd.Context(), c, put.Redact)
+					warnOfRoute(cmd.Context(), a, c, put)
+					warnOfRedaction(cmd.Context(), a, c, put.Redact)
 				}
 				return err
 			})
 		},
 	}
 	flags := cmd.Flags()
-	fileFlag(cmd, &f.file, "JSON or YAML file")
+	FileFlag(cmd, &f.file, "JSON or YAML file")
 	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
-	a.completeTargets(cmd, "to")
+	a.CompleteTargets(cmd, "to")
 	flags.StringVar(&f.agent, "agent", "", "match runs of this agent")
 	flags.StringArrayVar(&f.labels, "label", nil, "match runs with this label, KEY=VALUE; may be repeated")
 	flags.StringVar(&f.tier, "tier", "", "match runs of this model tier")
@@ -77,22 +77,22 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 }
 
 // routeOf returns the route that the flags or the file describe.
-func (a *app) routeOf(cmd *cobra.Command, f *routeFlags) (client.Route, error) {
+func routeOf(a *App, cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	var v client.Route
 	if f.file != "" {
 		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "redact"} {
 			if cmd.Flags().Changed(name) {
-				return v, usage("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
+				return v, UsageError("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
 			}
 		}
-		err := a.readObject(cmd, f.file, "route", &v)
+		err := a.ReadObject(cmd, f.file, "route", &v)
 		v.ID, v.TenantID = "", "" // given by the argument and the key
 		return v, err
 	}
 	matching := []string{"agent", "label", "tier", "region", "class", "capability", "redact"}
 	changed := cmd.Flags().Changed
 	if len(f.to) == 0 && (!changed("lost-after") && !changed("on-lost") || slices.ContainsFunc(matching, changed)) {
-		return v, usage("%s needs --to, which says where runs go, or --file", cmd.CommandPath())
+		return v, UsageError("%s needs --to, which says where runs go, or --file", cmd.CommandPath())
 	}
 	labels, err := labelFlags(f.labels)
 	if err != nil {
@@ -119,7 +119,7 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 	if weighted {
 		weight := 0
 		if _, err := fmt.Sscanf(share, "%d", &weight); err != nil || fmt.Sprint(weight) != share {
-			return t, usage("--to is %q, and %q is not a whole number", text, share)
+			return t, UsageError("--to is %q, and %q is not a whole number", text, share)
 		}
 		t.Weight = &weight
 	}
@@ -127,7 +127,7 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 	owner, owned, qualified := strings.Cut(stack, "/")
 	switch {
 	case owner == "" || qualified && owned == "":
-		return t, usage("--to is %q, which is not ORG, ORG/NODE, node:NODE or local", text)
+		return t, UsageError("--to is %q, which is not ORG, ORG/NODE, node:NODE or local", text)
 	case qualified:
 		t.Organization, t.StackID = owner, owned
 	case node:
@@ -142,7 +142,7 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 
 // putRoute stores the route that the flags describe. What "offers use" has written into the stored one
 // is kept, and the put fails if somebody else changes the route in between.
-func (a *app) putRoute(cmd *cobra.Command, c *conn, routeID string, v client.Route, f *routeFlags) (*client.Route, error) {
+func putRoute(a *App, cmd *cobra.Command, c *Conn, routeID string, v client.Route, f *routeFlags) (*client.Route, error) {
 	if f.file != "" {
 		return c.PutRoute(cmd.Context(), routeID, v)
 	}
@@ -173,7 +173,7 @@ func (a *app) putRoute(cmd *cobra.Command, c *conn, routeID string, v client.Rou
 			}
 		}
 	}
-	return c.With(client.Call{IfMatch: c.etag()}).PutRoute(cmd.Context(), routeID, v)
+	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), routeID, v)
 }
 
 // keepTerms gives the targets of v the offers that stored has accepted from their organisations for the
@@ -197,9 +197,9 @@ func keepTerms(v, stored *client.Route) (kept bool) {
 
 // warnOfRoute warns of probable mistakes in a route that was just put. They are only warnings, because a route may be created
 // before the peering and the agent that it is for.
-func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
+func warnOfRoute(ctx context.Context, a *App, c *Conn, r *client.Route) {
 	if r.OnLost == onLostReplace && len(r.Targets) == 1 {
-		a.say("warning: the route %s has only one target; until it has another, no run is replaced", plain(r.ID))
+		a.Say("warning: the route %s has only one target; until it has another, no run is replaced", Escape(r.ID))
 	}
 	orgs, owners := map[string]bool{}, map[string][]string{} // owners are the organisations, by the names of their nodes
 	add := func(organization, stackID string) {
@@ -226,15 +226,15 @@ func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
 		switch known := owners[t.StackID]; {
 		case t.StackID != "" && t.Organization == "" && len(known) > 1:
 			forms := strings.Join(known, "/"+t.StackID+", ") + "/" + t.StackID
-			a.say("warning: the name %s is ambiguous, so the route %s sends nothing to another organisation's node of that name; use one of %s",
-				plain(t.StackID), plain(r.ID), plain(forms))
+			a.Say("warning: the name %s is ambiguous, so the route %s sends nothing to another organisation's node of that name; use one of %s",
+				Escape(t.StackID), Escape(r.ID), Escape(forms))
 		case t.StackID != "" && (len(known) == 0 || t.Organization != "" && !slices.Contains(known, t.Organization)):
 			strange = true
-			a.say("warning: no node %s is known here; until there is one, the route %s sends nothing there (agentos peers list)",
-				plain(strings.TrimPrefix(t.Organization+"/"+t.StackID, "/")), plain(r.ID))
+			a.Say("warning: no node %s is known here; until there is one, the route %s sends nothing there (agentos peers list)",
+				Escape(strings.TrimPrefix(t.Organization+"/"+t.StackID, "/")), Escape(r.ID))
 		case t.StackID == "" && !t.Local && !orgs[t.Organization]:
 			strange = true
-			a.say("warning: this cluster is not paired with an organisation %s; until it is, the route %s sends nothing there (agentos peers list)", plain(t.Organization), plain(r.ID))
+			a.Say("warning: this cluster is not paired with an organisation %s; until it is, the route %s sends nothing there (agentos peers list)", Escape(t.Organization), Escape(r.ID))
 		}
 	}
 	if strange || r.Match.AgentID == "" {
@@ -245,17 +245,17 @@ func (a *app) warnOfRoute(ctx context.Context, c *conn, r *client.Route) {
 		PolicyContext: &client.PolicyContext{Region: r.Match.Region, DataClassification: r.Match.DataClassification},
 	})
 	if err == nil && e.Decision.Target == nil {
-		a.say("warning: no place takes runs of %s now; agentos routes explain --agent %s shows why", plain(r.Match.AgentID), plain(r.Match.AgentID))
+		a.Say("warning: no place takes runs of %s now; agentos routes explain --agent %s shows why", Escape(r.Match.AgentID), Escape(r.Match.AgentID))
 	}
 }
 
 // warnOfRedaction warns if the ruleset that a route redacts with doesn't redact anything.
-func (a *app) warnOfRedaction(ctx context.Context, c *conn, policyID string) {
+func warnOfRedaction(ctx context.Context, a *App, c *Conn, policyID string) {
 	if policyID == "" {
 		return
 	}
-	r, err := c.baseClient().GetRuleset(ctx, policyID)
+	r, err := c.BaseClient().GetRuleset(ctx, policyID)
 	if err == nil && (r.ReportOnly || len(r.Redact)+len(r.Custom) == 0) {
-		a.say("warning: the ruleset %s redacts nothing, so everything is sent as it is", plain(policyID))
+		a.Say("warning: the ruleset %s redacts nothing, so everything is sent as it is", Escape(policyID))
 	}
 }

@@ -13,32 +13,32 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
-// runsCommands returns the top-level commands of this group.
-func runsCommands(a *app) []*cobra.Command {
+// RunsCommands returns the top-level commands of this group.
+func RunsCommands(a *App) []*cobra.Command {
 	return []*cobra.Command{
-		a.runsCommand(), a.callsCommand(), a.filesCommand(),
-		a.schedulesCommand(), a.webhooksCommand(), a.routesCommand(),
+		runsCommand(a), callsCommand(a), filesCommand(a),
+		schedulesCommand(a), webhooksCommand(a), routesCommand(a),
 	}
 }
 
 // runResource describes the commands that print a run. id says what their argument is.
-func runResource(a *app, id string) resource[client.Run] {
-	printer := func(_ context.Context, c *conn, r *client.Run) error { return a.printRun(c, r) }
-	return resource[client.Run]{id: id, read: roleUser, write: roleUser, printer: printer}
+func runResource(a *App, id string) Resource[client.Run] {
+	printer := func(_ context.Context, c *Conn, r *client.Run) error { return printRun(a, c, r) }
+	return Resource[client.Run]{Argument: id, ReadRole: RoleUser, WriteRole: RoleUser, Printer: printer}
 }
 
-func (a *app) runsCommand() *cobra.Command {
+func runsCommand(a *App) *cobra.Command {
 	runs := runResource(a, "one run id")
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "runs", Short: "Create, watch, list and cancel runs",
 			Example: "  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos runs list --status running",
 		},
-		a.runsCreateCommand(), a.runsListCommand(), a.runsWatchCommand(), a.runsContextCommand(), a.runsForgetCommand(),
-		runs.get(a, &cobra.Command{
+		runsCreateCommand(a), runsListCommand(a), runsWatchCommand(a), runsContextCommand(a), runsForgetCommand(a),
+		runs.Get(a, &cobra.Command{
 			Use: "get RUN", Short: "Show one run", Example: "  agentos runs get run_01J... --output json",
 		}, (*client.Client).GetRun),
-		runs.change(a, &cobra.Command{
+		runs.Change(a, &cobra.Command{
 			Use: "cancel RUN", Short: "Request the cancellation of a run", Example: "  agentos runs cancel run_01J...",
 		}, func(c *client.Client, ctx context.Context, runID string) (*client.Run, error) {
 			r, err := c.CancelRun(ctx, runID)
@@ -46,11 +46,11 @@ func (a *app) runsCommand() *cobra.Command {
 				return nil, err
 			}
 			if r.ID != runID {
-				a.say("%s was replaced, so its replacement %s is canceled", plain(runID), plain(r.ID))
+				a.Say("%s was replaced, so its replacement %s is canceled", Escape(runID), Escape(r.ID))
 			}
 			if !r.Final() && r.Waiting != nil && r.Waiting.For == "peer" {
-				a.say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
-					plain(r.Placement.Organization), r.Status, cell(r.Deadline))
+				a.Say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
+					Escape(r.Placement.Organization), r.Status, Cell(r.Deadline))
 			}
 			return r, nil
 		}),
@@ -65,72 +65,72 @@ func took(r *client.Run) string {
 	return r.CompletedAt.Sub(r.CreatedAt).Round(time.Millisecond).String()
 }
 
-func (a *app) printRun(c *conn, r *client.Run) error {
-	err := a.print(c, func(t *table) {
-		t.row("run", r.ID)
-		t.row("agent", r.AgentID)
+func printRun(a *App, c *Conn, r *client.Run) error {
+	err := a.PrintResponse(c, func(t *Table) {
+		t.Row("run", r.ID)
+		t.Row("agent", r.AgentID)
 		if r.AgentRevision > 0 {
-			t.row("agent revision", r.AgentRevision)
+			t.Row("agent revision", r.AgentRevision)
 		}
 		if r.Waiting != nil && r.Waiting.For == "peer" { // it may well be running there
-			t.row("status", r.Status)
+			t.Row("status", r.Status)
 		} else {
-			t.row("status", r.State())
+			t.Row("status", r.State())
 		}
 		placementRows(t, &r.Placement)
 		if r.Placement.RouteID != "" {
-			t.row("by route", r.Placement.RouteID)
+			t.Row("by route", r.Placement.RouteID)
 		}
 		if r.Placement.ForwardedFrom != "" {
-			t.row("forwarded from", r.Placement.ForwardedFrom)
+			t.Row("forwarded from", r.Placement.ForwardedFrom)
 		}
 		if r.Waiting != nil {
-			t.row("waits for", a.here(waitsFor(r)))
+			t.Row("waits for", a.QualifyCommands(waitsFor(r)))
 			if no := r.Placement.LastRefusal; no != nil {
-				t.row("refused last", fmt.Sprintf("by %s: %s", no.Organization, no.Message))
+				t.Row("refused last", fmt.Sprintf("by %s: %s", no.Organization, no.Message))
 			}
 		}
 		for _, need := range childNeeds(r.Children) {
-			t.row("waits for", a.here(need))
+			t.Row("waits for", a.QualifyCommands(need))
 		}
 		if r.Replaces != "" {
-			t.row("replaces", r.Replaces)
+			t.Row("replaces", r.Replaces)
 		}
 		if r.ReplacedBy != "" {
-			t.row("replaced by", r.ReplacedBy)
+			t.Row("replaced by", r.ReplacedBy)
 		}
 		if late := r.Placement.LateResult; late != nil {
-			t.row("too late", fmt.Sprintf("%s had it %s at %s", r.Placement.Organization, late.Status, cell(late.CompletedAt)))
+			t.Row("too late", fmt.Sprintf("%s had it %s at %s", r.Placement.Organization, late.Status, Cell(late.CompletedAt)))
 		}
 		if r.Placement.Superseded {
-			t.row("superseded", r.Placement.ForwardedFrom+" has not accepted the result from here")
+			t.Row("superseded", r.Placement.ForwardedFrom+" has not accepted the result from here")
 		}
-		t.row("created", r.CreatedAt)
-		t.row("took", took(r))
-		t.row("steps", fmt.Sprintf("%d, with %d model and %d tool calls", r.Summary.Steps, r.Summary.ModelCalls, r.Summary.ToolCalls))
-		t.row("tokens", fmt.Sprintf("%d, %.6f USD", r.Usage.TotalTokens, r.Usage.CostUSD))
+		t.Row("created", r.CreatedAt)
+		t.Row("took", took(r))
+		t.Row("steps", fmt.Sprintf("%d, with %d model and %d tool calls", r.Summary.Steps, r.Summary.ModelCalls, r.Summary.ToolCalls))
+		t.Row("tokens", fmt.Sprintf("%d, %.6f USD", r.Usage.TotalTokens, r.Usage.CostUSD))
 		if all := r.TotalUsage; all != nil {
-			t.row("with its agents", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
+			t.Row("with its agents", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
 		}
 		if limits := limitTerms(&r.Options); limits != "" {
-			t.row("limits", limits)
+			t.Row("limits", limits)
 		}
 		childRows(t, r.Children, "")
 		if r.CancelRequestedAt != nil && !r.Final() {
-			t.row("cancel", "requested at "+cell(r.CancelRequestedAt))
+			t.Row("cancel", "requested at "+Cell(r.CancelRequestedAt))
 		}
 		if r.Error != nil {
-			t.row("error", string(r.Error.Code)+": "+inCommands(r.Error.Message))
+			t.Row("error", string(r.Error.Code)+": "+WithCommands(r.Error.Message))
 		}
 	})
-	if err == nil && a.output != "json" && r.Output != nil {
-		err = a.printOutput(r)
+	if err == nil && a.Output != "json" && r.Output != nil {
+		err = printOutput(a, r)
 	}
 	return err
 }
 
 // placementRows shows who executes a run and, if it is passed on, its whole path.
-func placementRows(t *table, p *client.Placement) {
+func placementRows(t *Table, p *client.Placement) {
 	executor := client.Stop{Organization: p.Organization, StackID: p.StackID}
 	var path []string
 	if p.Path != nil {
@@ -138,18 +138,18 @@ func placementRows(t *table, p *client.Placement) {
 			path = append(path, executor.Organization)
 		}
 	}
-	t.row("node", executor.StackID)
-	t.row("organisation", executor.Organization)
+	t.Row("node", executor.StackID)
+	t.Row("organisation", executor.Organization)
 	if path != nil {
-		t.row("path", strings.Join(path, " > "))
+		t.Row("path", strings.Join(path, " > "))
 	}
 }
 
 // childRows shows the tree of the runs below a run.
-func childRows(t *table, below []client.ChildRun, indent string) {
+func childRows(t *Table, below []client.ChildRun, indent string) {
 	for i := range below {
 		c := &below[i]
-		t.row("agent called", fmt.Sprintf("%s%s at %s: %s, %d tokens, %s", indent, c.AgentID, c.Organization, c.State(), c.Usage.TotalTokens, c.ID))
+		t.Row("agent called", fmt.Sprintf("%s%s at %s: %s, %d tokens, %s", indent, c.AgentID, c.Organization, c.State(), c.Usage.TotalTokens, c.ID))
 		childRows(t, c.Children, indent+"  ")
 	}
 }
@@ -182,29 +182,29 @@ func waitsFor(r *client.Run) string {
 		return "its turn, until " + w.RunID + " has ended"
 	}
 	if w.Until != nil {
-		what += ", until " + cell(w.Until)
+		what += ", until " + Cell(w.Until)
 	}
 	return what
 }
 
-func (a *app) runsListCommand() *cobra.Command {
+func runsListCommand(a *App) *cobra.Command {
 	var f client.RunFilter
 	var labels []string
-	list := listing[client.Run]{
-		role: roleUser, plural: "runs", from: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome"},
-		narrow: narrow{leave: []string{"tokens", "took", "created"}, below: []string{"outcome"}, lines: 1},
-		hide:   func(r *client.Run) bool { return r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == "" },
-		hidden: "those of up and validate",
-		row: func(t *table, r client.Run) {
+	list := Listing[client.Run]{
+		Role: RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
+		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome"},
+		Layout: Layout{Optional: []string{"tokens", "took", "created"}, Below: []string{"outcome"}, MaxLines: 1},
+		Hide:   func(r *client.Run) bool { return r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == "" },
+		Hidden: "those of up and validate",
+		Row: func(t *Table, r client.Run) {
 			var result any = outcome(&r)
-			if r.Error != nil && t.onTerminal() { // programs compare the code
-				result = whole(outcome(&r) + ": " + inCommands(r.Error.Message))
+			if r.Error != nil && t.OnTerminal() { // programs compare the code
+				result = Untruncated(outcome(&r) + ": " + WithCommands(r.Error.Message))
 			}
-			t.row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
 		},
 	}
-	cmd := list.command(a, &cobra.Command{
+	cmd := list.Command(a, &cobra.Command{
 		Use: "list", Short: "List runs, newest first",
 		Long: `List runs, newest first. The table hides the test runs of "agentos up" and "agentos validate", unless
 you give --all or --label. JSON output includes them.`,
@@ -231,7 +231,7 @@ func outcome(r *client.Run) string {
 	case r.Error != nil:
 		return string(r.Error.Code)
 	case r.Output != nil:
-		return readableJSON(r.Output.Text)
+		return ReadableJSON(r.Output.Text)
 	case r.Waiting != nil && len(r.Waiting.Calls) > 0:
 		return "waits for " + need(r.Waiting.Calls[0])
 	case r.Waiting != nil:
@@ -240,45 +240,45 @@ func outcome(r *client.Run) string {
 	return ""
 }
 
-func (a *app) runsContextCommand() *cobra.Command {
-	messages := resource[client.RunMessages]{id: "one run id", read: roleUser, print: contextRows}
-	return messages.get(a, &cobra.Command{
+func runsContextCommand(a *App) *cobra.Command {
+	messages := Resource[client.RunMessages]{Argument: "one run id", ReadRole: RoleUser, Rows: contextRows}
+	return messages.Get(a, &cobra.Command{
 		Use: "context RUN", Short: "Show the messages that a run's model gets", Example: "  agentos runs context run_01J...",
 		Long: `Show what a run's model got with its latest answered call, after policy and trimming, and what was left out. The
 messages that came after that call follow. The agent's instructions are not shown.`,
 	}, (*client.Client).RunMessages)
 }
 
-func contextRows(t *table, h *client.RunMessages) {
+func contextRows(t *Table, h *client.RunMessages) {
 	for _, phrase := range h.Omissions() {
-		t.row("left out", phrase)
+		t.Row("left out", phrase)
 	}
 	if h.LeftOut.Summarized {
-		t.row("summarised", "the first message is a summary of earlier runs and steps that are left out")
+		t.Row("summarised", "the first message is a summary of earlier runs and steps that are left out")
 	}
 	for _, m := range h.Messages {
 		if m.Content != "" {
-			t.row(m.Role, m.Content)
+			t.Row(m.Role, m.Content)
 		}
 		for _, f := range m.Files {
-			t.row(m.Role, "with "+f.ID)
+			t.Row(m.Role, "with "+f.ID)
 		}
 		for _, call := range m.ToolCalls {
-			t.row(m.Role, "calls "+call.ToolID+" "+string(call.Arguments))
+			t.Row(m.Role, "calls "+call.ToolID+" "+string(call.Arguments))
 		}
 	}
 }
 
-func (a *app) runsForgetCommand() *cobra.Command {
+func runsForgetCommand(a *App) *cobra.Command {
 	return &cobra.Command{
-		Use: "forget CONVERSATION", Short: "Delete a conversation's history", Example: "  agentos runs forget case-4711", Args: exactly(1, "one conversation id"),
+		Use: "forget CONVERSATION", Short: "Delete a conversation's history", Example: "  agentos runs forget case-4711", Args: ExactArgs(1, "one conversation id"),
 		Long: `Delete a conversation's history. The next run with its id starts a new conversation. The earlier runs
 are kept.`,
-		RunE: a.connected(roleUser, func(cmd *cobra.Command, c *conn, args []string) error {
+		RunE: a.Connected(RoleUser, func(cmd *cobra.Command, c *Conn, args []string) error {
 			if err := c.DeleteConversation(cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			a.say("forgot the conversation %s", args[0])
+			a.Say("forgot the conversation %s", args[0])
 			return nil
 		}),
 	}

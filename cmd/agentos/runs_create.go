@@ -30,7 +30,7 @@ type runFlags struct {
 	watch, dryRun              bool
 }
 
-func (a *app) runsCreateCommand() *cobra.Command {
+func runsCreateCommand(a *App) *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
 		Use:   "create",
@@ -41,19 +41,19 @@ generated, so that a repeated request creates no second run.`,
 		Example: `  agentos runs create --agent agt_sample_echo_v1 --text hello --watch
   agentos runs create --agent agt_mine --file photo.jpg --text "What is this?"
   echo "long input" | agentos runs create --agent agt_mine --text - --watch`,
-		Args:    none,
-		PreRunE: needs("agent"),
+		Args:    NoArgs,
+		PreRunE: RequireFlags("agent"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(cmd); err != nil {
 				return err
 			}
 			if f.watch && f.dryRun {
-				return usage("%s --dry-run creates no run, so there is nothing to --watch", cmd.CommandPath())
+				return UsageError("%s --dry-run creates no run, so there is nothing to --watch", cmd.CommandPath())
 			}
 			if f.dryRun && len(f.files) > 0 {
-				return usage("%s --dry-run changes nothing, and so uploads no --file; name one that is there in --messages", cmd.CommandPath())
+				return UsageError("%s --dry-run changes nothing, and so uploads no --file; name one that is there in --messages", cmd.CommandPath())
 			}
-			return a.createRun(cmd, f)
+			return createRun(a, cmd, f)
 		},
 	}
 	flags := cmd.Flags()
@@ -84,8 +84,8 @@ generated, so that a repeated request creates no second run.`,
 	return cmd
 }
 
-// request returns the request that the flags describe; whatever no flag sets is left to the node.
-func (a *app) request(f runFlags) (client.RunCreate, error) {
+// runRequest returns the request that the flags describe; whatever no flag sets is left to the node.
+func runRequest(a *App, f runFlags) (client.RunCreate, error) {
 	var req client.RunCreate
 	var err error
 	if f.priority != "" || f.timeout != 0 || f.maxWait != 0 || f.maxSteps != 0 || f.parallel != 0 {
@@ -99,11 +99,11 @@ func (a *app) request(f runFlags) (client.RunCreate, error) {
 	}
 	req.Options = f.limits.apply(req.Options)
 	if f.schema != "" {
-		if req.OutputSchema, err = a.readBounded(f.schema); err != nil {
-			return req, usage("--output-schema can't be read: %v", err)
+		if req.OutputSchema, err = a.ReadRequestFile(f.schema); err != nil {
+			return req, UsageError("--output-schema can't be read: %v", err)
 		}
 		if !json.Valid(req.OutputSchema) {
-			return req, usage("--output-schema %s isn't JSON", f.schema)
+			return req, UsageError("--output-schema %s isn't JSON", f.schema)
 		}
 	}
 	if f.allow != nil || f.deny != nil || f.ask != nil {
@@ -125,7 +125,7 @@ func (a *app) request(f runFlags) (client.RunCreate, error) {
 	if f.conversation != "" {
 		req.Conversation = &client.Conversation{ID: f.conversation, IfBusy: f.ifBusy}
 	} else if f.ifBusy != "" {
-		return req, usage("--if-busy needs --conversation")
+		return req, UsageError("--if-busy needs --conversation")
 	}
 	if f.class != "" || f.region != "" {
 		req.PolicyContext = &client.PolicyContext{DataClassification: f.class, Region: f.region}
@@ -133,26 +133,26 @@ func (a *app) request(f runFlags) (client.RunCreate, error) {
 	return req, nil
 }
 
-func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
+func createRun(a *App, cmd *cobra.Command, f runFlags) error {
 	if cmd.Flags().Changed("max-steps") && f.maxSteps < 1 {
-		return usage("--max-steps is %d, which is not 1 or more", f.maxSteps)
+		return UsageError("--max-steps is %d, which is not 1 or more", f.maxSteps)
 	}
 	if cmd.Flags().Changed("timeout") && f.timeout < time.Millisecond {
-		return usage("--timeout is %v, which is shorter than a millisecond", f.timeout)
+		return UsageError("--timeout is %v, which is shorter than a millisecond", f.timeout)
 	}
-	req, err := a.request(f)
+	req, err := runRequest(a, f)
 	if err != nil {
 		return err
 	}
-	in, err := a.readInput(&f.inputFlags)
+	in, err := readInput(a, &f.inputFlags)
 	if err != nil {
 		return err
 	}
-	c, err := a.dial(roleUser, f.patience)
+	c, err := a.Dial(RoleUser, f.patience)
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer c.Close()
 	if req.Input, err = in.send(cmd.Context(), c); err != nil {
 		return err
 	}
@@ -161,63 +161,63 @@ func (a *app) createRun(cmd *cobra.Command, f runFlags) error {
 		if err != nil {
 			return hintAtOffer(cmd.Context(), c, f.agent, err)
 		}
-		return a.printDryRun(c, d)
+		return printDryRun(a, c, d)
 	}
 	r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), f.agent, req)
 	if err != nil {
 		if len(f.files) > 0 {
-			a.say("the files stay uploaded, for another try; agentos files list shows them")
+			a.Say("the files stay uploaded, for another try; agentos files list shows them")
 		}
 		return hintAtOffer(cmd.Context(), c, f.agent, err)
 	}
 	if f.watch {
-		a.say("run %s", r.ID)
-		return a.watch(cmd.Context(), c, r.ID)
+		a.Say("run %s", r.ID)
+		return watch(cmd.Context(), a, c, r.ID)
 	}
-	return a.printRun(c, r)
+	return printRun(a, c, r)
 }
 
-func (a *app) printDryRun(c *conn, d *client.DryRun) error {
-	return a.print(c, func(t *table) {
-		t.row("would run at", chosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
+func printDryRun(a *App, c *Conn, d *client.DryRun) error {
+	return a.PrintResponse(c, func(t *Table) {
+		t.Row("would run at", chosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
 		redactionRow(t, d.Candidates, d.Redact)
-		if t.onTerminal() {
+		if t.OnTerminal() {
 			groupRows(t, d.Candidates)
 			d.Candidates = nil
 		}
 		for _, candidate := range d.Candidates {
 			for _, r := range candidate.Reasons {
-				t.row(candidateName(&candidate, d.Candidates), fmt.Sprintf("%s: %s %s", r.Check, map[bool]string{true: "ok", false: "NO"}[r.OK], r.Detail))
+				t.Row(candidateName(&candidate, d.Candidates), fmt.Sprintf("%s: %s %s", r.Check, map[bool]string{true: "ok", false: "NO"}[r.OK], r.Detail))
 			}
 		}
 		if d.PolicyOutcome != nil {
-			t.row("policy", d.PolicyOutcome.Decision)
+			t.Row("policy", d.PolicyOutcome.Decision)
 		}
 		for _, q := range d.Quotas {
 			limit := "unlimited"
 			if q.Limit != nil {
-				limit = number(*q.Limit)
+				limit = FormatNumber(*q.Limit)
 			}
-			t.row(q.Name, fmt.Sprintf("%s of %s used, %s", number(q.Used), limit, map[bool]string{true: "ok", false: "EXHAUSTED"}[q.OK]))
+			t.Row(q.Name, fmt.Sprintf("%s of %s used, %s", FormatNumber(q.Used), limit, map[bool]string{true: "ok", false: "EXHAUSTED"}[q.OK]))
 		}
 	})
 }
 
 // hintAtOffer points to "offers use" if a run was refused because its agent is an offer that isn't in use.
-func hintAtOffer(ctx context.Context, c *conn, agentID string, err error) error {
+func hintAtOffer(ctx context.Context, c *Conn, agentID string, err error) error {
 	if !fault.Is(err, fault.NotFound) {
 		return err
 	}
 	const hint = "a tenant administrator accepts the offer once: agentos offers use %s; then run it with --agent %s"
 	if _, bare, named := strings.Cut(agentID, "/"); named {
-		return failure(exitNotFound, fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
-			fmt.Sprintf(hint, quoted(agentID), quoted(bare)))
+		return Fail(ExitNotFound, fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
+			fmt.Sprintf(hint, ShellQuote(agentID), ShellQuote(bare)))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	for e, failed := range c.Catalog().All(ctx) {
 		if failed == nil && e.AgentID == agentID && e.State == "available" {
-			return failure(exitNotFound, err, fmt.Sprintf(hint, quoted(e.Organization+"/"+agentID), quoted(agentID)))
+			return Fail(ExitNotFound, err, fmt.Sprintf(hint, ShellQuote(e.Organization+"/"+agentID), ShellQuote(agentID)))
 		}
 	}
 	return err

@@ -18,9 +18,9 @@ type limitFlags struct {
 
 func (f *limitFlags) add(flags *pflag.FlagSet) {
 	flags.Func("max-cost", "maximum cost of the run and its child runs, in `USD`", func(text string) error {
-		amount, ok := parseDollars(text)
+		amount, ok := ParseDollars(text)
 		if !ok {
-			return errors.New("it is not an amount in USD, such as 0.50" + amountForm)
+			return errors.New("it is not an amount in USD, such as 0.50" + DollarsHint)
 		}
 		f.maxCostUSD = &amount
 		return nil
@@ -54,7 +54,7 @@ func limitTerms(o *client.RunOptions) string {
 		parts = append(parts, strconv.FormatInt(*o.MaxTokens, 10)+" tokens")
 	}
 	if o.MaxCostUSD != nil {
-		parts = append(parts, formatDollars(*o.MaxCostUSD)+" USD")
+		parts = append(parts, FormatDollars(*o.MaxCostUSD)+" USD")
 	}
 	return strings.Join(parts, ", ")
 }
@@ -89,7 +89,7 @@ func labelFlags(pairs []string) (map[string]string, error) {
 	for _, l := range pairs {
 		key, value, ok := strings.Cut(l, "=")
 		if !ok || key == "" {
-			return nil, usage("--label is %q, which is not KEY=VALUE", l)
+			return nil, UsageError("--label is %q, which is not KEY=VALUE", l)
 		}
 		labels[key] = value
 	}

@@ -28,11 +28,11 @@ func (f *inputFlags) flags(cmd *cobra.Command) {
 // check returns an error if the flags give no input, or more than standard input can hold.
 func (f *inputFlags) check(cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("text") && f.messages == "" && len(f.files) == 0 {
-		return usage("%s needs --text, which may be - for standard input, --file or --messages", cmd.CommandPath())
+		return UsageError("%s needs --text, which may be - for standard input, --file or --messages", cmd.CommandPath())
 	}
 	sources := append([]string{f.text, f.messages}, f.files...)
 	if len(slices.DeleteFunc(sources, func(s string) bool { return s != "-" })) > 1 {
-		return usage("%s can read only one thing from standard input", cmd.CommandPath())
+		return UsageError("%s can read only one thing from standard input", cmd.CommandPath())
 	}
 	return nil
 }
@@ -44,12 +44,12 @@ type input struct {
 	text     string
 }
 
-func (a *app) readInput(f *inputFlags) (in input, err error) {
-	if in.text, err = a.readText(f.text); err != nil {
+func readInput(a *App, f *inputFlags) (in input, err error) {
+	if in.text, err = a.ReadText(f.text); err != nil {
 		return in, err
 	}
 	if f.messages != "" {
-		if in.messages, err = a.readMessages(f.messages); err != nil {
+		if in.messages, err = readMessages(a, f.messages); err != nil {
 			return in, err
 		}
 	}
@@ -58,7 +58,7 @@ func (a *app) readInput(f *inputFlags) (in input, err error) {
 		if path == "-" {
 			name = "input"
 		}
-		one, err := a.readUpload(path, name)
+		one, err := readUpload(a, path, name)
 		if err != nil {
 			return in, err
 		}
@@ -68,7 +68,7 @@ func (a *app) readInput(f *inputFlags) (in input, err error) {
 }
 
 // send uploads the files, and returns the input as the API takes it.
-func (in *input) send(ctx context.Context, c *conn) (client.Text, error) {
+func (in *input) send(ctx context.Context, c *Conn) (client.Text, error) {
 	if in.messages == nil && in.files == nil {
 		return client.Text{Text: in.text}, nil
 	}
@@ -121,8 +121,8 @@ func (c *content) UnmarshalJSON(b []byte) error {
 var afterMarker = regexp.MustCompile(`\A(?:\s*(?:#[^\n]*|---)[ \t\r]*\n)+`)
 
 // readMessages reads a list of messages, or an object that has one, alone or as the input of a request.
-func (a *app) readMessages(file string) ([]client.InputMessage, error) {
-	raw, err := a.readBounded(file)
+func readMessages(a *App, file string) ([]client.InputMessage, error) {
+	raw, err := a.ReadRequestFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -134,10 +134,10 @@ func (a *app) readMessages(file string) ([]client.InputMessage, error) {
 	}
 	var written writtenMessages
 	if err := objectfile.Decode(raw, "input", &written); err != nil {
-		return nil, usage("%s: %w", sourceOf(file), err)
+		return nil, UsageError("%s: %w", SourceName(file), err)
 	}
 	if len(written.Messages) == 0 {
-		return nil, usage(`%s has no messages, such as [{"role": "user", "content": "Hello"}]`, sourceOf(file))
+		return nil, UsageError(`%s has no messages, such as [{"role": "user", "content": "Hello"}]`, SourceName(file))
 	}
 	messages := make([]client.InputMessage, len(written.Messages))
 	for i, m := range written.Messages {

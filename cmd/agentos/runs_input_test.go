@@ -32,7 +32,7 @@ func TestReadMessages(t *testing.T) {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := new(app).readMessages(name)
+		got, err := readMessages(new(App), name)
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
 			t.Errorf("%s: %v\n%s", what, err, diff)
 		}

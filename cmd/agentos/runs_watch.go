@@ -16,7 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 )
 
-func (a *app) runsWatchCommand() *cobra.Command {
+func runsWatchCommand(a *App) *cobra.Command {
 	var patience time.Duration
 	cmd := &cobra.Command{
 		Use:   "watch RUN",
@@ -27,14 +27,14 @@ line. If the connection breaks, the command reconnects, to another node of the d
 Interrupting it does not cancel the run. The exit code is 8 if the run failed or was canceled, and 9 if its end was not
 seen within --patience. If the run is replaced because its peer is lost, the command follows the replacement.`,
 		Example: "  agentos runs watch run_01J...\n  agentos runs watch run_01J... --output json | jq .event.type",
-		Args:    exactly(1, "one run id"),
+		Args:    ExactArgs(1, "one run id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.dial(roleUser, patience)
+			c, err := a.Dial(RoleUser, patience)
 			if err != nil {
 				return err
 			}
-			defer c.close()
-			return a.watch(cmd.Context(), c, args[0])
+			defer c.Close()
+			return watch(cmd.Context(), a, c, args[0])
 		},
 	}
 	patienceFlag(cmd, &patience)
@@ -48,21 +48,21 @@ func patienceFlag(cmd *cobra.Command, d *time.Duration) {
 
 // watch prints the journal of a run and then its outcome. With JSON output, each event is one line, as received, and the run is
 // the last line.
-func (a *app) watch(ctx context.Context, c *conn, runID string) error {
+func watch(ctx context.Context, a *App, c *Conn, runID string) error {
 	var final, replacement string
-	received, stop := a.reportWaits(ctx, c, runID)
+	received, stop := reportWaits(ctx, a, c, runID)
 	defer stop()
-	for f, err := range c.journal(ctx, runID) {
+	for f, err := range c.Journal(ctx, runID) {
 		received()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return failure(exitInterrupted, errors.New("interrupted"), "the run goes on; agentos runs watch "+runID)
+			return Fail(ExitInterrupted, errors.New("interrupted"), "the run goes on; agentos runs watch "+runID)
 		case errors.Is(err, client.ErrCut):
-			return failure(exitCut, err, "the run may go on; check it with: agentos runs watch "+runID)
+			return Fail(ExitCut, err, "the run may go on; check it with: agentos runs watch "+runID)
 		case err != nil:
 			return err
 		case f.Gap != nil:
-			a.say("events %d to %d are no longer available (%s)", f.Gap.From, f.Gap.To, plain(f.Gap.Reason))
+			a.Say("events %d to %d are no longer available (%s)", f.Gap.From, f.Gap.To, Escape(f.Gap.Reason))
 			continue
 		case f.Delta(): // the complete answer follows
 			continue
@@ -71,29 +71,29 @@ func (a *app) watch(ctx context.Context, c *conn, runID string) error {
 			final, replacement = f.Event.Type, f.Event.ReplacedBy()
 		}
 		line := string(f.Data)
-		if a.output != "json" {
-			line = eventLine(f.Event, screenWidth(a.out))
+		if a.Output != "json" {
+			line = eventLine(f.Event, TerminalWidth(a.Out))
 		}
-		if _, err := fmt.Fprintln(a.out, line); err != nil {
+		if _, err := fmt.Fprintln(a.Out, line); err != nil {
 			return err
 		}
 	}
 	stop()
 	if replacement != "" {
-		a.say("the run was replaced; following %s", plain(replacement))
-		return a.watch(ctx, c, replacement)
+		a.Say("the run was replaced; following %s", Escape(replacement))
+		return watch(ctx, a, c, replacement)
 	}
 	r, err := c.GetRun(ctx, runID)
 	if err != nil {
 		return err
 	}
-	if a.output == "json" {
-		err = a.jsonLines(c.body())
+	if a.Output == "json" {
+		err = a.PrintJSONLines(c.Body())
 	} else {
-		err = a.printOutcome(r)
+		err = printOutcome(a, r)
 	}
 	if err == nil && final != client.RunCompleted {
-		err = failure(exitRunFailed, fmt.Errorf("run %s ended %s", runID, strings.TrimPrefix(final, "agentos.run.")), "agentos runs get "+runID)
+		err = Fail(ExitRunFailed, fmt.Errorf("run %s ended %s", runID, strings.TrimPrefix(final, "agentos.run.")), "agentos runs get "+runID)
 	}
 	return err
 }
@@ -103,7 +103,7 @@ const quiet = 3 * time.Second
 
 // reportWaits tells the user what a run is waiting for while its journal is silent, and again only when that changes. The caller
 // has to call received for every frame of the journal. stop ends this, and may be called twice.
-func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received, stop func()) {
+func reportWaits(ctx context.Context, a *App, c *Conn, runID string) (received, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	frame, done := make(chan struct{}, 1), make(chan struct{})
 	go func() {
@@ -118,7 +118,7 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 			case <-time.After(quiet):
 			}
 			var answer client.Answer
-			r, err := c.concurrent(&answer).GetRun(ctx, runID)
+			r, err := c.Concurrent(&answer).GetRun(ctx, runID)
 			if err != nil || r.Final() {
 				continue // the stream reports the end, or its own error
 			}
@@ -133,7 +133,7 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 				now = "the node is behind its cluster, or has no leader; the run may have gone on"
 			}
 			if now != reported {
-				a.say("%s", cmp.Or(now, "it goes on"))
+				a.Say("%s", cmp.Or(now, "it goes on"))
 			}
 			reported = now
 		}
@@ -148,25 +148,25 @@ func (a *app) reportWaits(ctx context.Context, c *conn, runID string) (received,
 }
 
 // printOutcome prints a run's output or error.
-func (a *app) printOutcome(r *client.Run) error {
+func printOutcome(a *App, r *client.Run) error {
 	var err error
 	switch {
 	case r.Output != nil:
-		err = a.printOutput(r)
+		err = printOutput(a, r)
 	case r.Error != nil:
-		_, err = fmt.Fprintf(a.out, "\n%s: %s\n", plain(string(r.Error.Code)), plain(inCommands(r.Error.Message)))
+		_, err = fmt.Fprintf(a.Out, "\n%s: %s\n", Escape(string(r.Error.Code)), Escape(WithCommands(r.Error.Message)))
 		if r.Placement.Phase != "" && r.Usage.CostUSD > 0 {
-			a.say("the run has failed, but costs $%s", number(r.Usage.CostUSD))
+			a.Say("the run has failed, but costs $%s", FormatNumber(r.Usage.CostUSD))
 		}
 	}
 	return err
 }
 
 // printOutput prints a run's output, and says if it is incomplete.
-func (a *app) printOutput(r *client.Run) error {
-	_, err := fmt.Fprintln(a.out, "\n"+lines(readableJSON(r.Output.Text)))
+func printOutput(a *App, r *client.Run) error {
+	_, err := fmt.Fprintln(a.Out, "\n"+EscapeLines(ReadableJSON(r.Output.Text)))
 	if r.Output.Truncated {
-		a.say("the output is truncated: it has reached a limit on tokens, cost or size")
+		a.Say("the output is truncated: it has reached a limit on tokens, cost or size")
 	}
 	return err
 }
@@ -175,9 +175,9 @@ func (a *app) printOutput(r *client.Run) error {
 // to a few lines; 0 means that there is none.
 func eventLine(e *client.Event, columns int) string {
 	kind := strings.TrimPrefix(e.Type, "agentos.")
-	line, text := fmt.Sprintf("%s  %3d  %-20s  ", e.Time.Local().Format("15:04:05.000"), e.Sequence, plain(kind)), detail(kind, e.Payload)
-	if room := max(columns-textWidth(line), narrowest); columns > 0 {
-		text = strings.Join(foldSome(text, room, 4), "\n"+strings.Repeat(" ", textWidth(line)))
+	line, text := fmt.Sprintf("%s  %3d  %-20s  ", e.Time.Local().Format("15:04:05.000"), e.Sequence, Escape(kind)), detail(kind, e.Payload)
+	if room := max(columns-TextWidth(line), MinWidth); columns > 0 {
+		text = strings.Join(WrapLines(text, room, 4), "\n"+strings.Repeat(" ", TextWidth(line)))
 	}
 	return strings.TrimRight(line+text, " ")
 }
@@ -228,9 +228,9 @@ type payload struct {
 // detail summarises a payload. That of an unknown type is shown as received.
 func detail(kind string, raw json.RawMessage) string {
 	var p payload
-	raw = json.RawMessage(readableJSON(string(raw)))
+	raw = json.RawMessage(ReadableJSON(string(raw)))
 	if json.Unmarshal(raw, &p) != nil {
-		return plain(string(raw))
+		return Escape(string(raw))
 	}
 	var text string
 	switch kind {
@@ -292,9 +292,9 @@ func detail(kind string, raw json.RawMessage) string {
 		text = string(raw)
 	}
 	if p.Error != nil {
-		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, inCommands(p.Error.Message))
+		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, WithCommands(p.Error.Message))
 	}
-	return plain(strings.TrimSpace(text))
+	return Escape(strings.TrimSpace(text))
 }
 
 func absent(raw json.RawMessage) string {

@@ -11,28 +11,28 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-func (a *app) schedulesCommand() *cobra.Command {
-	all := resource[client.Schedule]{noun: "schedule", id: "one schedule id", read: roleUser, write: roleUser, print: scheduleRows}
-	list := listing[client.Schedule]{
-		role: roleUser, plural: "schedules", from: (*client.Client).Schedules,
-		heads:  []string{"schedule", "status", "cron", "time zone", "next", "last run"},
-		narrow: narrow{leave: []string{"time zone", "last run"}},
-		row: func(t *table, v client.Schedule) {
-			t.row(v.ID, v.Status, v.Cron, v.Timezone, first(v.NextAt), v.LastRunID)
+func schedulesCommand(a *App) *cobra.Command {
+	all := Resource[client.Schedule]{Noun: "schedule", Argument: "one schedule id", ReadRole: RoleUser, WriteRole: RoleUser, Rows: scheduleRows}
+	list := Listing[client.Schedule]{
+		Role: RoleUser, Plural: "schedules", From: (*client.Client).Schedules,
+		Heads:  []string{"schedule", "status", "cron", "time zone", "next", "last run"},
+		Layout: Layout{Optional: []string{"time zone", "last run"}},
+		Row: func(t *Table, v client.Schedule) {
+			t.Row(v.ID, v.Status, v.Cron, v.Timezone, first(v.NextAt), v.LastRunID)
 		},
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "schedules", Short: "Manage schedules that create runs",
 			Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
 		},
-		list.command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
-		all.get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
-		a.schedulesPutCommand(&all),
-		all.delete(a, &cobra.Command{Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news"}, (*client.Client).DeleteSchedule),
-		all.change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
-		all.change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
-		runResource(a, all.id).change(a, &cobra.Command{
+		list.Command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
+		all.Get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
+		schedulesPutCommand(a, &all),
+		all.Delete(a, &cobra.Command{Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news"}, (*client.Client).DeleteSchedule),
+		all.Change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
+		all.Change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
+		runResource(a, all.Argument).Change(a, &cobra.Command{
 			Use: "trigger SCHEDULE", Short: "Create a run of a schedule now", Long: "Create a run of a schedule now, even if the schedule is paused, and regardless of its --overlap setting.",
 			Example: "  agentos schedules trigger sch_news",
 		}, (*client.Client).TriggerSchedule),
@@ -46,7 +46,7 @@ func first(times []time.Time) any {
 	return times[0]
 }
 
-func (a *app) schedulesPutCommand(all *resource[client.Schedule]) *cobra.Command {
+func schedulesPutCommand(a *App, all *Resource[client.Schedule]) *cobra.Command {
 	var v client.Schedule
 	var f runFlags
 	var catchUp time.Duration
@@ -56,7 +56,7 @@ func (a *app) schedulesPutCommand(all *resource[client.Schedule]) *cobra.Command
 day of the month, month and day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to
 you.`,
 		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
-		PreRunE: needs("agent", "text", "cron"),
+		PreRunE: RequireFlags("agent", "text", "cron"),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.agent, "agent", "", "agent to run")
@@ -68,12 +68,12 @@ you.`,
 	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the cron expression, such as Europe/Berlin; UTC when left out")
 	flags.StringVar(&v.Overlap, "overlap", "", "what to do while the last run has not ended: skip, enqueue, cancel or allow")
 	flags.DurationVar(&catchUp, "catch-up", time.Hour, "how late a run may be created after an outage")
-	return all.change(a, cmd, func(c *client.Client, ctx context.Context, id string) (*client.Schedule, error) {
-		req, err := a.request(f)
+	return all.Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (*client.Schedule, error) {
+		req, err := runRequest(a, f)
 		if err != nil {
 			return nil, err
 		}
-		if req.Input.Text, err = a.readText(f.text); err != nil {
+		if req.Input.Text, err = a.ReadText(f.text); err != nil {
 			return nil, err
 		}
 		if v.RunRequest, err = json.Marshal(struct {
@@ -89,17 +89,17 @@ you.`,
 	})
 }
 
-func scheduleRows(t *table, v *client.Schedule) {
-	t.row("schedule", v.ID)
-	t.row("cron", v.Cron+" in "+v.Timezone)
-	t.row("overlap", v.Overlap)
-	t.row("status", strings.TrimSuffix(v.Status+": "+v.PausedBecause, ": "))
-	t.row("runs of", v.PrincipalID)
+func scheduleRows(t *Table, v *client.Schedule) {
+	t.Row("schedule", v.ID)
+	t.Row("cron", v.Cron+" in "+v.Timezone)
+	t.Row("overlap", v.Overlap)
+	t.Row("status", strings.TrimSuffix(v.Status+": "+v.PausedBecause, ": "))
+	t.Row("runs of", v.PrincipalID)
 	for _, at := range v.NextAt {
-		t.row("next", at)
+		t.Row("next", at)
 	}
 	for _, s := range v.Skips {
-		t.row("skipped", cell(s.At)+": "+s.Reason)
+		t.Row("skipped", Cell(s.At)+": "+s.Reason)
 	}
-	t.row("last run", v.LastRunID)
+	t.Row("last run", v.LastRunID)
 }

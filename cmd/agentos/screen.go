@@ -17,8 +17,8 @@ import (
 // widest is how many columns are used at most: longer lines are hard to read.
 const widest = 200
 
-// screenWidth returns how many columns may be used on the terminal that w writes to, or 0 if w writes to none.
-func screenWidth(w io.Writer) int {
+// TerminalWidth returns how many columns may be used on the terminal that w writes to, or 0 if w writes to none.
+func TerminalWidth(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok || !isatty.IsTerminal(f.Fd()) {
 		return 0
@@ -30,8 +30,8 @@ func screenWidth(w io.Writer) int {
 	return min(int(size.Col), widest)
 }
 
-// textWidth returns how many columns a text takes on a terminal.
-func textWidth(s string) int {
+// TextWidth returns how many columns a text takes on a terminal.
+func TextWidth(s string) int {
 	columns := 0
 	for _, r := range s {
 		columns += runeWidth(r)
@@ -54,9 +54,9 @@ func runeWidth(r rune) int {
 	return 1
 }
 
-// cut shortens s to so many columns, and shows that it did. It cuts between two words, unless that loses much.
-func cut(s string, most int) string {
-	if textWidth(s) <= most {
+// Truncate shortens s to so many columns, and shows that it did. It cuts between two words, unless that loses much.
+func Truncate(s string, most int) string {
+	if TextWidth(s) <= most {
 		return s
 	}
 	taken := 0
@@ -72,8 +72,8 @@ func cut(s string, most int) string {
 	return s
 }
 
-// narrowest is the least number of columns that text is fitted to.
-const narrowest = 20
+// MinWidth is the least number of columns that text is fitted to.
+const MinWidth = 20
 
 // unbroken is a space at which fold doesn't break a line.
 const unbroken = "\u00a0"
@@ -81,11 +81,11 @@ const unbroken = "\u00a0"
 // advice matches the clauses that begin with a command, which people copy.
 var advice = regexp.MustCompile(`[;:] agentos [^;]*`)
 
-// fold breaks s into lines of so many columns, at spaces, and long lists at their commas. A word that is longer stays whole, and so does
+// Wrap breaks s into lines of so many columns, at spaces, and long lists at their commas. A word that is longer stays whole, and so does
 // a command after a semicolon or a colon: the terminal continues it on the next line, and it can still be copied. On very narrow terminals,
 // the lines are longer.
-func fold(s string, most int) []string {
-	most = max(most, narrowest)
+func Wrap(s string, most int) []string {
+	most = max(most, MinWidth)
 	s = advice.ReplaceAllStringFunc(s, func(clause string) string {
 		command, rest, more := strings.Cut(clause[2:], ", and ")
 		if command = clause[:2] + strings.ReplaceAll(command, " ", unbroken); more {
@@ -99,12 +99,12 @@ func fold(s string, most int) []string {
 		switch {
 		case line == "":
 			line = word
-		case textWidth(line)+1+textWidth(word) > most:
+		case TextWidth(line)+1+TextWidth(word) > most:
 			folded, line = append(folded, line), word
 		default:
 			line += " " + word
 		}
-		for textWidth(line) > most && !strings.Contains(line, unbroken) { // such as a long list without spaces
+		for TextWidth(line) > most && !strings.Contains(line, unbroken) { // such as a long list without spaces
 			end := breakable(line, most)
 			if end == 0 {
 				break
@@ -139,21 +139,21 @@ func breakable(s string, most int) int {
 	return end
 }
 
-// foldSome is fold for a text of which so many lines are enough.
-func foldSome(s string, most, lines int) (folded []string) {
+// WrapLines is fold for a text of which so many lines are enough.
+func WrapLines(s string, most, lines int) (folded []string) {
 	s = strings.ReplaceAll(s, unbroken, " ") // as fold writes it
 	for range lines - 1 {
-		line := fold(s, most)[0]
-		if textWidth(line) > most || len(line) == len(s) {
+		line := Wrap(s, most)[0]
+		if TextWidth(line) > most || len(line) == len(s) {
 			break
 		}
 		folded, s = append(folded, line), strings.TrimLeft(s[len(line):], " ")
 	}
-	return append(folded, cut(s, max(most, 1)))
+	return append(folded, Truncate(s, max(most, 1)))
 }
 
-// ago says how far a time is from now, in at most eight characters.
-func ago(t, now time.Time) string {
+// Ago says how far a time is from now, in at most eight characters.
+func Ago(t, now time.Time) string {
 	d, format := now.Sub(t), "%d%s ago"
 	if d < 0 {
 		d, format = -d, "in %d%s"

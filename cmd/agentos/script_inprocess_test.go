@@ -36,7 +36,7 @@ func runInProcess(ts *testscript.TestScript, args []string) (code int, stdout st
 	a := newApp(strings.NewReader(""), io.MultiWriter(&out, ts.Stdout()), &serialWriter{w: ts.Stderr()}, env)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	return a.run(ctx, args), out.String()
+	return a.Run(ctx, args), out.String()
 }
 
 // serialWriter accepts concurrent writes, as a file does. Commands report delays from timers.

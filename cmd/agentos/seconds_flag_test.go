@@ -13,9 +13,9 @@ func TestSecondsFlag(t *testing.T) {
 		for _, value := range []string{"500ms", "-500ms"} {
 			a := testApp()
 			var said strings.Builder
-			a.out, a.err = &said, &said
-			code := a.run(t.Context(), strings.Fields(command+"="+value))
-			if code != exitUsage || !strings.Contains(said.String(), "at least 1s") {
+			a.Out, a.Err = &said, &said
+			code := a.Run(t.Context(), strings.Fields(command+"="+value))
+			if code != ExitUsage || !strings.Contains(said.String(), "at least 1s") {
 				t.Errorf("%s %s: exit code %d: %s", command, value, code, said.String())
 			}
 		}

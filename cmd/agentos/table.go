@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// gap stands between two columns.
-const gap = "  "
+// Gap stands between two columns.
+const Gap = "  "
 
-// table collects rows and writes them in columns.
+// Table collects rows and writes them in columns.
 //
 // On a terminal, it fits the screen: columns without any content are left out, and narrow says which others give way. Everywhere else it
 // is read by programs, which get every column, whole and in the same order.
-type table struct {
+type Table struct {
 	w      io.Writer
 	screen int // width of the terminal; 0 if there is none
 	now    time.Time
-	heads  []string
+	Heads  []string
 	rows   [][]entry
-	narrow narrow
+	Layout Layout
 }
 
 // entry is the text of one cell.
@@ -31,66 +31,66 @@ type entry struct {
 	whole bool
 }
 
-// whole is a text that people need to its end, also in a column whose texts are cut.
-type whole string
+// Untruncated is a text that people need to its end, also in a column whose texts are cut.
+type Untruncated string
 
-// narrow says how a table gives way when the screen is too narrow for it. Columns are named by their heads.
-type narrow struct {
-	// leave lists columns that can be left out, the first of them first.
-	leave []string
-	// below lists columns that can go under each row. If that isn't enough, the widest others follow them.
-	below []string
-	// lines says that the table's last column has texts of any length, of which so many lines are enough. Nothing else is ever cut.
-	lines int
+// Layout says how a table gives way when the screen is too narrow for it. Columns are named by their heads.
+type Layout struct {
+	// Optional lists columns that can be left out, the first of them first.
+	Optional []string
+	// Below lists columns that can go under each row. If that isn't enough, the widest others follow them.
+	Below []string
+	// MaxLines says that the table's last column has texts of any length, of which so many lines are enough. Nothing else is ever cut.
+	MaxLines int
 }
 
 // readable is the room that a text needs beside other columns; with less, it goes below them.
 const readable = 40
 
-// newTable returns an empty table for standard output. Without heads, it has no header line.
-func (a *app) newTable(heads ...string) *table { return newTable(a.out, heads...) }
+// NewTable returns an empty table for standard output. Without heads, it has no header line.
+func (a *App) NewTable(heads ...string) *Table { return newTable(a.Out, heads...) }
 
-func newTable(w io.Writer, heads ...string) *table {
-	t := &table{w: w, screen: screenWidth(w), now: time.Now()}
+func newTable(w io.Writer, heads ...string) *Table {
+	t := &Table{w: w, screen: TerminalWidth(w), now: time.Now()}
 	for _, h := range heads {
-		t.heads = append(t.heads, strings.ToUpper(h))
+		t.Heads = append(t.Heads, strings.ToUpper(h))
 	}
 	return t
 }
 
-// onTerminal reports whether the table is written to a terminal, where people read it.
-func (t *table) onTerminal() bool { return t.screen > 0 }
+// OnTerminal reports whether the table is written to a terminal, where people read it.
+func (t *Table) OnTerminal() bool { return t.screen > 0 }
 
-// row adds a row. Its cells are formatted as by Cell.
-func (t *table) row(cells ...any) {
+// Row adds a row. Its cells are formatted as by Cell.
+func (t *Table) Row(cells ...any) {
 	row := make([]entry, len(cells))
 	for i, c := range cells {
 		if at, ok := c.(*time.Time); ok && at != nil {
 			c = *at
 		}
-		if at, ok := c.(time.Time); ok && t.screen > 0 && t.heads != nil && !at.IsZero() {
-			c = ago(at, t.now)
+		if at, ok := c.(time.Time); ok && t.screen > 0 && t.Heads != nil && !at.IsZero() {
+			c = Ago(at, t.now)
 		}
 		if list, ok := c.([]string); ok && t.screen > 0 {
 			c = strings.Join(list, ", ")
 		}
-		_, all := c.(whole)
-		row[i] = entry{cell(c), all}
+		_, all := c.(Untruncated)
+		row[i] = entry{Cell(c), all}
 	}
 	t.rows = append(t.rows, row)
 }
 
-// flush writes the table.
-func (t *table) flush() error {
-	if t.screen > 0 && t.heads != nil {
+// Flush writes the table.
+func (t *Table) Flush() error {
+	if t.screen > 0 && t.Heads != nil {
 		return t.fit()
 	}
 	if t.screen > 0 && !slices.ContainsFunc(t.rows, func(row []entry) bool { return len(row) != 2 }) {
 		return t.pairs()
 	}
-	w := tabwriter.NewWriter(t.w, 0, 0, len(gap), ' ', 0)
-	if t.heads != nil {
-		fmt.Fprintln(w, strings.Join(t.heads, "\t"))
+	w := tabwriter.NewWriter(t.w, 0, 0, len(Gap), ' ', 0)
+	if t.Heads != nil {
+		fmt.Fprintln(w, strings.Join(t.Heads, "\t"))
 	}
 	for _, row := range t.rows {
 		for i, c := range row {
@@ -105,16 +105,16 @@ func (t *table) flush() error {
 }
 
 // pairs writes names with their values, which are folded.
-func (t *table) pairs() error {
+func (t *Table) pairs() error {
 	names := 0
 	for _, row := range t.rows {
-		names = max(names, textWidth(row[0].text))
+		names = max(names, TextWidth(row[0].text))
 	}
 	var b strings.Builder
 	for _, row := range t.rows {
 		name := row[0].text
-		for _, line := range fold(row[1].text, t.screen-names-len(gap)) {
-			b.WriteString(strings.TrimRight(pad(name, names)+gap+line, " ") + "\n")
+		for _, line := range Wrap(row[1].text, t.screen-names-len(Gap)) {
+			b.WriteString(strings.TrimRight(pad(name, names)+Gap+line, " ") + "\n")
 			name = ""
 		}
 	}
@@ -123,23 +123,23 @@ func (t *table) pairs() error {
 }
 
 // fit writes the columns for which there is room.
-func (t *table) fit() error {
+func (t *Table) fit() error {
 	var shown []int
-	for i := range t.heads {
+	for i := range t.Heads {
 		if i == 0 || len(t.rows) == 0 || slices.ContainsFunc(t.rows, func(row []entry) bool { return i < len(row) && row[i].text != "-" }) {
 			shown = append(shown, i)
 		}
 	}
 	beside, below := t.arrange(shown)
-	heads := make([]entry, len(t.heads))
-	for i, h := range t.heads {
+	heads := make([]entry, len(t.Heads))
+	for i, h := range t.Heads {
 		heads[i].text = h
 	}
 	var b strings.Builder
 	for _, row := range append([][]entry{heads}, t.rows...) {
 		b.WriteString(t.lines(row, beside, ""))
 		for _, columns := range below {
-			if under := t.lines(row, columns, gap); strings.Trim(under, " -\n") != "" {
+			if under := t.lines(row, columns, Gap); strings.Trim(under, " -\n") != "" {
 				b.WriteString(under)
 			}
 		}
@@ -149,7 +149,7 @@ func (t *table) fit() error {
 }
 
 // arrange chooses which columns stand in a row, and which in each line below it.
-func (t *table) arrange(shown []int) (beside []int, below [][]int) {
+func (t *Table) arrange(shown []int) (beside []int, below [][]int) {
 	if beside = t.leaveOut(shown); t.fits(beside, t.screen) {
 		return beside, nil
 	}
@@ -158,7 +158,7 @@ func (t *table) arrange(shown []int) (beside []int, below [][]int) {
 		low = append(low, column)
 		shown = slices.DeleteFunc(slices.Clone(shown), func(i int) bool { return i == column })
 	}
-	for _, head := range t.narrow.below {
+	for _, head := range t.Layout.Below {
 		if i := t.column(head); slices.Contains(shown, i) {
 			lower(i)
 		}
@@ -169,7 +169,7 @@ func (t *table) arrange(shown []int) (beside []int, below [][]int) {
 	slices.Sort(low)
 	for _, i := range low {
 		last := len(below) - 1
-		if last >= 0 && t.fits(append(slices.Clone(below[last]), i), t.screen-len(gap)) {
+		if last >= 0 && t.fits(append(slices.Clone(below[last]), i), t.screen-len(Gap)) {
 			below[last] = append(below[last], i)
 		} else {
 			below = append(below, []int{i})
@@ -179,9 +179,9 @@ func (t *table) arrange(shown []int) (beside []int, below [][]int) {
 }
 
 // leaveOut returns the columns without those for which there is no room.
-func (t *table) leaveOut(shown []int) []int {
+func (t *Table) leaveOut(shown []int) []int {
 	shown = slices.Clone(shown)
-	for _, head := range t.narrow.leave {
+	for _, head := range t.Layout.Optional {
 		if t.fits(shown, t.screen) {
 			break
 		}
@@ -191,37 +191,37 @@ func (t *table) leaveOut(shown []int) []int {
 }
 
 // fits reports whether the columns have room beside each other. The last one is folded if it may also stand below.
-func (t *table) fits(columns []int, room int) bool {
+func (t *Table) fits(columns []int, room int) bool {
 	for at, i := range columns {
 		w := t.width(i)
-		if at == len(columns)-1 && slices.ContainsFunc(t.narrow.below, func(head string) bool { return t.column(head) == i }) {
+		if at == len(columns)-1 && slices.ContainsFunc(t.Layout.Below, func(head string) bool { return t.column(head) == i }) {
 			w = min(w, max(readable, t.longestWord(i)))
 		}
-		room -= w + len(gap)
+		room -= w + len(Gap)
 	}
-	return room+len(gap) >= 0
+	return room+len(Gap) >= 0
 }
 
-func (t *table) column(head string) int { return slices.Index(t.heads, strings.ToUpper(head)) }
+func (t *Table) column(head string) int { return slices.Index(t.Heads, strings.ToUpper(head)) }
 
 // width returns the width of a column's widest cell.
-func (t *table) width(column int) int {
-	w := textWidth(t.heads[column])
+func (t *Table) width(column int) int {
+	w := TextWidth(t.Heads[column])
 	for _, row := range t.rows {
 		if column < len(row) {
-			w = max(w, textWidth(row[column].text))
+			w = max(w, TextWidth(row[column].text))
 		}
 	}
 	return w
 }
 
 // longestWord returns the width of the longest part that can't be folded, in those cells of a column that aren't cut.
-func (t *table) longestWord(column int) int {
+func (t *Table) longestWord(column int) int {
 	w := 0
 	for _, row := range t.rows {
 		if column < len(row) && !t.isCut(column, row[column]) {
-			for _, word := range fold(row[column].text, 0) {
-				w = max(w, textWidth(word))
+			for _, word := range Wrap(row[column].text, 0) {
+				w = max(w, TextWidth(word))
 			}
 		}
 	}
@@ -229,25 +229,25 @@ func (t *table) longestWord(column int) int {
 }
 
 // isCut reports whether a few lines of a cell are enough.
-func (t *table) isCut(column int, c entry) bool {
-	return t.narrow.lines > 0 && column == len(t.heads)-1 && !c.whole
+func (t *Table) isCut(column int, c entry) bool {
+	return t.Layout.MaxLines > 0 && column == len(t.Heads)-1 && !c.whole
 }
 
 // lines formats some columns of a row. The last of them is folded into the room that there is.
-func (t *table) lines(row []entry, columns []int, indent string) string {
+func (t *Table) lines(row []entry, columns []int, indent string) string {
 	line := indent
 	for at, i := range columns {
 		if i >= len(row) {
 			break
 		}
 		if at < len(columns)-1 {
-			line += pad(row[i].text, t.width(i)) + gap
+			line += pad(row[i].text, t.width(i)) + Gap
 			continue
 		}
-		before := textWidth(line)
-		folded := fold(row[i].text, t.screen-before)
+		before := TextWidth(line)
+		folded := Wrap(row[i].text, t.screen-before)
 		if t.isCut(i, row[i]) {
-			folded = foldSome(row[i].text, t.screen-before, t.narrow.lines)
+			folded = WrapLines(row[i].text, t.screen-before, t.Layout.MaxLines)
 		}
 		line += strings.Join(folded, "\n"+strings.Repeat(" ", before))
 	}
@@ -256,5 +256,5 @@ func (t *table) lines(row []entry, columns []int, indent string) string {
 
 // pad fills s with spaces up to so many columns.
 func pad(s string, columns int) string {
-	return s + strings.Repeat(" ", max(0, columns-textWidth(s)))
+	return s + strings.Repeat(" ", max(0, columns-TextWidth(s)))
 }

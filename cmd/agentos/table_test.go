@@ -18,11 +18,11 @@ func runsTable(columns int, rows ...[]any) string {
 	var b bytes.Buffer
 	t := newTable(&b, "run", "agent", "status", "created", "tokens", "outcome")
 	t.screen, t.now = columns, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	t.narrow = narrow{leave: []string{"tokens", "created"}, below: []string{"outcome"}, lines: 1}
+	t.Layout = Layout{Optional: []string{"tokens", "created"}, Below: []string{"outcome"}, MaxLines: 1}
 	for _, r := range rows {
-		t.row(r...)
+		t.Row(r...)
 	}
-	if err := t.flush(); err != nil {
+	if err := t.Flush(); err != nil {
 		panic(err)
 	}
 	return b.String()
@@ -81,7 +81,7 @@ RUN                             STATUS     CREATED  TOKENS
 ` + another + `  queued     1h ago   0
   agt_b                                             -
 `},
-		{"an error is shown to its end", 100, [][]any{{anID, "agt_a", "failed", then, 7, whole(long[:80] + "the end")}, {another, "agt_b", "completed", then, 0, long}}, `
+		{"an error is shown to its end", 100, [][]any{{anID, "agt_a", "failed", then, 7, Untruncated(long[:80] + "the end")}, {another, "agt_b", "completed", then, 0, long}}, `
 RUN                             AGENT  STATUS     CREATED  OUTCOME
 ` + anID + `  agt_a  failed     1h ago   ` + long[:39] + `
                                                            ` + long[:39] + `
@@ -106,9 +106,9 @@ RUN                             AGENT  STATUS  CREATED  TOKENS  OUTCOME
 func TestTable_reason(t *testing.T) {
 	var b bytes.Buffer
 	tab := newTable(&b, "check", "result", "detail")
-	tab.screen, tab.narrow.below = 40, []string{"detail"}
-	tab.row("stk_a /healthz", "FAILED", "dial tcp 127.0.0.1:1: connect: connection refused")
-	if err := tab.flush(); err != nil {
+	tab.screen, tab.Layout.Below = 40, []string{"detail"}
+	tab.Row("stk_a /healthz", "FAILED", "dial tcp 127.0.0.1:1: connect: connection refused")
+	if err := tab.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	want := `CHECK           RESULT
@@ -129,21 +129,21 @@ func TestTable_widths(t *testing.T) {
 	for range 2000 {
 		var b bytes.Buffer
 		tab := newTable(&b, "one", "two", "three", "four", "five")
-		tab.screen, tab.narrow = 40+random.IntN(160), narrow{below: []string{"five", "three"}[:random.IntN(3)]}
+		tab.screen, tab.Layout = 40+random.IntN(160), Layout{Below: []string{"five", "three"}[:random.IntN(3)]}
 		var all string
 		for range 2 {
 			var row []any
-			for range tab.heads {
+			for range tab.Heads {
 				text := texts[random.IntN(len(texts))]
 				row, all = append(row, text), all+text
 			}
-			tab.row(row...)
+			tab.Row(row...)
 		}
-		if err := tab.flush(); err != nil {
+		if err := tab.Flush(); err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(b.String()) {
-			if line = strings.TrimSpace(line); textWidth(line) > tab.screen && len(strings.Fields(line)) > 1 {
+			if line = strings.TrimSpace(line); TextWidth(line) > tab.screen && len(strings.Fields(line)) > 1 {
 				t.Fatalf("%d columns are too few for %q in\n%s", tab.screen, line, b.String())
 			}
 		}
@@ -160,9 +160,9 @@ func TestTable_pairs(t *testing.T) {
 	var b bytes.Buffer
 	tab := newTable(&b)
 	tab.screen = 30
-	tab.row("status", "running")
-	tab.row("waits for", "an approval for tool.echo, which nobody gave; agentos calls approve run_1 tcall_1")
-	if err := tab.flush(); err != nil {
+	tab.Row("status", "running")
+	tab.Row("waits for", "an approval for tool.echo, which nobody gave; agentos calls approve run_1 tcall_1")
+	if err := tab.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	want := `status     running
@@ -179,7 +179,7 @@ waits for  an approval for
 // Nothing fails on a terminal that is narrower than any text.
 func TestFold_narrow(t *testing.T) {
 	for most := -30; most <= 30; most++ {
-		if got := strings.Join(fold("needs tool.crm.find,tool.crm.put,tool.crm.delete and an approval; agentos calls list", most), ""); !strings.Contains(got, "agentos calls list") {
+		if got := strings.Join(Wrap("needs tool.crm.find,tool.crm.put,tool.crm.delete and an approval; agentos calls list", most), ""); !strings.Contains(got, "agentos calls list") {
 			t.Errorf("in %d columns: %q", most, got)
 		}
 	}

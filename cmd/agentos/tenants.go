@@ -10,67 +10,67 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-// tenantsCommands returns the top-level commands of this group.
-func tenantsCommands(a *app) []*cobra.Command {
-	return []*cobra.Command{a.tenantsCommand(), a.keysCommand(), a.issuersCommand(), a.auditCommand()}
+// TenantsCommands returns the top-level commands of this group.
+func TenantsCommands(a *App) []*cobra.Command {
+	return []*cobra.Command{tenantsCommand(a), keysCommand(a), issuersCommand(a), auditCommand(a)}
 }
 
-// tenants returns how tenants are printed, and which keys administer them.
-func tenants() resource[client.Tenant] {
-	return resource[client.Tenant]{id: "one tenant id", read: rolePlatformAdmin, write: rolePlatformAdmin, print: func(t *table, v *client.Tenant) {
-		t.row("tenant", v.ID)
-		t.row("name", v.Name)
-		t.row("status", v.Status)
-		t.row("plan", v.PlanTier)
-		t.row("ended runs kept", keptFor(v.RunRetentionMS))
+// tenantResource returns how tenants are printed, and which keys administer them.
+func tenantResource() Resource[client.Tenant] {
+	return Resource[client.Tenant]{Argument: "one tenant id", ReadRole: RolePlatformAdmin, WriteRole: RolePlatformAdmin, Rows: func(t *Table, v *client.Tenant) {
+		t.Row("tenant", v.ID)
+		t.Row("name", v.Name)
+		t.Row("status", v.Status)
+		t.Row("plan", v.PlanTier)
+		t.Row("ended runs kept", FormatRetention(v.RunRetentionMS))
 		quotaRows(t, &v.Quotas)
 	}}
 }
 
-func (a *app) tenantsCommand() *cobra.Command {
-	list := listing[client.Tenant]{
-		role: rolePlatformAdmin, plural: "tenants", from: (*client.Client).Tenants,
-		heads: []string{"tenant", "name", "status", "plan"},
-		row:   func(t *table, v client.Tenant) { t.row(v.ID, v.Name, v.Status, v.PlanTier) },
+func tenantsCommand(a *App) *cobra.Command {
+	list := Listing[client.Tenant]{
+		Role: RolePlatformAdmin, Plural: "tenants", From: (*client.Client).Tenants,
+		Heads: []string{"tenant", "name", "status", "plan"},
+		Row:   func(t *Table, v client.Tenant) { t.Row(v.ID, v.Name, v.Status, v.PlanTier) },
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "tenants", Short: "List, create and change tenants",
 			Example: "  agentos tenants list\n  agentos tenants create tnt_mine --name Mine --plan standard",
 		},
-		list.command(a, &cobra.Command{Use: "list", Short: "List tenants", Example: "  agentos tenants list"}),
-		tenants().get(a, &cobra.Command{Use: "get TENANT", Short: "Show one tenant", Example: "  agentos tenants get tnt_demo"}, (*client.Client).GetTenant),
-		a.tenantsCreateCommand(), a.tenantsUpdateCommand(), a.tenantsQuotasCommand(),
-		tenants().change(a, &cobra.Command{
+		list.Command(a, &cobra.Command{Use: "list", Short: "List tenants", Example: "  agentos tenants list"}),
+		tenantResource().Get(a, &cobra.Command{Use: "get TENANT", Short: "Show one tenant", Example: "  agentos tenants get tnt_demo"}, (*client.Client).GetTenant),
+		tenantsCreateCommand(a), tenantsUpdateCommand(a), tenantsQuotasCommand(a),
+		tenantResource().Change(a, &cobra.Command{
 			Use: "enable TENANT", Short: "Enable a disabled tenant", Example: "  agentos tenants enable tnt_mine",
 		}, (*client.Client).EnableTenant),
-		tenants().change(a, &cobra.Command{
+		tenantResource().Change(a, &cobra.Command{
 			Use: "disable TENANT", Short: "Disable a tenant; its data is kept", Example: "  agentos tenants disable tnt_mine",
 		}, (*client.Client).DisableTenant),
-		a.tenantsExportCommand(), a.tenantsDeleteCommand(), a.tenantsDeletionsCommand(),
+		tenantsExportCommand(a), tenantsDeleteCommand(a), tenantsDeletionsCommand(a),
 	)
 }
 
 // quotaRows prints one quota per line, in a fixed order.
-func quotaRows(t *table, q *client.Quotas) {
-	t.row("max_concurrent_runs", amount(q.Runs.MaxConcurrentRuns))
-	t.row("run_create_qps", amount(q.Runs.RunCreateQPS))
-	t.row("run_create_burst", amount(q.Runs.RunCreateBurst))
-	t.row("max_waiting_runs", amount(q.MaxWaitingRuns))
-	t.row("tool_calls_per_minute", amount(q.Tools.ToolCallsPerMinute))
+func quotaRows(t *Table, q *client.Quotas) {
+	t.Row("max_concurrent_runs", FormatLimit(q.Runs.MaxConcurrentRuns))
+	t.Row("run_create_qps", FormatLimit(q.Runs.RunCreateQPS))
+	t.Row("run_create_burst", FormatLimit(q.Runs.RunCreateBurst))
+	t.Row("max_waiting_runs", FormatLimit(q.MaxWaitingRuns))
+	t.Row("tool_calls_per_minute", FormatLimit(q.Tools.ToolCallsPerMinute))
 	if b := q.Models.TokenBudget; b != nil {
-		t.row("tokens a "+b.Window, amount(b.MaxTokens))
-		t.row("USD a "+b.Window, amount(b.MaxCostUSD))
+		t.Row("tokens a "+b.Window, FormatLimit(b.MaxTokens))
+		t.Row("USD a "+b.Window, FormatLimit(b.MaxCostUSD))
 	} else {
-		t.row("token_budget", "unlimited")
+		t.Row("token_budget", "unlimited")
 	}
-	t.row("max_tokens_per_request", amount(q.Models.MaxTokensPerRequest))
-	t.row("max_requests_per_minute", amount(q.Models.MaxRequestsPerMinute))
-	t.row("max_memory_bytes", amount(q.Storage.MaxMemoryBytes))
-	t.row("max_file_bytes", amount(q.MaxFileBytes))
+	t.Row("max_tokens_per_request", FormatLimit(q.Models.MaxTokensPerRequest))
+	t.Row("max_requests_per_minute", FormatLimit(q.Models.MaxRequestsPerMinute))
+	t.Row("max_memory_bytes", FormatLimit(q.Storage.MaxMemoryBytes))
+	t.Row("max_file_bytes", FormatLimit(q.MaxFileBytes))
 }
 
-func (a *app) tenantsCreateCommand() *cobra.Command {
+func tenantsCreateCommand(a *App) *cobra.Command {
 	var name, plan, file string
 	var retention time.Duration
 	cmd := &cobra.Command{
@@ -81,7 +81,7 @@ func (a *app) tenantsCreateCommand() *cobra.Command {
 	var t client.TenantCreate
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if file != "" {
-			if err := a.readObject(cmd, file, "tenant_create", &t); err != nil {
+			if err := a.ReadObject(cmd, file, "tenant_create", &t); err != nil {
 				return err
 			}
 		}
@@ -97,14 +97,14 @@ func (a *app) tenantsCreateCommand() *cobra.Command {
 	cmd.Flags().StringVar(&name, "name", "", "display name")
 	cmd.Flags().StringVar(&plan, "plan", "", "demo, standard or enterprise")
 	retentionFlag(cmd, &retention)
-	fileFlag(cmd, &file, "JSON or YAML file with fields of the tenant")
-	return tenants().change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
+	FileFlag(cmd, &file, "JSON or YAML file with fields of the tenant")
+	return tenantResource().Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		t.ID = tenantID
 		return c.CreateTenant(ctx, t)
 	})
 }
 
-func (a *app) tenantsUpdateCommand() *cobra.Command {
+func tenantsUpdateCommand(a *App) *cobra.Command {
 	var name, file string
 	var retention time.Duration
 	cmd := &cobra.Command{
@@ -115,7 +115,7 @@ func (a *app) tenantsUpdateCommand() *cobra.Command {
 	var u client.TenantUpdate
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if file != "" || name == "" && !cmd.Flags().Changed(retentionName) {
-			if err := a.readObject(cmd, file, "tenant_update", &u); err != nil {
+			if err := a.ReadObject(cmd, file, "tenant_update", &u); err != nil {
 				return err
 			}
 		}
@@ -127,17 +127,17 @@ func (a *app) tenantsUpdateCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&name, "name", "", "display name")
 	retentionFlag(cmd, &retention)
-	fileFlag(cmd, &file, "JSON or YAML file with the fields to change")
-	return tenants().change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
+	FileFlag(cmd, &file, "JSON or YAML file with the fields to change")
+	return tenantResource().Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		t, err := c.UpdateTenant(ctx, tenantID, u)
 		if err == nil && cmd.Flags().Changed(retentionName) && t.RunRetentionMS != nil && retention < aDay {
-			a.say("warning: %s deletes runs %v after their end from now on, also those that have ended before; --%s 0 keeps them forever", plain(t.ID), retention, retentionName)
+			a.Say("warning: %s deletes runs %v after their end from now on, also those that have ended before; --%s 0 keeps them forever", Escape(t.ID), retention, retentionName)
 		}
 		return t, err
 	})
 }
 
-func (a *app) tenantsQuotasCommand() *cobra.Command {
+func tenantsQuotasCommand(a *App) *cobra.Command {
 	var file string
 	var wanted client.Quotas
 	cmd := &cobra.Command{
@@ -150,12 +150,12 @@ becomes unlimited. To change single quotas, use "agentos tenants update".`,
 			if file == "" {
 				return nil
 			}
-			return a.readObject(cmd, file, "quota_config", &wanted)
+			return a.ReadObject(cmd, file, "quota_config", &wanted)
 		},
 	}
-	fileFlag(cmd, &file, "JSON or YAML file with the new quotas")
-	quotas := resource[client.Quotas]{id: "one tenant id", write: rolePlatformAdmin, print: quotaRows}
-	return quotas.change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Quotas, error) {
+	FileFlag(cmd, &file, "JSON or YAML file with the new quotas")
+	quotas := Resource[client.Quotas]{Argument: "one tenant id", WriteRole: RolePlatformAdmin, Rows: quotaRows}
+	return quotas.Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Quotas, error) {
 		if file != "" {
 			return c.PutQuotas(ctx, tenantID, wanted)
 		}
@@ -183,7 +183,7 @@ func setRetention(cmd *cobra.Command, d time.Duration, u *client.TenantUpdate) {
 // aDay is below what people usually mean. Such a period is more likely a typing error, like 720s for 720h.
 const aDay = 24 * time.Hour
 
-func (a *app) tenantsDeleteCommand() *cobra.Command {
+func tenantsDeleteCommand(a *App) *cobra.Command {
 	var sure bool
 	cmd := &cobra.Command{
 		Use: "delete TENANT --yes-really", Short: "Delete a disabled tenant and all its data",
@@ -193,25 +193,25 @@ be undone, and the id can't be reused. Other organisations keep their copies of 
 		Example: "  agentos tenants disable tnt_mine\n  agentos tenants delete tnt_mine --yes-really",
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
-				return usage("deleting %s can't be undone; add --yes-really if you mean it", plain(args[0]))
+				return UsageError("deleting %s can't be undone; add --yes-really if you mean it", Escape(args[0]))
 			}
 			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
-	rows := func(t *table, d *client.TenantDeletion) {
-		t.row("tenant", d.TenantID)
-		t.row("status", d.Status)
+	rows := func(t *Table, d *client.TenantDeletion) {
+		t.Row("tenant", d.TenantID)
+		t.Row("status", d.Status)
 	}
-	deletions := resource[client.TenantDeletion]{id: "one tenant id", write: rolePlatformAdmin, print: rows}
-	return deletions.change(a, cmd, (*client.Client).DeleteTenant)
+	deletions := Resource[client.TenantDeletion]{Argument: "one tenant id", WriteRole: RolePlatformAdmin, Rows: rows}
+	return deletions.Change(a, cmd, (*client.Client).DeleteTenant)
 }
 
-func (a *app) tenantsDeletionsCommand() *cobra.Command {
-	list := listing[client.TenantDeletion]{
-		role: rolePlatformAdmin, plural: "tenant_deletions", from: (*client.Client).TenantDeletions,
-		heads: []string{"tenant", "status", "requested", "deleted", "waits for", "last audit record"},
-		row: func(t *table, v client.TenantDeletion) {
+func tenantsDeletionsCommand(a *App) *cobra.Command {
+	list := Listing[client.TenantDeletion]{
+		Role: RolePlatformAdmin, Plural: "tenant_deletions", From: (*client.Client).TenantDeletions,
+		Heads: []string{"tenant", "status", "requested", "deleted", "waits for", "last audit record"},
+		Row: func(t *Table, v client.TenantDeletion) {
 			deleted, last := "", ""
 			if v.DeletedAt != nil {
 				deleted = v.DeletedAt.Format(time.RFC3339)
@@ -226,10 +226,10 @@ func (a *app) tenantsDeletionsCommand() *cobra.Command {
 			if until := v.WaitsForAuditUntil; until != nil {
 				waits = append(waits, "the copy of its audit log in PostgreSQL, until "+until.Format(time.RFC3339))
 			}
-			t.row(v.TenantID, v.Status, v.RequestedAt.Format(time.RFC3339), deleted, strings.Join(waits, "; "), last)
+			t.Row(v.TenantID, v.Status, v.RequestedAt.Format(time.RFC3339), deleted, strings.Join(waits, "; "), last)
 		},
 	}
-	return list.command(a, &cobra.Command{
+	return list.Command(a, &cobra.Command{
 		Use: "deletions", Short: "List the tenants that were deleted",
 		Long: `List the tenants that are deleted or being deleted, with the runs that a deletion is waiting for.
 Scheduled backups have this list next to them. For other backups, save it to a file and pass that to "agentos restore

@@ -42,7 +42,7 @@ var exportFiles = [...]struct{ member, file string }{
 	{"unreadable", "unreadable.jsonl"},
 }
 
-func (a *app) tenantsExportCommand() *cobra.Command {
+func tenantsExportCommand(a *App) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use: "export TENANT --out DIR", Short: "Export a tenant's data to files",
@@ -50,15 +50,15 @@ func (a *app) tenantsExportCommand() *cobra.Command {
 file for each kind of record, one JSON object per line. The directory appears only when it is complete. "agentos audit
 verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,
 		Example: "  agentos tenants export tnt_mine --out tnt_mine.export",
-		Args:    exactly(1, "one tenant id"),
-		PreRunE: needs("out"),
+		Args:    ExactArgs(1, "one tenant id"),
+		PreRunE: RequireFlags("out"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if info, err := os.Stat(dir); err == nil && info.IsDir() && os.IsPathSeparator(dir[len(dir)-1]) {
 				dir = filepath.Join(dir, args[0])
 			}
 			dir = filepath.Clean(dir) // without a slash at the end, which would make it its own parent
 			if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
-				return usage("%s exists already; choose a new directory", dir)
+				return UsageError("%s exists already; choose a new directory", dir)
 			}
 			part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
 			if err != nil {
@@ -66,7 +66,7 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 			}
 			defer os.RemoveAll(part)
 			var lines map[string]int
-			err = a.with(rolePlatformAdmin, func(c *conn) error {
+			err = a.WithConn(RolePlatformAdmin, func(c *Conn) error {
 				lines, err = writeExport(part, func(w io.Writer) error { return c.ExportTenant(cmd.Context(), args[0], w) })
 				return err
 			})
@@ -77,11 +77,11 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 				return err
 			}
 			if n := lines["unreadable"]; n > 0 {
-				a.say("warning: the export lacks unreadable records (%d); unreadable.jsonl names them", n)
+				a.Say("warning: the export lacks unreadable records (%d); unreadable.jsonl names them", n)
 			}
-			return a.show(map[string]any{"directory": dir, "lines": lines}, func(t *table) {
+			return a.PrintResult(map[string]any{"directory": dir, "lines": lines}, func(t *Table) {
 				for _, f := range exportFiles {
-					t.row(filepath.Join(dir, f.file), lines[f.member])
+					t.Row(filepath.Join(dir, f.file), lines[f.member])
 				}
 			}, "file", "lines")
 		},
@@ -117,7 +117,7 @@ func writeExport(dir string, send func(io.Writer) error) (lines map[string]int, 
 				Message string `json:"message"`
 			}
 			_ = json.Unmarshal(failed, &why)
-			return nil, fmt.Errorf("the export is not complete, and nothing is kept of it: %s", plain(why.Message))
+			return nil, fmt.Errorf("the export is not complete, and nothing is kept of it: %s", Escape(why.Message))
 		}
 		for member, value := range line {
 			if out := files[member]; out != nil { // a later release may send more

@@ -34,6 +34,7 @@ func terminal(t *testing.T, dir string, columns int, args ...string) []string {
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("agentos %q: %v\n%s", args, err, b.String())
 	}
+	const clearLine = "\r\x1b[2K"
 	var lines []string
 	for line := range strings.SplitSeq(strings.TrimSuffix(b.String(), "\r\n"), "\r\n") {
 		if i := strings.LastIndex(line, clearLine); i >= 0 {
@@ -130,7 +131,7 @@ func fits(t *testing.T, columns int, lines []string) {
 	t.Helper()
 	for _, line := range lines {
 		words := strings.Fields(line)
-		if w := textWidth(line); w > columns && textWidth(words[len(words)-1]) < 64 {
+		if w := TextWidth(line); w > columns && TextWidth(words[len(words)-1]) < 64 {
 			t.Errorf("a line takes %d of %d columns: %s", w, columns, line)
 		}
 	}

@@ -6,27 +6,27 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-func (a *app) toolsCommand() *cobra.Command {
-	tools := resource[client.Tool]{noun: "tool", id: "one tool id", read: roleUser, write: roleTenantAdmin, print: toolRows}
-	list := listing[client.Tool]{
-		role: roleUser, plural: "tools", from: (*client.Client).Tools,
-		heads:  []string{"tool", "name", "kind", "repeatable", "description", "approval"},
-		narrow: narrow{leave: []string{"repeatable", "name"}, below: []string{"description"}, lines: 3},
-		row: func(t *table, v client.Tool) {
-			t.row(v.ID, v.Name, v.Kind, yes(v.Idempotent, ""), v.Description, v.Approval)
+func toolsCommand(a *App) *cobra.Command {
+	tools := Resource[client.Tool]{Noun: "tool", Argument: "one tool id", ReadRole: RoleUser, WriteRole: RoleTenantAdmin, Rows: toolRows}
+	list := Listing[client.Tool]{
+		Role: RoleUser, Plural: "tools", From: (*client.Client).Tools,
+		Heads:  []string{"tool", "name", "kind", "repeatable", "description", "approval"},
+		Layout: Layout{Optional: []string{"repeatable", "name"}, Below: []string{"description"}, MaxLines: 3},
+		Row: func(t *Table, v client.Tool) {
+			t.Row(v.ID, v.Name, v.Kind, YesNo(v.Idempotent, ""), v.Description, v.Approval)
 		},
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "tools", Short: "Add, list, show, put and delete tools",
 			Example: "  agentos tools list\n  agentos tools add crm --mcp https://crm.example.com/mcp\n  agentos tools put tool.weather --file weather.yaml",
 		},
-		a.toolsAddCommand(),
-		a.toolsRefreshCommand(),
-		a.toolsLoginCommand(tools),
-		list.command(a, &cobra.Command{Use: "list", Short: "List the built-in tools and the tenant's own", Example: "  agentos tools list"}),
-		tools.get(a, &cobra.Command{Use: "get TOOL", Short: "Show one tool", Example: "  agentos tools get tool.http.fetch"}, (*client.Client).GetTool),
-		tools.put(a, &cobra.Command{
+		toolsAddCommand(a),
+		toolsRefreshCommand(a),
+		toolsLoginCommand(a, tools),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List the built-in tools and the tenant's own", Example: "  agentos tools list"}),
+		tools.Get(a, &cobra.Command{Use: "get TOOL", Short: "Show one tool", Example: "  agentos tools get tool.http.fetch"}, (*client.Client).GetTool),
+		tools.Put(a, &cobra.Command{
 			Use: "put TOOL --file FILE", Short: "Create or replace a tool",
 			Long: `Create or replace a tool, from a JSON or YAML file with its fields (kind, description, input_schema,
 idempotent, config). They stand at the top level or under "tool", as "tools get --output json" prints them. Unknown
@@ -35,37 +35,37 @@ fields are rejected.`,
 		}, func(v *client.Tool) {
 			v.ID, v.TenantID, v.Name, v.Offers, v.LeftOut, v.Card, v.Server = "", "", "", nil, nil, nil, ""
 		}, (*client.Client).PutTool),
-		a.toolsServeCommand(),
-		tools.delete(a, &cobra.Command{Use: "delete TOOL", Short: "Delete one of the tenant's own tools", Example: "  agentos tools delete tool.weather"}, (*client.Client).DeleteTool),
+		toolsServeCommand(a),
+		tools.Delete(a, &cobra.Command{Use: "delete TOOL", Short: "Delete one of the tenant's own tools", Example: "  agentos tools delete tool.weather"}, (*client.Client).DeleteTool),
 	)
 }
 
-func toolRows(t *table, v *client.Tool) {
-	t.row("tool", v.ID)
-	t.row("name", v.Name)
-	t.row("kind", v.Kind)
-	t.row("repeatable", yes(v.Idempotent, "")) // whether it may be called again when the result of a call is unknown
+func toolRows(t *Table, v *client.Tool) {
+	t.Row("tool", v.ID)
+	t.Row("name", v.Name)
+	t.Row("kind", v.Kind)
+	t.Row("repeatable", YesNo(v.Idempotent, "")) // whether it may be called again when the result of a call is unknown
 	if v.Approval != "" {
-		t.row("approval", v.Approval)
+		t.Row("approval", v.Approval)
 	}
 	if v.SeparateApprover {
-		t.row("approver", "not the requester")
+		t.Row("approver", "not the requester")
 	}
-	t.row("description", v.Description)
+	t.Row("description", v.Description)
 	if v.Kind != "mcp" || v.Server != "" {
-		t.row("input schema", string(v.InputSchema))
+		t.Row("input schema", string(v.InputSchema))
 	}
-	t.row("config", string(v.Config))
+	t.Row("config", string(v.Config))
 	cardRows(t, v.Card)
 	for _, o := range v.Offers {
-		t.row("offers", o.ID+"  "+o.Description)
+		t.Row("offers", o.ID+"  "+o.Description)
 	}
 	leftOutRows(t, v)
 }
 
 // leftOutRows names the tools of a server that can't be used.
-func leftOutRows(t *table, v *client.Tool) {
+func leftOutRows(t *Table, v *client.Tool) {
 	for _, o := range v.LeftOut {
-		t.row("left out", o.Name+": "+o.Reason)
+		t.Row("left out", o.Name+": "+o.Reason)
 	}
 }

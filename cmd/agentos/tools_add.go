@@ -20,7 +20,7 @@ type serverConfig struct {
 	OAuth     *toolauth.Config  `json:"oauth,omitempty"`
 }
 
-func (a *app) toolsAddCommand() *cobra.Command {
+func toolsAddCommand(a *App) *cobra.Command {
 	var config serverConfig
 	var headerFile string
 	var agent agentToolFlags
@@ -45,7 +45,7 @@ the settings that were removed.`,
   agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
   agentos tools add office --queue office
   agentos tools add parts --agent agt_parts --organization initech --history --description "Finds spare parts."`,
-		Args: exactly(1, "a name for the server or tool"),
+		Args: ExactArgs(1, "a name for the server or tool"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := agent.check(cmd)
 			if err == nil {
@@ -55,7 +55,7 @@ the settings that were removed.`,
 			case err != nil:
 			case agent.config.AgentID != "":
 				v.Kind = "agent"
-				v.Config, err = a.agentToolConfig(&agent)
+				v.Config, err = agentToolConfig(a, &agent)
 			default:
 				v.Config, err = config.encode(headerFile)
 			}
@@ -63,18 +63,18 @@ the settings that were removed.`,
 				return err
 			}
 			toolID := "tool." + strings.TrimPrefix(args[0], "tool.")
-			return a.with(roleTenantAdmin, func(c *conn) error {
-				stored, err := a.replaceTool(cmd, c, toolID, v)
+			return a.WithConn(RoleTenantAdmin, func(c *Conn) error {
+				stored, err := replaceTool(a, cmd, c, toolID, v)
 				if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
-					return failure(exitUnreachable, err, "start the MCP server, or correct --mcp; the nodes have to reach it")
+					return Fail(ExitUnreachable, err, "start the MCP server, or correct --mcp; the nodes have to reach it")
 				}
 				if err != nil {
 					return suggestOAuth(err)
 				}
-				if err := a.print(c, func(t *table) { toolRows(t, stored) }); err != nil {
+				if err := a.PrintResponse(c, func(t *Table) { toolRows(t, stored) }); err != nil {
 					return err
 				}
-				a.warnOfEntitlement(cmd.Context(), c.Client, stored)
+				warnOfEntitlement(cmd.Context(), a, c.Client, stored)
 				return nil
 			})
 		},
@@ -96,17 +96,17 @@ the settings that were removed.`,
 // encode returns the config with the headers in headerFile, which may be "".
 func (c serverConfig) encode(headerFile string) (_ json.RawMessage, err error) {
 	if (c.URL == "") == (c.Queue == "") {
-		return nil, usage("give either --mcp or --queue, or --agent")
+		return nil, UsageError("give either --mcp or --queue, or --agent")
 	}
-	if c.Headers, err = readHeaders(headerFile); err != nil {
+	if c.Headers, err = ReadHeaders(headerFile); err != nil {
 		return nil, err
 	}
 	return json.Marshal(c)
 }
 
-func (a *app) toolsRefreshCommand() *cobra.Command {
-	refreshes := resource[client.RefreshedTool]{id: "one tool id", write: roleTenantAdmin, print: refreshRows}
-	return refreshes.change(a, &cobra.Command{
+func toolsRefreshCommand(a *App) *cobra.Command {
+	refreshes := Resource[client.RefreshedTool]{Argument: "one tool id", WriteRole: RoleTenantAdmin, Rows: refreshRows}
+	return refreshes.Change(a, &cobra.Command{
 		Use: "refresh TOOL", Short: "Refresh an MCP server's tools or an external agent's card, and show the difference",
 		Long: `Fetch and pin an MCP server's current tool definitions, and show the difference. Until then, runs use
 the pinned definitions, so that a server can't change its tools unnoticed. For an external agent, pin its current card.`,
@@ -114,22 +114,22 @@ the pinned definitions, so that a server can't change its tools unnoticed. For a
 	}, (*client.Client).RefreshTool)
 }
 
-func refreshRows(t *table, done *client.RefreshedTool) {
+func refreshRows(t *Table, done *client.RefreshedTool) {
 	changes := done.Changes
 	for _, what := range []struct {
 		name string
 		ids  []string
 	}{{"added", changes.Added}, {"removed", changes.Removed}, {"changed", changes.Changed}} {
 		for _, id := range what.ids {
-			t.row(what.name, id)
+			t.Row(what.name, id)
 		}
 	}
 	if len(changes.Added)+len(changes.Removed)+len(changes.Changed) == 0 {
-		t.row("unchanged", done.Tool.ID)
+		t.Row("unchanged", done.Tool.ID)
 	}
 	if done.Tool.Card != nil {
 		cardRows(t, done.Tool.Card)
-		t.row("description", done.Tool.Description)
+		t.Row("description", done.Tool.Description)
 	}
 	leftOutRows(t, &done.Tool)
 }
@@ -167,22 +167,22 @@ func (f *agentToolFlags) check(cmd *cobra.Command) error {
 	}
 	for _, name := range names {
 		if cmd.Flags().Changed(name) {
-			return usage("--%s %s", name, problem)
+			return UsageError("--%s %s", name, problem)
 		}
 	}
 	return nil
 }
 
 // agentToolConfig returns the config that the flags describe.
-func (a *app) agentToolConfig(f *agentToolFlags) (_ json.RawMessage, err error) {
+func agentToolConfig(a *App, f *agentToolFlags) (_ json.RawMessage, err error) {
 	config := f.config
 	config.Files = !f.noFiles
 	if f.schema != "" {
-		if config.OutputSchema, err = a.readBounded(f.schema); err != nil {
+		if config.OutputSchema, err = a.ReadRequestFile(f.schema); err != nil {
 			return nil, err
 		}
 		if !json.Valid(config.OutputSchema) {
-			return nil, usage("%s is not JSON", f.schema)
+			return nil, UsageError("%s is not JSON", f.schema)
 		}
 	}
 	return json.Marshal(config)

@@ -16,7 +16,7 @@ import (
 
 // replaceTool puts the tool that "tools add" describes. An existing tool keeps its approval
 // settings, and the put fails if somebody else changes it in between.
-func (a *app) replaceTool(cmd *cobra.Command, c *conn, toolID string, v client.Tool) (*client.Tool, error) {
+func replaceTool(a *App, cmd *cobra.Command, c *Conn, toolID string, v client.Tool) (*client.Tool, error) {
 
 	before, err := c.GetTool(cmd.Context(), toolID)
 	switch {
@@ -29,13 +29,13 @@ func (a *app) replaceTool(cmd *cobra.Command, c *conn, toolID string, v client.T
 	if err := keepApprovals(&v, before, cmd.Flags().Changed("separate-approver")); err != nil {
 		return nil, err
 	}
-	after, err := c.With(client.Call{IfMatch: c.etag()}).PutTool(cmd.Context(), toolID, v)
+	after, err := c.With(client.Call{IfMatch: c.ETag()}).PutTool(cmd.Context(), toolID, v)
 	if err != nil {
 		return nil, err
 	}
 	if removed := removedSettings(before, after); len(removed) > 0 {
-		a.say("warning: %s no longer has these settings, since the command didn't give them: %s",
-			toolID, plain(strings.Join(removed, ", ")))
+		a.Say("warning: %s no longer has these settings, since the command didn't give them: %s",
+			toolID, Escape(strings.Join(removed, ", ")))
 	}
 	return after, nil
 }
@@ -57,7 +57,7 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) error {
 	}
 	if someApproved && v.Kind != "mcp" {
 		if v.Approval == "" && before.Approval != "always" {
-			return usage("some tools of %s need an approval; give --approval always or --approval never", before.ID)
+			return UsageError("some tools of %s need an approval; give --approval always or --approval never", before.ID)
 		}
 		someApproved = false
 	}

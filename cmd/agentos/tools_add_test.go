@@ -47,9 +47,9 @@ func TestToolsAdd_again(t *testing.T) {
 			_, _ = w.Write(body)
 		}))
 		a := testApp()
-		a.run(t.Context(), append(strings.Fields("tools add pay "+c.flags), "--api-url", node.URL, "--key-file", someKey(t)))
+		a.Run(t.Context(), append(strings.Fields("tools add pay "+c.flags), "--api-url", node.URL, "--key-file", someKey(t)))
 		node.Close()
-		got, said := put.Tool, a.err.(*bytes.Buffer).String()
+		got, said := put.Tool, a.Err.(*bytes.Buffer).String()
 		if got.Approval != c.approval || got.SeparateApprover != c.separate ||
 			!strings.Contains(string(got.Config), c.config) || !strings.Contains(said, c.said) {
 			t.Errorf("%s after %s: approval %q, separate %t, config %s\n%s",

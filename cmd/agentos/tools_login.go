@@ -41,10 +41,10 @@ func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 		if c.Grant+c.ClientID+c.Issuer+o.secretFile+o.keyFile == "" && len(c.Scopes) == 0 {
 			return nil, nil
 		}
-		return nil, usage("give --oauth login or --oauth client-credentials")
+		return nil, UsageError("give --oauth login or --oauth client-credentials")
 	}
-	if c.ClientSecret, err = readSecret(o.secretFile); err == nil {
-		c.PrivateKey, err = readSecret(o.keyFile)
+	if c.ClientSecret, err = ReadSecret(o.secretFile); err == nil {
+		c.PrivateKey, err = ReadSecret(o.keyFile)
 	}
 	return &c, err
 }
@@ -54,10 +54,10 @@ func suggestOAuth(err error) error {
 	if fmt.Sprint(fault.Of(err).Details["status"]) != fmt.Sprint(http.StatusUnauthorized) {
 		return err
 	}
-	return withHint(err, "give --oauth login if the server uses OAuth, or its key in --header-file")
+	return WithHint(err, "give --oauth login if the server uses OAuth, or its key in --header-file")
 }
 
-func (a *app) toolsLoginCommand(tools resource[client.Tool]) *cobra.Command {
+func toolsLoginCommand(a *App, tools Resource[client.Tool]) *cobra.Command {
 	var port uint16
 	var noBrowser bool
 	cmd := &cobra.Command{
@@ -69,14 +69,14 @@ the access that you grant.`,
 	}
 	cmd.Flags().Uint16Var(&port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
-	return tools.change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Tool, error) {
-		return a.loginToTool(ctx, c, "tool."+strings.TrimPrefix(name, "tool."), port, !noBrowser)
+	return tools.Change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Tool, error) {
+		return loginToTool(ctx, a, c, "tool."+strings.TrimPrefix(name, "tool."), port, !noBrowser)
 	})
 }
 
-func (a *app) loginToTool(ctx context.Context, c *client.Client, toolID string, port uint16, open bool) (*client.Tool, error) {
+func loginToTool(ctx context.Context, a *App, c *client.Client, toolID string, port uint16, open bool) (*client.Tool, error) {
 	var login *client.ToolLogin
-	back, err := a.awaitRedirect(ctx, port, open, func(redirect string) (address, state string, err error) {
+	back, err := a.AwaitRedirect(ctx, port, open, func(redirect string) (address, state string, err error) {
 		if login, err = c.BeginToolLogin(ctx, toolID, redirect); err != nil {
 			return "", "", err
 		}

@@ -32,7 +32,7 @@ type serveFlags struct {
 	fallbacks, only      []string
 }
 
-func (a *app) toolsServeCommand() *cobra.Command {
+func toolsServeCommand(a *App) *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
 		Use:   "serve --queue QUEUE",
@@ -48,9 +48,9 @@ fails the call, and the model receives the standard error.
 The key needs the scope tools:serve, which the roles tenant_worker and tenant_admin have.`,
 		Example: `  agentos tools serve --queue files --mcp 'npx -y @modelcontextprotocol/server-filesystem /srv/files'
   agentos tools serve --queue stock --command 'python3 stock.py' --description 'Says how many of an article are in stock.'`,
-		Args:    none,
-		PreRunE: needs("queue"),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.serveTools(cmd, f) },
+		Args:    NoArgs,
+		PreRunE: RequireFlags("queue"),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return serveTools(a, cmd, f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.queue, "queue", "", "queue from which to fetch calls; several workers may share one")
@@ -79,19 +79,19 @@ func (f *serveFlags) check() error {
 	}
 	switch {
 	case given != 1:
-		return usage("tools serve needs one of --mcp, --mcp-url and --command")
+		return UsageError("tools serve needs one of --mcp, --mcp-url and --command")
 	case f.parallel < 1:
-		return usage("--parallel has to be 1 or more")
+		return UsageError("--parallel has to be 1 or more")
 	case f.sessions < 0 || f.sessions > 0 && f.command != "":
-		return usage("--max-sessions is for an MCP server, and has to be 1 or more")
+		return UsageError("--max-sessions is for an MCP server, and has to be 1 or more")
 	case len(f.only) > 0 && f.command != "":
-		return usage("--mcp-tool is for an MCP server")
+		return UsageError("--mcp-tool is for an MCP server")
 	case f.schema != "" && f.command == "":
-		return usage("--input-schema is for --command; an MCP server describes its tools itself")
+		return UsageError("--input-schema is for --command; an MCP server describes its tools itself")
 	case f.headerFile != "" && f.mcpURL == "":
-		return usage("--header-file is for --mcp-url; a command gets its credentials from its environment")
+		return UsageError("--header-file is for --mcp-url; a command gets its credentials from its environment")
 	case f.timeout < 0:
-		return usage("--timeout has to be 0 or more")
+		return UsageError("--timeout has to be 0 or more")
 	}
 	if f.tool == "" {
 		f.tool = "tool." + f.queue
@@ -105,39 +105,39 @@ func (f *serveFlags) check() error {
 			_, err = exec.LookPath(words[0])
 		}
 		if err != nil {
-			return usage("%s: %w", flag, err)
+			return UsageError("%s: %w", flag, err)
 		}
 	}
 	return nil
 }
 
-func (a *app) serveTools(cmd *cobra.Command, f serveFlags) error {
+func serveTools(a *App, cmd *cobra.Command, f serveFlags) error {
 	if err := f.check(); err != nil {
 		return err
 	}
 	ctx := cmd.Context()
-	t, err := a.servedTool(cmd, &f)
+	t, err := servedTool(a, cmd, &f)
 	if err != nil {
 		return err
 	}
-	nodes, done, err := a.workerNodes(f.fallbacks)
+	nodes, done, err := a.DialAll(f.fallbacks)
 	if err != nil {
 		return err
 	}
 	defer done()
-	c, err := a.answering(ctx, nodes, f.tool)
+	c, err := answering(ctx, a, nodes, f.tool)
 	if err != nil {
 		return err
 	}
-	o := worker.Options{Nodes: nodes, Queue: f.queue, Parallel: f.parallel, Report: func(e worker.Event) { a.reportWork(e) }}
+	o := worker.Options{Nodes: nodes, Queue: f.queue, Parallel: f.parallel, Report: func(e worker.Event) { reportWork(a, e) }}
 	if f.command != "" {
 		words, err := program.Words(f.command)
 		if err != nil {
-			return usage("--command: %w", err)
+			return UsageError("--command: %w", err)
 		}
 		o.Call = program.Each(words)
 	} else {
-		s, err := a.startServer(ctx, &f)
+		s, err := startServer(ctx, a, &f)
 		if err != nil {
 			return err
 		}
@@ -148,14 +148,14 @@ func (a *app) serveTools(cmd *cobra.Command, f serveFlags) error {
 			return err
 		}
 	}
-	if err := a.defineServed(ctx, c, &f, t); err != nil {
+	if err := defineServed(ctx, a, c, &f, t); err != nil {
 		return err
 	}
 	return worker.Serve(ctx, o)
 }
 
 // answering returns the first node that answers. A worker may be started before the cluster, or while it restarts.
-func (a *app) answering(ctx context.Context, nodes []*client.Client, toolID string) (*client.Client, error) {
+func answering(ctx context.Context, a *App, nodes []*client.Client, toolID string) (*client.Client, error) {
 	for end := time.Now().Add(client.DefaultPatience); ; {
 		var err error
 		for _, c := range nodes {
@@ -167,48 +167,48 @@ func (a *app) answering(ctx context.Context, nodes []*client.Client, toolID stri
 		if ctx.Err() != nil || time.Now().After(end) {
 			return nil, err
 		}
-		a.say("%s; trying again", a.describe(err))
+		a.Say("%s; trying again", a.DescribeError(err))
 		retry.Wait(ctx, nil, time.Second)
 	}
 }
 
 // startServer starts the MCP server of --mcp, or connects to that of --mcp-url.
-func (a *app) startServer(ctx context.Context, f *serveFlags) (*program.Server, error) {
+func startServer(ctx context.Context, a *App, f *serveFlags) (*program.Server, error) {
 	o := program.Options{URL: f.mcpURL, Version: a.Version, Only: f.only, MaxSessions: f.sessions, Report: func(err error) {
 		if err != nil {
-			a.say("%s; starting it again", plain(err.Error()))
+			a.Say("%s; starting it again", Escape(err.Error()))
 			return
 		}
-		a.say("the MCP server is back")
+		a.Say("the MCP server is back")
 	}}
 	var err error
-	if o.Headers, err = readHeaders(f.headerFile); err != nil {
+	if o.Headers, err = ReadHeaders(f.headerFile); err != nil {
 		return nil, err
 	}
 	if f.mcp != "" {
 		if o.Command, err = program.Words(f.mcp); err != nil {
-			return nil, usage("--mcp: %w", err)
+			return nil, UsageError("--mcp: %w", err)
 		}
-		a.say("starting %s", plain(f.mcp))
+		a.Say("starting %s", Escape(f.mcp))
 	}
 	s, err := program.Start(ctx, o)
 	if err != nil {
 		return nil, fmt.Errorf("MCP server: %w", err)
 	}
 	if left := s.LeftOut(); len(left) > 0 {
-		a.say("warning: too many or too large to be served: %s; choose tools with --mcp-tool", plain(strings.Join(left, ", ")))
+		a.Say("warning: too many or too large to be served: %s; choose tools with --mcp-tool", Escape(strings.Join(left, ", ")))
 	}
 	offers, _ := s.Offers()
 	for _, name := range f.only {
 		if !slices.ContainsFunc(offers, func(o client.ToolOffer) bool { return o.Name == name }) {
-			a.say("warning: --mcp-tool %s is not among the tools that are served", plain(name))
+			a.Say("warning: --mcp-tool %s is not among the tools that are served", Escape(name))
 		}
 	}
 	return s, nil
 }
 
 // servedTool returns the definition of the tool, in case it isn't there yet.
-func (a *app) servedTool(cmd *cobra.Command, f *serveFlags) (t client.Tool, err error) {
+func servedTool(a *App, cmd *cobra.Command, f *serveFlags) (t client.Tool, err error) {
 	config := map[string]any{"queue": f.queue}
 	if f.timeout > 0 {
 		config["timeout_ms"] = f.timeout.Milliseconds()
@@ -218,7 +218,7 @@ func (a *app) servedTool(cmd *cobra.Command, f *serveFlags) (t client.Tool, err 
 		t.Kind = "mcp"
 	}
 	if f.schema != "" {
-		if err := a.readObject(cmd, f.schema, "input_schema", &t.InputSchema); err != nil {
+		if err := a.ReadObject(cmd, f.schema, "input_schema", &t.InputSchema); err != nil {
 			return t, err
 		}
 	}
@@ -227,7 +227,7 @@ func (a *app) servedTool(cmd *cobra.Command, f *serveFlags) (t client.Tool, err 
 }
 
 // defineServed defines the tool if it isn't there and the key may do that, and says how to use it.
-func (a *app) defineServed(ctx context.Context, c *client.Client, f *serveFlags, t client.Tool) error {
+func defineServed(ctx context.Context, a *App, c *client.Client, f *serveFlags, t client.Tool) error {
 	there, err := c.GetTool(ctx, f.tool)
 	switch {
 	case err == nil:
@@ -235,32 +235,32 @@ func (a *app) defineServed(ctx context.Context, c *client.Client, f *serveFlags,
 			Queue string `json:"queue"`
 		}
 		if _ = json.Unmarshal(there.Config, &config); there.Kind != t.Kind || config.Queue != f.queue {
-			return failure(exitConflict, fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), "choose another id with --tool")
+			return Fail(ExitConflict, fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), "choose another id with --tool")
 		}
-		a.sayIgnored(there, &t)
+		sayIgnored(a, there, &t)
 	case fault.Is(err, fault.NotFound):
 		there, err = c.PutTool(ctx, f.tool, t)
 		if err == nil {
-			a.say("defined %s", f.tool)
+			a.Say("defined %s", f.tool)
 		}
 	}
 	if fault.Is(err, fault.Forbidden) { // a key of a worker, which only makes calls
-		a.say("serving the queue %s", f.queue)
+		a.Say("serving the queue %s", f.queue)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	a.say("serving %s; give it to an agent, and try it:", f.tool)
-	fmt.Fprintf(a.err, `  echo '{"tool_ids": ["%s"]}' | agentos agents put agt_%s --file -
+	a.Say("serving %s; give it to an agent, and try it:", f.tool)
+	fmt.Fprintf(a.Err, `  echo '{"tool_ids": ["%s"]}' | agentos agents put agt_%s --file -
   agentos runs create --agent agt_%s --watch --text '…'
 `, f.tool, f.queue, f.queue)
-	a.warnOfEntitlement(ctx, c, there)
+	warnOfEntitlement(ctx, a, c, there)
 	return nil
 }
 
 // sayIgnored names the flags that would define the tool otherwise than it is.
-func (a *app) sayIgnored(there, given *client.Tool) {
+func sayIgnored(a *App, there, given *client.Tool) {
 	timeout := func(t *client.Tool) (ms int64) {
 		var config struct {
 			TimeoutMS int64 `json:"timeout_ms"`
@@ -282,8 +282,8 @@ func (a *app) sayIgnored(there, given *client.Tool) {
 		ignored = append(ignored, "--timeout")
 	}
 	if len(ignored) > 0 {
-		a.say("warning: %s is defined already, so these flags have no effect: %s; to change it, edit the file between these:", there.ID, strings.Join(ignored, ", "))
-		fmt.Fprintf(a.err, "  agentos tools get %s --output json > tool.json\n  agentos tools put %s --file tool.json\n", there.ID, there.ID)
+		a.Say("warning: %s is defined already, so these flags have no effect: %s; to change it, edit the file between these:", there.ID, strings.Join(ignored, ", "))
+		fmt.Fprintf(a.Err, "  agentos tools get %s --output json > tool.json\n  agentos tools put %s --file tool.json\n", there.ID, there.ID)
 	}
 }
 
@@ -293,27 +293,27 @@ func sameJSON(a, b json.RawMessage) bool {
 }
 
 // warnOfEntitlement says what to type if the tenant may not use its own tool.
-func (a *app) warnOfEntitlement(ctx context.Context, c *client.Client, t *client.Tool) {
+func warnOfEntitlement(ctx context.Context, a *App, c *client.Client, t *client.Tool) {
 	tenant, err := c.GetTenant(ctx, t.TenantID)
 	if err != nil || tenant.Entitlements.ToolIDsAllowed == nil || slices.Contains(tenant.Entitlements.ToolIDsAllowed, t.ID) {
 		return
 	}
-	a.say("warning: the tenant may not use %s yet; a platform administrator lets it use all tools:", t.ID)
-	fmt.Fprintf(a.err, "  echo '{\"entitlements\": {\"tool_ids_allowed\": null}}' | agentos tenants update %s --file -\n", tenant.ID)
+	a.Say("warning: the tenant may not use %s yet; a platform administrator lets it use all tools:", t.ID)
+	fmt.Fprintf(a.Err, "  echo '{\"entitlements\": {\"tool_ids_allowed\": null}}' | agentos tenants update %s --file -\n", tenant.ID)
 }
 
 // reportWork tells the user what the worker does.
-func (a *app) reportWork(e worker.Event) {
+func reportWork(a *App, e worker.Event) {
 	switch {
 	case e.What == worker.Retrying && e.Call == nil:
-		a.say("%s; trying again", plain(e.Err.Error()))
+		a.Say("%s; trying again", Escape(e.Err.Error()))
 	case e.What == worker.Retrying:
-		a.say("%s: %s; trying again", e.Call.ID, plain(e.Err.Error()))
+		a.Say("%s: %s; trying again", e.Call.ID, Escape(e.Err.Error()))
 	case e.What == worker.Acknowledged && e.Err != nil:
-		a.say("%s failed after %v: %s", e.Call.ToolID, e.Took.Round(time.Millisecond), cut(plain(e.Err.Error()), 200))
+		a.Say("%s failed after %v: %s", e.Call.ToolID, e.Took.Round(time.Millisecond), Truncate(Escape(e.Err.Error()), 200))
 	case e.What == worker.Acknowledged:
-		a.say("%s done after %v", e.Call.ToolID, e.Took.Round(time.Millisecond))
+		a.Say("%s done after %v", e.Call.ToolID, e.Took.Round(time.Millisecond))
 	case e.What == worker.Canceled:
-		a.say("%s stopped; nobody waits for its result", e.Call.ToolID)
+		a.Say("%s stopped; nobody waits for its result", e.Call.ToolID)
 	}
 }

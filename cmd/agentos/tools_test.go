@@ -29,7 +29,7 @@ func TestToolsServe_defined(t *testing.T) {
 		t.Errorf("ignored flags:\n%s", voice)
 	}
 	_, voice, code := told(t, node, "tools", "serve", "--queue", "stock", "--command", "no_such_program x")
-	if code != exitUsage || strings.Contains(voice, "serving") {
+	if code != ExitUsage || strings.Contains(voice, "serving") {
 		t.Errorf("a program that isn't there: code %d\n%s", code, voice)
 	}
 }

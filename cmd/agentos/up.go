@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
-func (a *app) upCommand() *cobra.Command {
+func upCommand(a *App) *cobra.Command {
 	var d deployment
 	var mode, answers string
 	var basePort, nodes, orgs int
@@ -32,43 +32,43 @@ directory (.agentos.env), which the first up writes and later ones keep.
 With --mode prod it prepares a cluster of several machines instead, from a cluster file (--answers), and starts nothing.
 On a terminal it prompts for missing values. Run it again once the nodes are running, to create the cluster.`, fleet.DefaultBasePort, fleet.PortStep),
 		Example: "  agentos up\n  agentos up --orgs 1 --nodes 1\n  agentos up --state-dir /var/tmp/second --base-port 9420 --output json\n  agentos up --mode prod --answers acme.yaml",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if node.Mode(mode) == node.Prod {
-				return a.upProduction(cmd, answers)
+				return upProduction(a, cmd, answers)
 			}
 			if m := node.Mode(mode); answers != "" && m != "" && m != node.Demo && m != node.Dev {
-				return usage("--mode is %q, and has to be demo, dev or prod", mode)
+				return UsageError("--mode is %q, and has to be demo, dev or prod", mode)
 			}
 			if answers != "" {
-				return usage("--answers is for --mode prod")
+				return UsageError("--answers is for --mode prod")
 			}
 			for name, n := range map[string]int{"nodes": nodes, "orgs": orgs} {
 				if cmd.Flags().Changed(name) && n < 1 {
-					return usage("--%s is %d, which is not 1 or more", name, n)
+					return UsageError("--%s is %d, which is not 1 or more", name, n)
 				}
 			}
-			f, r, err := a.act(d, func(o *fleet.Options) error {
+			f, r, err := act(a, d, func(o *fleet.Options) error {
 				o.Mode, o.BasePort, o.Nodes, o.Orgs = node.Mode(mode), basePort, nodes, orgs
-				return a.shape(o)
+				return readShape(a, o)
 			}, func(f *fleet.Fleet) (*fleet.Report, error) {
 				for _, what := range f.Kept() {
-					a.say("warning: the deployment in %s keeps %s: AGENTOS_BASE_PORT and AGENTOS_MODE apply to a new deployment only (give another --state-dir, or remove this one first: agentos nuke --yes-really --hard)", f.StateDir(), what)
+					a.Say("warning: the deployment in %s keeps %s: AGENTOS_BASE_PORT and AGENTOS_MODE apply to a new deployment only (give another --state-dir, or remove this one first: agentos nuke --yes-really --hard)", f.StateDir(), what)
 				}
 				return f.Up(cmd.Context())
 			})
 			if r != nil && f.Exists() { // not earlier, so that a refused command leaves nothing behind
-				err = errors.Join(err, writeEnvFile(a.envFile()))
+				err = errors.Join(err, writeEnvFile(a.EnvFile()))
 			}
 			if err != nil {
 				return err
 			}
-			a.saySkipped(r)
-			a.warnOfContext()
-			if a.output == "json" {
-				return a.json(r.Access)
+			saySkipped(a, r)
+			a.WarnOfContext()
+			if a.Output == "json" {
+				return a.PrintJSON(r.Access)
 			}
-			return a.printUp(r)
+			return printUp(a, r)
 		},
 	}
 	d.flags(cmd)
@@ -80,14 +80,14 @@ On a terminal it prompts for missing values. Run it again once the nodes are run
 	return cmd
 }
 
-// shape sets the options of a new deployment from the environment, and then from the environment file.
-func (a *app) shape(o *fleet.Options) error {
-	look := func(name string) string { return a.getenv(name, o.Env[name]) }
+// readShape sets the options of a new deployment from the environment, and then from the environment file.
+func readShape(a *App, o *fleet.Options) error {
+	look := func(name string) string { return a.Getenv(name, o.Env[name]) }
 	o.FreshMode = node.Mode(look("AGENTOS_MODE"))
 	if port := look("AGENTOS_BASE_PORT"); port != "" {
 		n, err := strconv.Atoi(port)
 		if err != nil {
-			return usage("AGENTOS_BASE_PORT is %q, which is not a port", port)
+			return UsageError("AGENTOS_BASE_PORT is %q, which is not a port", port)
 		}
 		o.FreshBasePort = n
 	}
@@ -95,17 +95,17 @@ func (a *app) shape(o *fleet.Options) error {
 }
 
 // printUp prints what a person needs to go on. With the line that names the report, these are ten lines at most.
-func (a *app) printUp(r *fleet.Report) error {
+func printUp(a *App, r *fleet.Report) error {
 	first := r.Access.Organizations[0]
 	lines := []string{
-		fmt.Sprintf("ready  %s of %s; checks: %s", counted(len(r.Nodes), "node"), counted(len(r.Access.Organizations), "organisation"), passed(r)),
+		fmt.Sprintf("ready  %s of %s; checks: %s", Pluralize(len(r.Nodes), "node"), Pluralize(len(r.Access.Organizations), "organisation"), passed(r)),
 		"API    " + first.Nodes[0].APIURL,
 	}
 	if url := r.Access.ConsoleURL; url != nil {
 		lines = append(lines, "web    "+*url+"  sign in with this key:")
 	}
-	if name, err := first.Key(node.DefaultTenantID, roleUser); err == nil {
-		lines = append(lines, "key    "+node.DefaultTenantID+"  "+roleUser+"  "+a.near(name))
+	if name, err := first.Key(node.DefaultTenantID, RoleUser); err == nil {
+		lines = append(lines, "key    "+node.DefaultTenantID+"  "+RoleUser+"  "+a.ShortPath(name))
 	}
 	var next []string
 	for _, adv := range r.Advice {
@@ -116,8 +116,8 @@ func (a *app) printUp(r *fleet.Report) error {
 	const most = 8 // and up to two for the report
 	for i, command := range next {
 		rest := len(next) - 1 - i // each needs a line
-		command = strings.ReplaceAll(command, r.StateDir, a.near(r.StateDir))
-		typed := asTyped(command, screenWidth(a.out)-len("next   "))
+		command = strings.ReplaceAll(command, r.StateDir, a.ShortPath(r.StateDir))
+		typed := asTyped(command, TerminalWidth(a.Out)-len("next   "))
 		if len(lines)+len(typed)+rest > most {
 			typed = []string{command}
 		}
@@ -126,14 +126,14 @@ func (a *app) printUp(r *fleet.Report) error {
 			lines = append(lines, "       "+line)
 		}
 	}
-	_, err := fmt.Fprintln(a.out, strings.Join(lines, "\n"))
+	_, err := fmt.Fprintln(a.Out, strings.Join(lines, "\n"))
 	return err
 }
 
 // asTyped breaks a command between its flags, as one types it on lines of so many columns; 0 and less leave it whole.
 func asTyped(command string, columns int) []string {
 	const more = ` \`
-	if columns <= 0 || textWidth(command) <= columns {
+	if columns <= 0 || TextWidth(command) <= columns {
 		return []string{command}
 	}
 	var lines []string
@@ -141,7 +141,7 @@ func asTyped(command string, columns int) []string {
 		if i > 0 {
 			flag = "--" + flag
 		}
-		if last := len(lines) - 1; last >= 0 && textWidth(lines[last]+" "+flag+more) <= columns {
+		if last := len(lines) - 1; last >= 0 && TextWidth(lines[last]+" "+flag+more) <= columns {
 			lines[last] += " " + flag
 			continue
 		}
@@ -153,7 +153,7 @@ func asTyped(command string, columns int) []string {
 	return lines
 }
 
-func (a *app) redeployCommand() *cobra.Command {
+func redeployCommand(a *App) *cobra.Command {
 	var d deployment
 	cmd := &cobra.Command{
 		Use:   "redeploy",
@@ -161,24 +161,24 @@ func (a *app) redeployCommand() *cobra.Command {
 		Long: `Drain and restart each node with this binary and the current settings, then check the deployment. Data is kept, and
 no accepted run is lost: an unfinished run continues after the restart.`,
 		Example: "  agentos redeploy",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.roll(d, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Redeploy(cmd.Context()) })
+			return roll(a, d, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Redeploy(cmd.Context()) })
 		},
 	}
 	d.flags(cmd)
 	return cmd
 }
 
-func (a *app) restartCommand() *cobra.Command {
+func restartCommand(a *App) *cobra.Command {
 	var d deployment
 	cmd := &cobra.Command{
 		Use:     "restart NODE",
 		Short:   "Restart one node with this binary and the current settings",
 		Example: "  agentos restart stk_acme_node_01",
-		Args:    exactly(1, "one node"),
+		Args:    ExactArgs(1, "one node"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.roll(d, func(f *fleet.Fleet) (*fleet.Report, error) {
+			return roll(a, d, func(f *fleet.Fleet) (*fleet.Report, error) {
 				r, err := f.Restart(cmd.Context(), args[0])
 				if r == nil && err != nil && f.Exists() {
 					err = noNode(err)
@@ -192,16 +192,16 @@ func (a *app) restartCommand() *cobra.Command {
 }
 
 // roll performs an action that restarts nodes, and prints their state afterwards.
-func (a *app) roll(d deployment, do action) error {
-	_, r, err := a.act(d, nil, do)
+func roll(a *App, d deployment, do action) error {
+	_, r, err := act(a, d, nil, do)
 	if err != nil {
 		return err
 	}
-	a.saySkipped(r)
-	return a.show(r, func(t *table) {
+	saySkipped(a, r)
+	return a.PrintResult(r, func(t *Table) {
 		for _, n := range r.Nodes {
-			t.row("node", n.StackID, fmt.Sprintf("%s, process %d, %s", n.State, n.PID, n.Version))
+			t.Row("node", n.StackID, fmt.Sprintf("%s, process %d, %s", n.State, n.PID, n.Version))
 		}
-		t.row("checks", passed(r))
+		t.Row("checks", passed(r))
 	})
 }

@@ -27,30 +27,30 @@ type prepared struct {
 }
 
 // upProduction prepares a cluster of several machines, and creates it when its nodes run.
-func (a *app) upProduction(cmd *cobra.Command, name string) error {
+func upProduction(a *App, cmd *cobra.Command, name string) error {
 	for _, flag := range []string{"nodes", "orgs", "base-port"} {
 		if cmd.Flags().Changed(flag) {
-			return usage("--%s is not for --mode prod: the cluster file lists the nodes", flag)
+			return UsageError("--%s is not for --mode prod: the cluster file lists the nodes", flag)
 		}
 	}
 	dir := strings.TrimSuffix(name, filepath.Ext(name))
 	if name == "" || dir == name {
-		return usage("%s --mode prod needs --answers with a file such as acme.yaml", cmd.CommandPath())
+		return UsageError("%s --mode prod needs --answers with a file such as acme.yaml", cmd.CommandPath())
 	}
-	answers, err := a.answers(name)
+	answers, err := readAnswers(a, name)
 	if err != nil {
 		return err
 	}
 	made, err := production.Prepare(dir, answers)
 	if err != nil {
-		return failure(exitUsage, err, "")
+		return Fail(ExitUsage, err, "")
 	}
 	differing, err := production.Differing(dir, answers)
 	if err != nil {
 		return err
 	}
 	for _, file := range differing {
-		a.say("warning: %s differs from the cluster file; delete it to regenerate it", filepath.Join(dir, file))
+		a.Say("warning: %s differs from the cluster file; delete it to regenerate it", filepath.Join(dir, file))
 	}
 	r := prepared{Directory: dir, Created: append([]string{}, made...)}
 	if text, err := textfile.ReadKey(filepath.Join(dir, production.CAFingerprint)); err == nil {
@@ -58,22 +58,22 @@ func (a *app) upProduction(cmd *cobra.Command, name string) error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if len(r.Created) == 0 { // otherwise no machine can have its settings yet
-		if r.CAFingerprint, err = a.createCluster(cmd, dir, answers); err != nil {
+		if r.CAFingerprint, err = createCluster(a, cmd, dir, answers); err != nil {
 			return err
 		}
 		r.Created = []string{production.AdminKey, production.CAFingerprint}
 	}
-	return a.printPrepared(r, answers)
+	return printPrepared(a, r, answers)
 }
 
-// answers reads the file of answers. On a terminal it asks for what is missing there, and writes a new file.
-func (a *app) answers(name string) (production.Answers, error) {
+// readAnswers reads the file of answers. On a terminal it asks for what is missing there, and writes a new file.
+func readAnswers(a *App, name string) (production.Answers, error) {
 	answers, err := production.Read(name)
 	if err != nil {
-		return answers, failure(exitUsage, err, "")
+		return answers, Fail(ExitUsage, err, "")
 	}
 	missing := answers.Missing()
-	terminal, ok := a.in.(*os.File)
+	terminal, ok := a.In.(*os.File)
 	if len(missing) == 0 {
 		return answers, nil
 	}
@@ -83,12 +83,12 @@ func (a *app) answers(name string) (production.Answers, error) {
 		if errors.Is(statErr, fs.ErrNotExist) {
 			lacks = fmt.Errorf("there is no file %s", name)
 		}
-		return answers, failure(exitUsage, lacks,
+		return answers, Fail(ExitUsage, lacks,
 			`it looks like this: {organization: acme, nodes: {stk_a: a.acme.internal, stk_b: b.acme.internal, stk_c: c.acme.internal}}`)
 	}
-	lines := bufio.NewScanner(a.in)
+	lines := bufio.NewScanner(a.In)
 	ask := func(question string) string {
-		fmt.Fprint(a.err, question+": ")
+		fmt.Fprint(a.Err, question+": ")
 		lines.Scan()
 		return strings.TrimSpace(lines.Text())
 	}
@@ -98,13 +98,13 @@ func (a *app) answers(name string) (production.Answers, error) {
 		answers.Nodes[fmt.Sprintf("stk_%d", i+1)] = host
 	}
 	if missing := answers.Missing(); len(missing) > 0 {
-		return answers, usage("there is no answer for %s", strings.Join(missing, " and "))
+		return answers, UsageError("there is no answer for %s", strings.Join(missing, " and "))
 	}
 	return answers, answers.Write(name)
 }
 
 // createCluster lets the nodes create the cluster, stores its first key in dir, and returns the fingerprint of its CA.
-func (a *app) createCluster(cmd *cobra.Command, dir string, answers production.Answers) (string, error) {
+func createCluster(a *App, cmd *cobra.Command, dir string, answers production.Answers) (string, error) {
 	text, err := textfile.ReadKey(filepath.Join(dir, production.JoinSecret))
 	if err != nil {
 		return "", err
@@ -115,62 +115,62 @@ func (a *app) createCluster(cmd *cobra.Command, dir string, answers production.A
 	}
 	keyFile := filepath.Join(dir, production.AdminKey)
 	if _, err := os.Stat(keyFile); err == nil {
-		return "", failure(exitConflict, fmt.Errorf("%s is the first key of a cluster that exists already, so none is created", keyFile),
+		return "", Fail(ExitConflict, fmt.Errorf("%s is the first key of a cluster that exists already, so none is created", keyFile),
 			"a restored cluster needs no more than running nodes; for a new one, move the key away")
 	}
-	key, err := openNewOut(keyFile)
+	key, err := OpenNewOut(keyFile)
 	if err != nil {
 		return "", err
 	}
-	defer key.discard()
-	fingerprint, err := openNewOut(filepath.Join(dir, production.CAFingerprint))
+	defer key.Discard()
+	fingerprint, err := OpenNewOut(filepath.Join(dir, production.CAFingerprint))
 	if err != nil {
 		return "", err
 	}
-	defer fingerprint.discard()
-	addr, made, err := initCluster(cmd.Context(), secret, answers.Addresses(), nil)
+	defer fingerprint.Discard()
+	addr, made, err := Init(cmd.Context(), secret, answers.Addresses(), nil)
 	if err != nil {
 
 		hint := "start all nodes with the settings in " + dir + " first"
 		if fault.Is(err, fault.Conflict) {
 			hint = "a cluster that was restored, or created by 'agentos cluster init', needs no more; if you lack its first key: agentos admin recover, on a node's machine"
 		}
-		return "", withHint(err, hint)
+		return "", WithHint(err, hint)
 	}
-	if shown, err := key.put(made.AdminKey); err != nil {
-		fmt.Fprintln(a.out, shown)
+	if shown, err := key.PutSecret(made.AdminKey); err != nil {
+		fmt.Fprintln(a.Out, shown)
 		return "", err
 	}
-	if _, err := fingerprint.put(made.CAFingerprint); err != nil {
+	if _, err := fingerprint.PutSecret(made.CAFingerprint); err != nil {
 		return "", err
 	}
-	return made.CAFingerprint, a.confirmInit(cmd.Context(), secret, addr)
+	return made.CAFingerprint, ConfirmInit(cmd.Context(), a, secret, addr)
 }
 
 // printPrepared says what to do next or, when the cluster exists, what to keep elsewhere.
-func (a *app) printPrepared(r prepared, answers production.Answers) error {
+func printPrepared(a *App, r prepared, answers production.Answers) error {
 	if r.CAFingerprint != "" {
 		r.Keep = []string{filepath.Join(r.Directory, production.SealKey), filepath.Join(r.Directory, production.AdminKey), r.CAFingerprint}
 	}
-	if a.output == "json" {
-		return a.json(r)
+	if a.Output == "json" {
+		return a.PrintJSON(r)
 	}
-	t := a.newTable()
+	t := a.NewTable()
 	if r.CAFingerprint == "" {
-		t.row("prepared", r.Directory)
-		t.row("next", "copy "+filepath.Join(r.Directory, "keys")+" and each node's settings to its machine, and start the nodes")
-		t.row("then", "run this command again: it creates the cluster")
-		return t.flush()
+		t.Row("prepared", r.Directory)
+		t.Row("next", "copy "+filepath.Join(r.Directory, "keys")+" and each node's settings to its machine, and start the nodes")
+		t.Row("then", "run this command again: it creates the cluster")
+		return t.Flush()
 	}
-	t.row("ready", "the cluster exists; keep these three elsewhere:")
-	t.row("seal key", r.Keep[0]+", without which no backup can be restored")
+	t.Row("ready", "the cluster exists; keep these three elsewhere:")
+	t.Row("seal key", r.Keep[0]+", without which no backup can be restored")
 	if _, err := os.Stat(r.Keep[1]); errors.Is(err, fs.ErrNotExist) {
-		t.row("admin key", r.Keep[1]+" is not here any more; if you lost it: agentos admin recover, on a node's machine")
+		t.Row("admin key", r.Keep[1]+" is not here any more; if you lost it: agentos admin recover, on a node's machine")
 	} else {
-		t.row("admin key", r.Keep[1]+", which may do everything")
+		t.Row("admin key", r.Keep[1]+", which may do everything")
 	}
-	t.row("CA fingerprint", r.CAFingerprint+", by which others recognise the organisation")
-	if err := t.flush(); err != nil {
+	t.Row("CA fingerprint", r.CAFingerprint+", by which others recognise the organisation")
+	if err := t.Flush(); err != nil {
 		return err
 	}
 	here, err := filepath.Abs(r.Directory)
@@ -178,14 +178,14 @@ func (a *app) printPrepared(r prepared, answers production.Answers) error {
 		return err
 	}
 	id, url := answers.AdminURL()
-	_, err = fmt.Fprintf(a.out, `
+	_, err = fmt.Fprintf(a.Out, `
 For admin calls, on the machine of %[1]s:
   export AGENTOS_API_URL=%[2]s
   export AGENTOS_KEY_FILE=%[3]s
   export AGENTOS_CA_FILE=%[4]s
 Or store them as a context:
   agentos contexts set %[5]s --api-url %[6]s --ca-file %[4]s --admin-url %[2]s --admin-key-file %[3]s
-`, id, url, quoted(filepath.Join(here, production.AdminKey)), quoted(filepath.Join(here, production.APICertificate)),
+`, id, url, ShellQuote(filepath.Join(here, production.AdminKey)), ShellQuote(filepath.Join(here, production.APICertificate)),
 		answers.Organization, answers.APIURL())
 	return err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
-func (a *app) usageCommand() *cobra.Command {
+func usageCommand(a *App) *cobra.Command {
 	var q client.UsageQuery
 	var from, to string
 	cmd := &cobra.Command{
@@ -26,18 +26,18 @@ rows for a spreadsheet.`,
 		Example: `  agentos usage
   agentos usage --group-by model,principal --window month --output json
   agentos usage --group-by organization --from 2026-12-01 --to 2026-12-31 --output csv`,
-		Args: none,
+		Args: NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
 			if i := slices.Index(q.GroupBy, "organisation"); i >= 0 {
 				q.GroupBy[i] = "organization"
 			}
-			return errors.Join(timeFlag("--from", from, &q.From), timeFlag("--to", to, &q.To))
+			return errors.Join(ParseTimeFlag("--from", from, &q.From), ParseTimeFlag("--to", to, &q.To))
 		},
-		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, _ []string) error {
-			if a.output == "csv" {
+		RunE: a.Connected(RoleTenantAdmin, func(cmd *cobra.Command, c *Conn, _ []string) error {
+			if a.Output == "csv" {
 				rows, err := c.UsageCSV(cmd.Context(), q)
 				if err == nil {
-					_, err = a.out.Write(rows)
+					_, err = a.Out.Write(rows)
 				}
 				return err
 			}
@@ -45,10 +45,10 @@ rows for a spreadsheet.`,
 			if err != nil {
 				return err
 			}
-			if a.output == "json" {
-				return a.json(c.body())
+			if a.Output == "json" {
+				return a.PrintJSON(c.Body())
 			}
-			return a.printUsage(u)
+			return printUsage(a, u)
 		}),
 	}
 	cmd.Flags().StringSliceVar(&q.GroupBy, "group-by", []string{"model"}, "window, principal, agent, model, operation, organization or executor; several with commas")
@@ -58,47 +58,47 @@ rows for a spreadsheet.`,
 	return cmd
 }
 
-func (a *app) printUsage(u *client.Usage) error {
+func printUsage(a *App, u *client.Usage) error {
 	foldProbes(u)
-	t := a.newTable(strings.Join(u.GroupBy, "/"), "requests", "input", "output", "tokens", "usd", "estimated")
-	t.narrow.leave = []string{"estimated", "output", "input", "requests"}
+	t := a.NewTable(strings.Join(u.GroupBy, "/"), "requests", "input", "output", "tokens", "usd", "estimated")
+	t.Layout.Optional = []string{"estimated", "output", "input", "requests"}
 	for _, r := range u.Rows {
 		var group []string
 		for _, name := range u.GroupBy {
 			group = append(group, r.Group[name])
 		}
-		estimated := yes(r.Estimated, "")
-		if t.onTerminal() && !r.Estimated {
+		estimated := YesNo(r.Estimated, "")
+		if t.OnTerminal() && !r.Estimated {
 			estimated = "" // the usual case needs no column
 		}
-		t.row(strings.Join(group, "/"), r.Requests, r.InputTokens, r.OutputTokens, r.TotalTokens, fmt.Sprintf("%.6f", r.CostUSD), estimated)
+		t.Row(strings.Join(group, "/"), r.Requests, r.InputTokens, r.OutputTokens, r.TotalTokens, fmt.Sprintf("%.6f", r.CostUSD), estimated)
 	}
-	if err := t.flush(); err != nil {
+	if err := t.Flush(); err != nil {
 		return err
 	}
-	if err := a.printSales(u.Sales); err != nil || t.onTerminal() && len(u.Budgets) == 0 {
+	if err := printSales(a, u.Sales); err != nil || t.OnTerminal() && len(u.Budgets) == 0 {
 		return err
 	}
-	fmt.Fprintln(a.out)
-	t = a.newTable("budget", "limit", "spent", "reserved", "resets")
+	fmt.Fprintln(a.Out)
+	t = a.NewTable("budget", "limit", "spent", "reserved", "resets")
 	for _, b := range u.Budgets {
-		t.row(b.Unit+" a "+b.Window, number(b.Limit), number(b.Spent), number(b.Reserved), b.ResetsAt)
+		t.Row(b.Unit+" a "+b.Window, FormatNumber(b.Limit), FormatNumber(b.Spent), FormatNumber(b.Reserved), b.ResetsAt)
 	}
-	return t.flush()
+	return t.Flush()
 }
 
 // printSales prints what partners were charged for priced runs, if there were any.
-func (a *app) printSales(sales []client.Sale) error {
+func printSales(a *App, sales []client.Sale) error {
 	if len(sales) == 0 {
 		return nil
 	}
-	fmt.Fprintln(a.out)
-	t := a.newTable("sold to", "agent", "runs", "charged usd")
+	fmt.Fprintln(a.Out)
+	t := a.NewTable("sold to", "agent", "runs", "charged usd")
 	for _, s := range sales {
 		buyer := strings.TrimSpace(s.Window + " " + s.Organization + "/" + s.PartnerTenantID)
-		t.row(buyer, s.AgentID, s.Runs, fmt.Sprintf("%.6f", s.ChargedUSD))
+		t.Row(buyer, s.AgentID, s.Runs, fmt.Sprintf("%.6f", s.ChargedUSD))
 	}
-	return t.flush()
+	return t.Flush()
 }
 
 // foldProbes puts the usage of the agents with which a deployment was checked into one row: each check has an agent of its own.

@@ -16,7 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/alertmanager"
 )
 
-func (a *app) validateCommand() *cobra.Command {
+func validateCommand(a *App) *cobra.Command {
 	var d deployment
 	var verbose bool
 	cmd := &cobra.Command{
@@ -27,14 +27,14 @@ streamed to the end, metrics that increase, the default tenant, and that one ten
 is not changed; the runs it creates have the label agentos.validate. If tnt_demo is too busy for them, the checks that
 need them are skipped after 15 s, and don't fail.`,
 		Example: "  agentos validate\n  agentos validate --verbose\n  agentos validate --output json",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, r, err := a.act(d, nil, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Validate(cmd.Context()) })
+			_, r, err := act(a, d, nil, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Validate(cmd.Context()) })
 			if r != nil {
-				a.saySkipped(r)
-				err = cmp.Or(err, a.printChecks(r, verbose))
+				saySkipped(a, r)
+				err = cmp.Or(err, printChecks(a, r, verbose))
 			}
-			return a.summed(err)
+			return summed(a, err)
 		},
 	}
 	d.flags(cmd)
@@ -44,18 +44,18 @@ need them are skipped after 15 s, and don't fail.`,
 
 // summed shortens the error of a failed validation to one line: the failed checks have already been reported and are in the
 // table, and the last lines of the log are in the report.
-func (a *app) summed(err error) error {
+func summed(a *App, err error) error {
 	failed, ok := errors.AsType[*fleet.FailedError](err)
 	if !ok {
 		return err
 	}
-	return failure(exitFailed, fmt.Errorf("%s: %s", failed.Phase, failed.Check),
-		"next, try: "+failed.Next+"; the log is in "+a.near(failed.LogFile))
+	return Fail(ExitFailed, fmt.Errorf("%s: %s", failed.Phase, failed.Check),
+		"next, try: "+failed.Next+"; the log is in "+a.ShortPath(failed.LogFile))
 }
 
 // saySkipped says which checks were skipped, and what to do about it. A skipped check is no failure, because nothing is known to
 // be broken.
-func (a *app) saySkipped(r *fleet.Report) {
+func saySkipped(a *App, r *fleet.Report) {
 	skipped, why := 0, ""
 	for _, c := range r.Smoke {
 		if c.Skipped {
@@ -64,28 +64,28 @@ func (a *app) saySkipped(r *fleet.Report) {
 		}
 	}
 	if skipped > 0 {
-		a.say("warning: %d of %d checks were skipped: %s", skipped, len(r.Checks)+len(r.Smoke), why)
-		a.say("hint: wait, or cancel runs, then run agentos validate again: %s", strings.Join(r.Remedies, "; "))
+		a.Say("warning: %d of %d checks were skipped: %s", skipped, len(r.Checks)+len(r.Smoke), why)
+		a.Say("hint: wait, or cancel runs, then run agentos validate again: %s", strings.Join(r.Remedies, "; "))
 	}
 }
 
 // printChecks prints how many checks have passed, and those that have not; verbose prints all.
-func (a *app) printChecks(r *fleet.Report, verbose bool) error {
-	if a.output == "json" {
-		return a.json(r)
+func printChecks(a *App, r *fleet.Report, verbose bool) error {
+	if a.Output == "json" {
+		return a.PrintJSON(r)
 	}
-	t := a.newTable("check", "result", "ms", "detail")
-	t.narrow = narrow{leave: []string{"ms"}, below: []string{"detail"}}
+	t := a.NewTable("check", "result", "ms", "detail")
+	t.Layout = Layout{Optional: []string{"ms"}, Below: []string{"detail"}}
 	shown := slices.DeleteFunc(slices.Concat(r.Checks, r.Smoke), func(c fleet.Check) bool { return c.OK && !verbose })
 	for _, c := range shown {
-		t.row(c.Name, c.Result(), c.DurationMS, c.Detail)
+		t.Row(c.Name, c.Result(), c.DurationMS, c.Detail)
 	}
 	if len(shown) > 0 {
-		if err := t.flush(); err != nil {
+		if err := t.Flush(); err != nil {
 			return err
 		}
 	}
-	_, err := fmt.Fprintln(a.out, passed(r))
+	_, err := fmt.Fprintln(a.Out, passed(r))
 	return err
 }
 
@@ -107,7 +107,7 @@ func passed(r *fleet.Report) string {
 	return text
 }
 
-func (a *app) testAlertCommand() *cobra.Command {
+func testAlertCommand(a *App) *cobra.Command {
 	c := alertmanager.Client{HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -119,21 +119,21 @@ alert, so that a "resolved" notification follows.
 Alertmanager reports the cause of a failed email only in its log. This command reads its failure counter, and connects
 to the configured mail server to find the cause.`,
 		Example: "  agentos test-alert\n  agentos test-alert --alertmanager http://127.0.0.1:9093 --timeout 5m",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			sent, err := c.Test(ctx, "AgentOSTest", "This is a test by agentos test-alert. There is nothing to do.")
 			if failed, ok := errors.AsType[*alertmanager.UndeliveredError](err); ok {
-				return failure(exitFailed, err, failed.Hint)
+				return Fail(ExitFailed, err, failed.Hint)
 			}
 			if err != nil {
-				return failure(exitUnreachable, fmt.Errorf("no answer from Alertmanager: %w", err), "name its address with --alertmanager")
+				return Fail(ExitUnreachable, fmt.Errorf("no answer from Alertmanager: %w", err), "name its address with --alertmanager")
 			}
-			if a.output == "json" {
-				return a.json(sent)
+			if a.Output == "json" {
+				return a.PrintJSON(sent)
 			}
-			_, err = fmt.Fprintf(a.out, "sent to %s by %s\n", strings.Join(sent.Receivers, ", "), strings.Join(sent.Integrations, ", "))
+			_, err = fmt.Fprintf(a.Out, "sent to %s by %s\n", strings.Join(sent.Receivers, ", "), strings.Join(sent.Integrations, ", "))
 			return err
 		},
 	}

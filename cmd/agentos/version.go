@@ -23,13 +23,13 @@ var (
 	storeVersion = ""
 )
 
-func (a *app) versionCommand() *cobra.Command {
+func versionCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "Show the version of this binary",
 		Long:    "Show the version of this binary, and the highest store version that it supports.",
 		Example: "  agentos version --output json",
-		Args:    none,
+		Args:    NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			b := a.Build
 			highest, err := stampedStoreVersion()
@@ -39,8 +39,8 @@ func (a *app) versionCommand() *cobra.Command {
 			if highest == 0 {
 				highest = registry.StoreVersion
 			}
-			if a.output == "json" {
-				return a.json(struct {
+			if a.Output == "json" {
+				return a.PrintJSON(struct {
 					node.Build
 					StoreVersion int `json:"store_version"`
 				}{b, highest})
@@ -49,7 +49,7 @@ func (a *app) versionCommand() *cobra.Command {
 			if sha == "" {
 				sha = "unknown"
 			}
-			_, err = fmt.Fprintf(a.out, "agentos %s (%s, %s), store version %d\n", b.Version, sha, platform(), highest)
+			_, err = fmt.Fprintf(a.Out, "agentos %s (%s, %s), store version %d\n", b.Version, sha, platform(), highest)
 			return err
 		},
 	}

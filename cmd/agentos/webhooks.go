@@ -11,30 +11,30 @@ import (
 	"github.com/nexixai/agentos/api/client"
 )
 
-func (a *app) webhooksCommand() *cobra.Command {
-	hooks := resource[client.Webhook]{noun: "webhook", id: "one webhook id", read: roleTenantAdmin, write: roleTenantAdmin, print: webhookRows}
-	list := listing[client.Webhook]{
-		role: roleTenantAdmin, plural: "webhooks", from: (*client.Client).Webhooks,
-		heads:  []string{"webhook", "status", "events", "url"},
-		narrow: narrow{leave: []string{"events"}},
-		row: func(t *table, v client.Webhook) {
-			t.row(v.ID, v.Status, strings.ReplaceAll(strings.Join(v.Events, ","), "agentos.run.", ""), v.URL)
+func webhooksCommand(a *App) *cobra.Command {
+	hooks := Resource[client.Webhook]{Noun: "webhook", Argument: "one webhook id", ReadRole: RoleTenantAdmin, WriteRole: RoleTenantAdmin, Rows: webhookRows}
+	list := Listing[client.Webhook]{
+		Role: RoleTenantAdmin, Plural: "webhooks", From: (*client.Client).Webhooks,
+		Heads:  []string{"webhook", "status", "events", "url"},
+		Layout: Layout{Optional: []string{"events"}},
+		Row: func(t *Table, v client.Webhook) {
+			t.Row(v.ID, v.Status, strings.ReplaceAll(strings.Join(v.Events, ","), "agentos.run.", ""), v.URL)
 		},
 	}
-	return group(
+	return Group(
 		&cobra.Command{
 			Use: "webhooks", Short: "Manage webhooks and inspect their deliveries",
 			Example: "  agentos webhooks put whk_crm --url https://crm.example.com/hook\n  agentos webhooks deliveries whk_crm",
 		},
-		list.command(a, &cobra.Command{Use: "list", Short: "List webhooks", Example: "  agentos webhooks list"}),
-		hooks.get(a, &cobra.Command{Use: "get WEBHOOK", Short: "Show one webhook", Example: "  agentos webhooks get whk_crm"}, (*client.Client).GetWebhook),
-		a.webhooksPutCommand(&hooks),
-		hooks.delete(a, &cobra.Command{Use: "delete WEBHOOK", Short: "Delete a webhook", Example: "  agentos webhooks delete whk_crm"}, (*client.Client).DeleteWebhook),
-		a.deliveriesCommand(), a.redeliverCommand(),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List webhooks", Example: "  agentos webhooks list"}),
+		hooks.Get(a, &cobra.Command{Use: "get WEBHOOK", Short: "Show one webhook", Example: "  agentos webhooks get whk_crm"}, (*client.Client).GetWebhook),
+		webhooksPutCommand(a, &hooks),
+		hooks.Delete(a, &cobra.Command{Use: "delete WEBHOOK", Short: "Delete a webhook", Example: "  agentos webhooks delete whk_crm"}, (*client.Client).DeleteWebhook),
+		deliveriesCommand(a), redeliverCommand(a),
 	)
 }
 
-func (a *app) webhooksPutCommand(hooks *resource[client.Webhook]) *cobra.Command {
+func webhooksPutCommand(a *App, hooks *Resource[client.Webhook]) *cobra.Command {
 	var w client.Webhook
 	var labels []string
 	cmd := &cobra.Command{
@@ -46,14 +46,14 @@ The signing secret is printed once, when the webhook is created. Requests are si
 (standardwebhooks.com), which has libraries to verify them.`,
 		Example: `  agentos webhooks put whk_crm --url https://crm.example.com/hook
   agentos webhooks put whk_ops --url https://ops.example.com/hook --event failed --event waiting --agent agt_desk`,
-		PreRunE: needs("url"),
+		PreRunE: RequireFlags("url"),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&w.URL, "url", "", "URL that receives the events")
 	flags.StringArrayVar(&w.Events, "event", nil, "send only these events: completed, failed, canceled or waiting; may be repeated")
 	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "send only events of this agent's runs; may be repeated")
 	flags.StringArrayVar(&labels, "label", nil, "send only events of runs with this label, KEY=VALUE; may be repeated")
-	return hooks.change(a, cmd, func(c *client.Client, ctx context.Context, id string) (_ *client.Webhook, err error) {
+	return hooks.Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (_ *client.Webhook, err error) {
 		if w.Labels, err = labelFlags(labels); err != nil {
 			return nil, err
 		}
@@ -64,54 +64,54 @@ The signing secret is printed once, when the webhook is created. Requests are si
 	})
 }
 
-func webhookRows(t *table, v *client.Webhook) {
-	t.row("webhook", v.ID)
-	t.row("url", v.URL)
-	t.row("events", v.Events)
+func webhookRows(t *Table, v *client.Webhook) {
+	t.Row("webhook", v.ID)
+	t.Row("url", v.URL)
+	t.Row("events", v.Events)
 	if v.AgentIDs != nil {
-		t.row("agents", v.AgentIDs)
+		t.Row("agents", v.AgentIDs)
 	}
 	for key, value := range v.Labels {
-		t.row("label", key+"="+value)
+		t.Row("label", key+"="+value)
 	}
-	t.row("status", v.Status)
+	t.Row("status", v.Status)
 	if v.PausedBecause != "" {
-		t.row("because", v.PausedBecause)
+		t.Row("because", v.PausedBecause)
 	}
 	if v.Secret != "" {
-		t.row("secret", v.Secret)
+		t.Row("secret", v.Secret)
 	}
 }
 
-func (a *app) deliveriesCommand() *cobra.Command {
+func deliveriesCommand(a *App) *cobra.Command {
 	var webhookID string
-	list := listing[client.Delivery]{
-		role: roleTenantAdmin, plural: "deliveries", from: func(c *client.Client) *client.List[client.Delivery] { return c.Deliveries(webhookID) },
-		heads:  []string{"delivery", "event", "run", "status", "attempts", "last answer", "next"},
-		narrow: narrow{leave: []string{"attempts"}, below: []string{"run", "last answer"}},
-		row: func(t *table, v client.Delivery) {
+	list := Listing[client.Delivery]{
+		Role: RoleTenantAdmin, Plural: "deliveries", From: func(c *client.Client) *client.List[client.Delivery] { return c.Deliveries(webhookID) },
+		Heads:  []string{"delivery", "event", "run", "status", "attempts", "last answer", "next"},
+		Layout: Layout{Optional: []string{"attempts"}, Below: []string{"run", "last answer"}},
+		Row: func(t *Table, v client.Delivery) {
 			last := "-"
 			if n := len(v.Attempts); n > 0 {
 				last = cmp.Or(v.Attempts[n-1].Error, fmt.Sprint(v.Attempts[n-1].StatusCode))
 			}
-			t.row(v.ID, strings.TrimPrefix(v.Type, "agentos.run."), v.Data.RunID, v.Status, len(v.Attempts), last, v.NextAt)
+			t.Row(v.ID, strings.TrimPrefix(v.Type, "agentos.run."), v.Data.RunID, v.Status, len(v.Attempts), last, v.NextAt)
 		},
 	}
-	return list.command(a, &cobra.Command{
+	return list.Command(a, &cobra.Command{
 		Use: "deliveries WEBHOOK", Short: "List a webhook's recent deliveries, newest first", Example: "  agentos webhooks deliveries whk_crm",
-		Args: exactly(1, "one webhook id"), PreRun: func(_ *cobra.Command, args []string) { webhookID = args[0] },
+		Args: ExactArgs(1, "one webhook id"), PreRun: func(_ *cobra.Command, args []string) { webhookID = args[0] },
 	})
 }
 
-func (a *app) redeliverCommand() *cobra.Command {
+func redeliverCommand(a *App) *cobra.Command {
 	return &cobra.Command{
 		Use: "redeliver WEBHOOK DELIVERY", Short: "Redeliver an event to a webhook", Example: "  agentos webhooks redeliver whk_crm evt_01J...",
-		Args: exactly(2, "a webhook id and the id of one of its deliveries"),
-		RunE: a.connected(roleTenantAdmin, func(cmd *cobra.Command, c *conn, args []string) error {
+		Args: ExactArgs(2, "a webhook id and the id of one of its deliveries"),
+		RunE: a.Connected(RoleTenantAdmin, func(cmd *cobra.Command, c *Conn, args []string) error {
 			if _, err := c.Redeliver(cmd.Context(), args[0], args[1]); err != nil {
 				return err
 			}
-			return a.done("sent again", args[1])
+			return a.PrintDone("sent again", args[1])
 		}),
 	}
 }
