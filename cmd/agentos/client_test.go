@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tests/form"
@@ -67,7 +68,7 @@ func must[T any](t *testing.T) func(T, error) T {
 // TestClient_node: a real node responds to every call of the client in the form that the client expects.
 func TestClient_node(t *testing.T) {
 	_, as := mustUp(t)
-	user, tenantAdmin, platform := as("tnt_demo", RoleUser), as("tnt_demo", RoleTenantAdmin), as("", RolePlatformAdmin)
+	user, tenantAdmin, platform := as("tnt_demo", cli.RoleUser), as("tnt_demo", cli.RoleTenantAdmin), as("", cli.RolePlatformAdmin)
 	t.Run("runs", func(t *testing.T) { clientRuns(t, user) })
 	t.Run("agents, tools, memory", func(t *testing.T) { clientCatalog(t, user, tenantAdmin) })
 	t.Run("models", func(t *testing.T) { clientModels(t, user, tenantAdmin) })
@@ -76,7 +77,7 @@ func TestClient_node(t *testing.T) {
 	t.Run("node, audit", func(t *testing.T) { clientNode(t, user, platform) })
 	t.Run("isolation", func(t *testing.T) {
 		r := must[*client.Run](t)(user.CreateRun(t.Context(), "agt_sample_echo_v1", client.RunCreate{Input: client.Text{Text: "mine"}}))
-		_, err := as("tnt_isolation", RoleUser).GetRun(t.Context(), r.ID)
+		_, err := as("tnt_isolation", cli.RoleUser).GetRun(t.Context(), r.ID)
 		if !fault.Is(err, fault.NotFound) {
 			t.Errorf("another tenant's run: %v", err)
 		}
@@ -307,7 +308,7 @@ func ptr[T any](v T) *T { return &v }
 func TestClient_restart(t *testing.T) {
 	t.Parallel()
 	f, as := mustUp(t)
-	c := as("tnt_demo", RoleUser)
+	c := as("tnt_demo", cli.RoleUser)
 	r := must[*client.Run](t)(c.CreateRun(t.Context(), "agt_sample_echo_v1", client.RunCreate{Input: client.Text{Text: "/wait 1s\n/call tool.echo {}\n/wait 1s\n/say done"}}))
 	var seen []uint64
 	end := ""
@@ -343,7 +344,7 @@ func TestClient_restart(t *testing.T) {
 func TestUp_whileStopping(t *testing.T) {
 	t.Parallel()
 	f, as := mustUp(t)
-	c := as("tnt_demo", RoleUser)
+	c := as("tnt_demo", cli.RoleUser)
 	r := must[*client.Run](t)(c.CreateRun(t.Context(), "agt_sample_echo_v1", client.RunCreate{Input: client.Text{Text: form.Pick("/wait 1s", "/wait 5s")}}))
 	for fr, err := range c.Follow(t.Context(), r.ID, 0) { // the run that it works on keeps the node from ending immediately
 		if err != nil {

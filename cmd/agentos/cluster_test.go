@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 // TestClusterStatus_disk: the status of a cluster on machines of their own says what a full disk needs: the free space of each member, and how to bound the
@@ -20,7 +22,7 @@ func TestClusterStatus_disk(t *testing.T) {
 	a := testApp()
 	var out, said strings.Builder
 	a.Out, a.Err = &out, &said
-	if code := a.Run(t.Context(), []string{"cluster", "status", "--api-url", node.URL, "--key-file", someKey(t)}); code != ExitOK {
+	if code := a.Run(t.Context(), []string{"cluster", "status", "--api-url", node.URL, "--key-file", someKey(t)}); code != cli.ExitOK {
 		t.Fatalf("exit code %d\n%s", code, said.String())
 	}
 	if !strings.Contains(out.String(), "3.0 GiB") {

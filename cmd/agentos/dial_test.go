@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 // TestDial_delayed: a command that gets no response says so while it waits.
@@ -33,7 +35,7 @@ func TestDial_delayed(t *testing.T) {
 		line, _ := bufio.NewReader(heard).ReadString('\n')
 		said <- line
 	}()
-	if code := a.Run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t)}); code != ExitOK {
+	if code := a.Run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t)}); code != cli.ExitOK {
 		t.Errorf("exit code %d", code)
 	}
 }
@@ -58,7 +60,7 @@ func TestDial_otherName(t *testing.T) {
 	var said strings.Builder
 	a.Err = &said
 	code := a.Run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t), "--ca-file", ca})
-	if code != ExitUnreachable || !strings.Contains(said.String(), "that its certificate has") || strings.Contains(said.String(), "names the certificates to trust") {
+	if code != cli.ExitUnreachable || !strings.Contains(said.String(), "that its certificate has") || strings.Contains(said.String(), "names the certificates to trust") {
 		t.Errorf("exit code %d\n%s", code, said.String())
 	}
 }

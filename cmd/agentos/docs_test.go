@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 var update = flag.Bool("update", false, "write docs/cli.md anew")
@@ -45,8 +47,8 @@ func TestCommands_help(t *testing.T) {
 			t.Errorf("%s: a short text ends without a full stop", cmd.CommandPath())
 		}
 		a := testApp()
-		if code := a.Run(t.Context(), append(strings.Fields(cmd.CommandPath())[1:], "--no-such-flag")); code != ExitUsage {
-			t.Errorf("%s --no-such-flag: exit code %d, want %d", cmd.CommandPath(), code, ExitUsage)
+		if code := a.Run(t.Context(), append(strings.Fields(cmd.CommandPath())[1:], "--no-such-flag")); code != cli.ExitUsage {
+			t.Errorf("%s --no-such-flag: exit code %d, want %d", cmd.CommandPath(), code, cli.ExitUsage)
 		}
 		if out := a.Out.(*bytes.Buffer); out.Len() != 0 {
 			t.Errorf("%s --no-such-flag wrote to standard output: %q", cmd.CommandPath(), out)
@@ -54,7 +56,7 @@ func TestCommands_help(t *testing.T) {
 	})
 }
 
-func testApp() *App {
+func testApp() *cli.App {
 	return newApp(strings.NewReader(""), new(bytes.Buffer), new(bytes.Buffer), func(string) (string, bool) { return "", false })
 }
 
@@ -159,15 +161,15 @@ var exitCodes = []struct {
 	code    int
 	meaning string
 }{
-	{ExitOK, "success"},
-	{ExitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
-	{ExitUsage, "usage error: an invalid flag, argument, setting or request"},
-	{ExitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
-	{ExitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
-	{ExitConflict, "conflict: already final, already exists, a different body under the same idempotency key, or a store of a higher version than the binary supports"},
-	{ExitLimit, "a rate limit, quota or budget is exceeded"},
-	{ExitUnreachable, "the node, or something it needs, could not be reached in time"},
-	{ExitRunFailed, "the run that was watched ended `failed` or `canceled`"},
-	{ExitCut, "the event stream ended before the run's final event was seen"},
-	{ExitInterrupted, "interrupted by a signal"},
+	{cli.ExitOK, "success"},
+	{cli.ExitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
+	{cli.ExitUsage, "usage error: an invalid flag, argument, setting or request"},
+	{cli.ExitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
+	{cli.ExitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
+	{cli.ExitConflict, "conflict: already final, already exists, a different body under the same idempotency key, or a store of a higher version than the binary supports"},
+	{cli.ExitLimit, "a rate limit, quota or budget is exceeded"},
+	{cli.ExitUnreachable, "the node, or something it needs, could not be reached in time"},
+	{cli.ExitRunFailed, "the run that was watched ended `failed` or `canceled`"},
+	{cli.ExitCut, "the event stream ended before the run's final event was seen"},
+	{cli.ExitInterrupted, "interrupted by a signal"},
 }

@@ -14,6 +14,15 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/agents"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cluster"
+	"github.com/nexixai/agentos/cmd/agentos/internal/deploy"
+	"github.com/nexixai/agentos/cmd/agentos/internal/models"
+	"github.com/nexixai/agentos/cmd/agentos/internal/peers"
+	"github.com/nexixai/agentos/cmd/agentos/internal/runs"
+	"github.com/nexixai/agentos/cmd/agentos/internal/tenants"
 )
 
 func main() {
@@ -22,17 +31,17 @@ func main() {
 	os.Exit(newApp(os.Stdin, os.Stdout, os.Stderr, os.LookupEnv).Run(ctx, os.Args[1:]))
 }
 
-func newApp(in io.Reader, out, err io.Writer, env func(string) (string, bool)) *App {
-	return &App{
+func newApp(in io.Reader, out, err io.Writer, env func(string) (string, bool)) *cli.App {
+	return &cli.App{
 		In: in, Out: out, Err: err, LookupEnv: env,
 		Version: version, Build: build(), StoreVersion: stampedStoreVersion, Commands: commands,
 	}
 }
 
 // commands returns the commands of all groups.
-func commands(a *App) []*cobra.Command {
+func commands(a *cli.App) []*cobra.Command {
 	return slices.Concat(
-		RunsCommands(a), AgentsCommands(a), ModelsCommands(a), TenantsCommands(a),
-		ClusterCommands(a), PeersCommands(a), DeployCommands(a), []*cobra.Command{versionCommand(a)},
+		runs.Commands(a), agents.Commands(a), models.Commands(a), tenants.Commands(a),
+		cluster.Commands(a), peers.Commands(a), deploy.Commands(a), []*cobra.Command{versionCommand(a)},
 	)
 }

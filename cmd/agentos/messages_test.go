@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -86,7 +87,7 @@ func TestPeers_usable(t *testing.T) {
 		if !strings.Contains(out, c.reachable+strings.Repeat(" ", 11-len(c.reachable))+c.usable+" ") {
 			t.Errorf("%+v: %s", c, out)
 		}
-		if _, voice, code := told(t, node, "peers", "ping", "stk_g"); code != ExitUnreachable || !strings.Contains(voice, c.ping) {
+		if _, voice, code := told(t, node, "peers", "ping", "stk_g"); code != cli.ExitUnreachable || !strings.Contains(voice, c.ping) {
 			t.Errorf("%+v: exit code %d, %s", c, code, voice)
 		}
 		if out, _, _ = told(t, node, "peers", "show", "stk_g"); !strings.Contains(out, "to act as tnt_b: runs:create agents=agt_x max-runs=5 max-class=internal\n") {
@@ -109,7 +110,7 @@ func TestPeering_invitations(t *testing.T) {
 	_, voice, code := told(t, map[string]string{
 		"POST /v1/federation/peerings": `{"error":{"code":"dependency_unavailable","message":"The listener can't be reached.","details":{"service":"federation","peer":"acme"}}}`,
 	}, "peering", "accept", "aiv_x")
-	if code != ExitUnreachable || !strings.Contains(voice, "federation listeners reachable") {
+	if code != cli.ExitUnreachable || !strings.Contains(voice, "federation listeners reachable") {
 		t.Errorf("peering accept: exit code %d, %s", code, voice)
 	}
 }

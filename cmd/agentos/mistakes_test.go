@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 // TestMistakes: a message about a usual mistake names what was wrong, and a command that exists.
@@ -40,7 +42,7 @@ func TestMistakes(t *testing.T) {
 		"tools add crm --mcp http://127.0.0.1:1":            "start the MCP server",
 		"runs create --agent agt_a --text M\xfcller":        "not UTF-8",
 	} {
-		if _, voice, code := told(t, node, strings.Fields(line)...); code == ExitOK || !strings.Contains(voice, want) {
+		if _, voice, code := told(t, node, strings.Fields(line)...); code == cli.ExitOK || !strings.Contains(voice, want) {
 			t.Errorf("agentos %s: code %d, want %q in\n%s", line, code, want, voice)
 		}
 	}
@@ -52,7 +54,7 @@ func TestRetention_short(t *testing.T) {
 		ms := map[string]string{"720s": "720000", "720h": "2592000000"}[period]
 		node := map[string]string{"PATCH /v1/admin/tenants/tnt_a": `{"tenant":{"tenant_id":"tnt_a","run_retention_ms":` + ms + `}}`}
 		_, voice, code := told(t, node, "tenants", "update", "tnt_a", "--run-retention", period)
-		if code != ExitOK || strings.Contains(voice, "deletes runs") != want {
+		if code != cli.ExitOK || strings.Contains(voice, "deletes runs") != want {
 			t.Errorf("%s: code %d, %s", period, code, voice)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 // The commands that write something which can't be requested again, and whether they may replace a file.
@@ -52,7 +54,7 @@ func TestOut_directory(t *testing.T) {
 			dir := t.TempDir()
 			for _, out := range []string{dir, dir + "/", filepath.Join(dir, "missing") + "/"} {
 				code, _, said := mustWrite(t, w.args, out, func() { t.Error("the node was asked all the same") })
-				if code != ExitUsage || !strings.Contains(said, "is a directory") {
+				if code != cli.ExitUsage || !strings.Contains(said, "is a directory") {
 					t.Errorf("--out %s: exit code %d, %s", out, code, said)
 				}
 			}
@@ -82,7 +84,7 @@ func TestOut_unwritable(t *testing.T) {
 	for name, w := range writers {
 		t.Run(name, func(t *testing.T) {
 			code, _, said := mustWrite(t, w.args, filepath.Join(t.TempDir(), "missing", "k"), func() { t.Error("the node was asked all the same") })
-			if code != ExitNotFound || !strings.Contains(said, "missing/k: no such file or directory") {
+			if code != cli.ExitNotFound || !strings.Contains(said, "missing/k: no such file or directory") {
 				t.Errorf("exit code %d, %s", code, said)
 			}
 		})
@@ -101,7 +103,7 @@ func TestOut_lost(t *testing.T) {
 				t.Fatal(err)
 			}
 			code, out, said := mustWrite(t, w.args, filepath.Join(dir, "k"), func() { _ = os.RemoveAll(dir) })
-			if code == ExitOK || !strings.Contains(out, made) || !strings.Contains(said, "printed instead") {
+			if code == cli.ExitOK || !strings.Contains(out, made) || !strings.Contains(said, "printed instead") {
 				t.Errorf("exit code %d, %s\n%s", code, out, said)
 			}
 		})
@@ -118,9 +120,9 @@ func TestOut_there(t *testing.T) {
 			if err := errors.Join(os.WriteFile(file, []byte("old"), 0o644), os.Symlink("file", link), syscall.Mkfifo(pipe, 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			want, wantCode := "old", ExitConflict
+			want, wantCode := "old", cli.ExitConflict
 			if w.replaces {
-				want, wantCode = made+"\n", ExitOK
+				want, wantCode = made+"\n", cli.ExitOK
 			}
 			for _, out := range []string{link, file} {
 				code, _, said := mustWrite(t, w.args, out, func() {})
@@ -140,7 +142,7 @@ func TestOut_there(t *testing.T) {
 				_, _ = io.ReadFull(reader, b)
 				came <- string(b)
 			}()
-			if code, _, said := mustWrite(t, w.args, pipe, func() {}); code != ExitOK {
+			if code, _, said := mustWrite(t, w.args, pipe, func() {}); code != cli.ExitOK {
 				_, _ = reader.WriteString(strings.Repeat("-", len(made)+1))
 				t.Errorf("--out pipe: exit code %d, %s", code, said)
 			}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 // TestPeeringStatement_restored: acme's cluster clu_a0 and globex's clu_g0 have been replaced.
@@ -36,7 +38,7 @@ func TestPeeringStatement_noRuns(t *testing.T) {
 	node := map[string]string{"GET /v1/federation/peerings/globex/statements": `{"month":"2026-12","statements":[]}`}
 	path := filepath.Join(t.TempDir(), "out")
 	_, voice, code := told(t, node, "peering", "statement", "globex", "--export", path)
-	if code != ExitNotFound || !strings.Contains(voice, "nothing signed to export") {
+	if code != cli.ExitNotFound || !strings.Contains(voice, "nothing signed to export") {
 		t.Errorf("--export: code %d\n%s", code, voice)
 	}
 	_, voice, code = told(t, node, "peering", "statement", "globex", "--csv", path)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 )
 
@@ -99,7 +100,7 @@ func private(t *testing.T, name string) {
 // Requirements: O4.
 func TestReports(t *testing.T) {
 	f, as := mustUp(t)
-	as("tnt_demo", RoleUser) // the keys are there
+	as("tnt_demo", cli.RoleUser) // the keys are there
 	for action, do := range map[string]func(context.Context) (*fleet.Report, error){"validate": f.Validate, "redeploy": f.Redeploy} {
 		if _, err := do(t.Context()); err != nil {
 			t.Fatalf("%s: %v", action, err)

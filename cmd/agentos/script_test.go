@@ -17,6 +17,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/ports"
@@ -92,7 +93,7 @@ func outputOf(ts *testscript.TestScript, neg bool, args []string) (stdout string
 	want, err := strconv.Atoi(args[0])
 	ts.Check(err)
 	var got int
-	if form.Long() || want == ExitUnreachable || needsProcess(args[1:]) { // retries would hold up the other scripts
+	if form.Long() || want == cli.ExitUnreachable || needsProcess(args[1:]) { // retries would hold up the other scripts
 		got = exitCode(ts, args[1:])
 		stdout = ts.ReadFile("stdout")
 	} else {
@@ -177,7 +178,7 @@ func cancelAll(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 	ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &list))
 	for _, r := range list.Runs {
-		if code := exitCode(ts, []string{"runs", "cancel", r.ID}); code != 0 && code != ExitConflict { // it may have ended by itself
+		if code := exitCode(ts, []string{"runs", "cancel", r.ID}); code != 0 && code != cli.ExitConflict { // it may have ended by itself
 			ts.Fatalf("canceling %s: exit code %d", r.ID, code)
 		}
 	}

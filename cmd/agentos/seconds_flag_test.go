@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 // Less than a second must not turn into the default, which is hours or days.
@@ -15,7 +17,7 @@ func TestSecondsFlag(t *testing.T) {
 			var said strings.Builder
 			a.Out, a.Err = &said, &said
 			code := a.Run(t.Context(), strings.Fields(command+"="+value))
-			if code != ExitUsage || !strings.Contains(said.String(), "at least 1s") {
+			if code != cli.ExitUsage || !strings.Contains(said.String(), "at least 1s") {
 				t.Errorf("%s %s: exit code %d: %s", command, value, code, said.String())
 			}
 		}

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 const stock = `{"tool_id":"tool.stock","tenant_id":"tnt_a","kind":"worker","description":"Old.","approval":"always","config":{"queue":"stock","timeout_ms":30000}}`
@@ -29,7 +31,7 @@ func TestToolsServe_defined(t *testing.T) {
 		t.Errorf("ignored flags:\n%s", voice)
 	}
 	_, voice, code := told(t, node, "tools", "serve", "--queue", "stock", "--command", "no_such_program x")
-	if code != ExitUsage || strings.Contains(voice, "serving") {
+	if code != cli.ExitUsage || strings.Contains(voice, "serving") {
 		t.Errorf("a program that isn't there: code %d\n%s", code, voice)
 	}
 }

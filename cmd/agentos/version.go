@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -23,13 +24,13 @@ var (
 	storeVersion = ""
 )
 
-func versionCommand(a *App) *cobra.Command {
+func versionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "Show the version of this binary",
 		Long:    "Show the version of this binary, and the highest store version that it supports.",
 		Example: "  agentos version --output json",
-		Args:    NoArgs,
+		Args:    cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			b := a.Build
 			highest, err := stampedStoreVersion()

@@ -16,7 +16,10 @@ type order struct {
 }
 
 var orders = []order{
-	{"cmd/agentos", []string{"internal/fleet", "internal/production", "."}},
+	{"cmd/agentos", []string{
+		"internal/fleet", "internal/production", "internal/cli", "internal/runs", "internal/agents", "internal/models",
+		"internal/tenants", "internal/peers", "internal/cluster", "internal/deploy", ".",
+	}},
 }
 
 // index returns the position of the package in dir, or -1 if it isn't listed.

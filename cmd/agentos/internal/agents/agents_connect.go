@@ -1,0 +1,153 @@
+package agents
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+)
+
+// connectFlags are the flags of "agents connect".
+type connectFlags struct {
+	tool                client.Tool
+	config              tool.A2AConfig
+	headerFile, keyFile string
+	maxWait             time.Duration
+}
+
+func agentsConnectCommand(a *cli.App) *cobra.Command {
+	o := connectFlags{tool: client.Tool{Kind: agent.KindA2A}}
+	cmd := &cobra.Command{
+		Use:   "connect AGENT --a2a URL --max-class CLASS",
+		Short: "Connect an external agent that speaks the Agent2Agent protocol",
+		Long: `Connect an external agent that speaks the Agent2Agent protocol (A2A). This creates a tool, which other
+agents can call, and an agent that only calls this tool: agt_travel gets tool.travel.
+
+The node reads the agent's card and pins it. If the card changes, calls fail until "agentos tools refresh".
+
+Repeating the command replaces the tool's settings except for its approval, so give the headers again. The agent
+keeps what "agentos agents put" has set.`,
+		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal
+  agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
+		Args: cli.ExactArgs(1, "one agent id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.read(args[0]); err != nil {
+				return err
+			}
+			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error { return connectAgent(a, cmd, c, args[0], &o) })
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.config.URL, "a2a", "", "the agent's base `URL`, or that of its card")
+	f.StringVar(&o.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
+	f.StringVar(&o.config.MaxDataClassification, "max-class", "",
+		"the highest `CLASS` of data that the agent may get: public, internal, confidential or restricted")
+	f.StringVar(&o.config.Region, "region", "", "where the agent keeps data; runs that are bound to another region can't call it")
+	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
+	f.StringVar(&o.keyFile, "card-key", "", "`FILE` with the public key (PEM or JWK) that must have signed the card")
+	f.StringSliceVar(&o.config.AllowedHosts, "allow-host", nil, "another `HOST[:PORT]` that the card may name; it gets the headers too")
+	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")
+	f.StringVar(&o.tool.Description, "description", "", "description for models; by default the card's")
+	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
+	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
+	return cmd
+}
+
+// read checks the flags, and makes the tool's config from them and their files.
+func (o *connectFlags) read(agentID string) (err error) {
+	switch {
+	case !id.Valid(agentID):
+		return cli.UsageError("an agent's id is 1 to %d letters, digits, '.', '_' and '-'", id.MaxLen)
+	case o.config.URL == "":
+		return cli.UsageError("--a2a is missing: the agent's URL")
+	case o.config.MaxDataClassification == "":
+		return cli.UsageError("--max-class is missing: the highest class of data that the agent may get " +
+			"(public, internal, confidential or restricted)")
+	case !(o.config.PerCallUSD >= 0 && o.config.PerCallUSD <= 1e6):
+		return cli.UsageError("--per-call is 0 to 1000000 USD")
+	case o.maxWait < 0 || o.maxWait.Milliseconds() > agent.MaxWaitMS:
+		return cli.UsageError("--max-wait is at most 720h")
+	}
+	if o.config.Headers, err = cli.ReadHeaders(o.headerFile); err != nil {
+		return err
+	}
+	if o.keyFile != "" {
+		key, err := os.ReadFile(o.keyFile)
+		if err != nil {
+			return cli.UsageError("--card-key: %w", err)
+		}
+		if o.config.CardKey = string(key); len(key) == 0 { // which would turn the check off
+			return cli.UsageError("--card-key: %s is empty", o.keyFile)
+		}
+	}
+	o.tool.Config, err = json.Marshal(o.config)
+	return err
+}
+
+// connectAgent puts the tool and then the agent. It replaces only what an earlier connect has made.
+func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o *connectFlags) error {
+	ctx, call := cmd.Context(), client.Call{}
+	toolID := "tool." + strings.TrimPrefix(agentID, "agt_")
+	v, err := c.GetAgent(ctx, agentID)
+	switch {
+	case fault.Is(err, fault.NotFound), err == nil && len(v.HostedBy) > 0:
+		v, call.IfNoneMatch = &client.Agent{OnlyTool: toolID}, "*"
+	case err != nil:
+		return err
+	case v.OnlyTool != toolID:
+		return fault.New(fault.Conflict, "There is another agent %s; delete it, or choose another id.", agentID)
+	default:
+		call.IfMatch = c.ETag()
+	}
+	former, err := c.GetTool(ctx, toolID)
+	if err == nil && former.Kind != agent.KindA2A {
+		return fault.New(fault.Conflict, "There is a tool %s of another kind; delete it, or choose another id.", toolID)
+	}
+	stored, err := replaceTool(a, cmd, c, toolID, o.tool)
+	if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
+		return cli.Fail(cli.ExitUnreachable, err, "start the agent, or correct --a2a; the nodes have to reach it")
+	} else if err != nil {
+		return err
+	}
+	if stored.Card != nil {
+		v.Name, v.Version = cmp.Or(v.Name, stored.Card.Name), stored.Card.Version
+	}
+	if v.Description == "" || former != nil && v.Description == former.Description {
+		v.Description = stored.Description
+	}
+	if call.IfMatch == "" || cmd.Flags().Changed("max-wait") {
+		defaults, err := agent.ParseRunDefaults(v.RunDefaults)
+		if err != nil {
+			return err
+		}
+		defaults.MaxWaitMS = new(o.maxWait.Milliseconds())
+		v.RunDefaults, _ = json.Marshal(defaults) // it was decoded from JSON
+	}
+	if _, err := c.With(call).PutAgent(ctx, agentID, *v); err != nil {
+		return err
+	}
+	if err := a.PrintResponse(c, func(t *cli.Table) { t.Row("agent", agentID); toolRows(t, stored) }); err != nil {
+		return err
+	}
+	warnOfEntitlement(ctx, a, c.Client, stored)
+	return nil
+}
+
+// cardRows shows the pinned card of an outside agent, which may be nil.
+func cardRows(t *cli.Table, card *client.AgentCard) {
+	if card == nil {
+		return
+	}
+	t.Row("card", strings.TrimSpace(card.Name+" "+card.Version))
+	t.Row("interface", card.URL+" ("+card.Binding+" "+card.ProtocolVersion+")")
+}

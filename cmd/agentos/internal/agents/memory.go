@@ -1,0 +1,116 @@
+package agents
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func memoryCommand(a *cli.App) *cobra.Command {
+	return cli.Group(
+		&cobra.Command{
+			Use: "memory", Short: "Read, write and search the memory of agents",
+			Example: "  agentos memory get kv k\n  agentos memory search notes --query \"what was said\"",
+		},
+		&cobra.Command{
+			Use: "get NAMESPACE KEY", Short: "Show the value stored under a key", Example: "  agentos memory get kv k",
+			Args: cli.ExactArgs(2, "a namespace and a key"),
+			RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+				m, err := c.GetMemory(cmd.Context(), args[0], args[1])
+				if err != nil {
+					return err
+				}
+				return printMemory(a, c, m)
+			}),
+		},
+		memoryPutCommand(a),
+		&cobra.Command{
+			Use: "delete NAMESPACE KEY", Short: "Delete a value", Example: "  agentos memory delete kv k",
+			Args: cli.ExactArgs(2, "a namespace and a key"),
+			RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+				if err := c.DeleteMemory(cmd.Context(), args[0], args[1]); err != nil {
+					return err
+				}
+				return a.PrintDone("deleted", args[0]+"/"+args[1])
+			}),
+		},
+		memorySearchCommand(a),
+	)
+}
+
+// printMemory prints the value alone, or the whole response as JSON.
+func printMemory(a *cli.App, c *cli.Conn, m *client.Memory) error {
+	if a.Output == "json" {
+		return a.PrintJSON(c.Body())
+	}
+	_, err := fmt.Fprintln(a.Out, cli.Escape(string(m.Value)))
+	return err
+}
+
+func memoryPutCommand(a *cli.App) *cobra.Command {
+	var value, metadata string
+	cmd := &cobra.Command{
+		Use:   "put NAMESPACE KEY --value JSON",
+		Short: "Store a value",
+		Example: `  agentos memory put notes first --value '"met on Monday"' --metadata '{"kind":"note"}'
+  agentos memory put kv answer --value 42`,
+		Args: cli.ExactArgs(2, "a namespace and a key"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("value") {
+				return cli.UsageError("%s needs --value, which may be - for standard input", cmd.CommandPath())
+			}
+			text, err := a.ReadText(value)
+			if err != nil {
+				return err
+			}
+			if !json.Valid([]byte(text)) {
+				return cli.UsageError("--value is not JSON; text needs quotes: --value '\"text\"'")
+			}
+			var about map[string]any
+			if metadata != "" && json.Unmarshal([]byte(metadata), &about) != nil {
+				return cli.UsageError("--metadata is not a JSON object")
+			}
+			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
+				m, err := c.PutMemory(cmd.Context(), args[0], args[1], json.RawMessage(text), about)
+				if err != nil {
+					return err
+				}
+				return printMemory(a, c, m)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&value, "value", "", "any JSON; - reads standard input")
+	cmd.Flags().StringVar(&metadata, "metadata", "", "JSON object that searches can filter by")
+	return cmd
+}
+
+func memorySearchCommand(a *cli.App) *cobra.Command {
+	var q client.MemoryQuery
+	cmd := &cobra.Command{
+		Use:     "search NAMESPACE --query TEXT",
+		Short:   "Search a namespace; the best matches come first",
+		Example: "  agentos memory search notes --query \"met on Monday\" --limit 5",
+		Args:    cli.ExactArgs(1, "one namespace"),
+		PreRunE: cli.RequireFlags("query"),
+		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			found, err := c.SearchMemory(cmd.Context(), args[0], q)
+			if err != nil {
+				return err
+			}
+			return a.PrintResponse(c, func(t *cli.Table) {
+				t.Layout = cli.Layout{Below: []string{"value"}, MaxLines: 3}
+				for _, r := range found {
+					t.Row(r.Key, fmt.Sprintf("%.3f", r.Score), string(r.Value))
+				}
+			}, "key", "score", "value")
+		}),
+	}
+	cmd.Flags().StringVar(&q.Query, "query", "", "text to search for")
+	cmd.Flags().StringVar(&q.Mode, "mode", "", "keyword, vector or hybrid; keyword when left out")
+	cmd.Flags().IntVar(&q.Limit, "limit", 0, "how many to show, 1 to 500")
+	return cmd
+}

@@ -1,0 +1,190 @@
+package agents
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// serverConfig is the config of an MCP server, as it is put.
+type serverConfig struct {
+	URL       string            `json:"url,omitempty"`
+	Headers   map[string]string `json:"headers,omitempty"`
+	Queue     string            `json:"queue,omitempty"`
+	TimeoutMS int64             `json:"timeout_ms,omitempty"`
+	OAuth     *toolauth.Config  `json:"oauth,omitempty"`
+}
+
+func toolsAddCommand(a *cli.App) *cobra.Command {
+	var config serverConfig
+	var headerFile string
+	var agent agentToolFlags
+	var oauth oauthFlags
+	v := client.Tool{Kind: "mcp"}
+	cmd := &cobra.Command{
+		Use:   "add NAME (--mcp URL | --queue QUEUE | --agent AGENT)",
+		Short: "Add an MCP server with all its tools, or an agent as a tool",
+		Long: `Add a server that speaks the Model Context Protocol, or replace its definition. NAME becomes the first part of its tools'
+ids: crm offers tool.crm.find. In an agent's tool_ids, and in every other list of tools, tool.crm stands for all of them.
+
+The node reads the server's tool definitions, shows them, and pins them until you run "agentos tools refresh". A server
+that only your own network reaches has a queue instead of a URL: see "agentos tools serve".
+
+With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
+
+If the tool exists, it keeps wait_ms, config.tools and its approval settings, unless you change those (--approval never,
+--separate-approver=false). Everything else is replaced: give headers, OAuth and the other flags again. A warning names
+the settings that were removed.`,
+		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
+  agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
+  agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
+  agentos tools add office --queue office
+  agentos tools add parts --agent agt_parts --organization initech --history --description "Finds spare parts."`,
+		Args: cli.ExactArgs(1, "a name for the server or tool"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := agent.check(cmd)
+			if err == nil {
+				config.OAuth, err = oauth.read()
+			}
+			switch {
+			case err != nil:
+			case agent.config.AgentID != "":
+				v.Kind = "agent"
+				v.Config, err = agentToolConfig(a, &agent)
+			default:
+				v.Config, err = config.encode(headerFile)
+			}
+			if err != nil {
+				return err
+			}
+			toolID := "tool." + strings.TrimPrefix(args[0], "tool.")
+			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
+				stored, err := replaceTool(a, cmd, c, toolID, v)
+				if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
+					return cli.Fail(cli.ExitUnreachable, err, "start the MCP server, or correct --mcp; the nodes have to reach it")
+				}
+				if err != nil {
+					return suggestOAuth(err)
+				}
+				if err := a.PrintResponse(c, func(t *cli.Table) { toolRows(t, stored) }); err != nil {
+					return err
+				}
+				warnOfEntitlement(cmd.Context(), a, c.Client, stored)
+				return nil
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&config.URL, "mcp", "", "the server's URL (streamable HTTP)")
+	f.StringVar(&config.Queue, "queue", "", "instead of --mcp: the queue of the tool worker that reaches the server")
+	f.StringVar(&headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
+	f.StringVar(&v.Description, "description", "", "description of the tool; models see it for an agent, but not for an MCP server")
+	f.StringVar(&v.Approval, "approval", "", "whether each call needs a person's approval: always or never")
+	f.BoolVar(&v.SeparateApprover, "separate-approver", false, "with --approval always: the requester of a call may not approve it")
+	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
+	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
+	agent.register(cmd)
+	oauth.register(cmd)
+	return cmd
+}
+
+// encode returns the config with the headers in headerFile, which may be "".
+func (c serverConfig) encode(headerFile string) (_ json.RawMessage, err error) {
+	if (c.URL == "") == (c.Queue == "") {
+		return nil, cli.UsageError("give either --mcp or --queue, or --agent")
+	}
+	if c.Headers, err = cli.ReadHeaders(headerFile); err != nil {
+		return nil, err
+	}
+	return json.Marshal(c)
+}
+
+func toolsRefreshCommand(a *cli.App) *cobra.Command {
+	refreshes := cli.Resource[client.RefreshedTool]{Argument: "one tool id", WriteRole: cli.RoleTenantAdmin, Rows: refreshRows}
+	return refreshes.Change(a, &cobra.Command{
+		Use: "refresh TOOL", Short: "Refresh an MCP server's tools or an external agent's card, and show the difference",
+		Long: `Fetch and pin an MCP server's current tool definitions, and show the difference. Until then, runs use
+the pinned definitions, so that a server can't change its tools unnoticed. For an external agent, pin its current card.`,
+		Example: "  agentos tools refresh tool.crm",
+	}, (*client.Client).RefreshTool)
+}
+
+func refreshRows(t *cli.Table, done *client.RefreshedTool) {
+	changes := done.Changes
+	for _, what := range []struct {
+		name string
+		ids  []string
+	}{{"added", changes.Added}, {"removed", changes.Removed}, {"changed", changes.Changed}} {
+		for _, id := range what.ids {
+			t.Row(what.name, id)
+		}
+	}
+	if len(changes.Added)+len(changes.Removed)+len(changes.Changed) == 0 {
+		t.Row("unchanged", done.Tool.ID)
+	}
+	if done.Tool.Card != nil {
+		cardRows(t, done.Tool.Card)
+		t.Row("description", done.Tool.Description)
+	}
+	leftOutRows(t, &done.Tool)
+}
+
+// agentConfig is the config of a tool of kind agent, as it is put.
+type agentConfig struct {
+	AgentID      string          `json:"agent_id"`
+	Files        bool            `json:"files,omitempty"`
+	History      bool            `json:"history,omitempty"`
+	Organization string          `json:"organization,omitempty"`
+	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+}
+
+// agentToolFlags are the flags with which "tools add" makes a tool of an agent.
+type agentToolFlags struct {
+	config  agentConfig
+	noFiles bool
+	schema  string
+}
+
+func (f *agentToolFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route")
+	flags.StringVar(&f.config.Organization, "organization", "", "with --agent: the only organisation that may execute it")
+	flags.BoolVar(&f.config.History, "history", false, "with --agent: each call sees the earlier calls of the same run")
+	flags.BoolVar(&f.noFiles, "no-files", false, "with --agent: don't pass on the files of the calling run")
+	flags.StringVar(&f.schema, "output-schema", "", "with --agent: file with the JSON Schema that its answers must match")
+}
+
+// check refuses flags that belong to the other kind of tool.
+func (f *agentToolFlags) check(cmd *cobra.Command) error {
+	names, problem := []string{"organization", "history", "no-files", "output-schema"}, "needs --agent"
+	if f.config.AgentID != "" {
+		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout-ms", "idempotent"}, "doesn't go with --agent"
+	}
+	for _, name := range names {
+		if cmd.Flags().Changed(name) {
+			return cli.UsageError("--%s %s", name, problem)
+		}
+	}
+	return nil
+}
+
+// agentToolConfig returns the config that the flags describe.
+func agentToolConfig(a *cli.App, f *agentToolFlags) (_ json.RawMessage, err error) {
+	config := f.config
+	config.Files = !f.noFiles
+	if f.schema != "" {
+		if config.OutputSchema, err = a.ReadRequestFile(f.schema); err != nil {
+			return nil, err
+		}
+		if !json.Valid(config.OutputSchema) {
+			return nil, cli.UsageError("%s is not JSON", f.schema)
+		}
+	}
+	return json.Marshal(config)
+}

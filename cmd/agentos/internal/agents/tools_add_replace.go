@@ -1,0 +1,109 @@
+package agents
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// replaceTool puts the tool that "tools add" describes. An existing tool keeps its approval
+// settings, and the put fails if somebody else changes it in between.
+func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v client.Tool) (*client.Tool, error) {
+
+	before, err := c.GetTool(cmd.Context(), toolID)
+	switch {
+	case fault.Is(err, fault.NotFound):
+		return c.With(client.Call{IfNoneMatch: "*"}).PutTool(cmd.Context(), toolID, v)
+	case err != nil:
+		return nil, err
+	}
+
+	if err := keepApprovals(&v, before, cmd.Flags().Changed("separate-approver")); err != nil {
+		return nil, err
+	}
+	after, err := c.With(client.Call{IfMatch: c.ETag()}).PutTool(cmd.Context(), toolID, v)
+	if err != nil {
+		return nil, err
+	}
+	if removed := removedSettings(before, after); len(removed) > 0 {
+		a.Say("warning: %s no longer has these settings, since the command didn't give them: %s",
+			toolID, cli.Escape(strings.Join(removed, ", ")))
+	}
+	return after, nil
+}
+
+// keepApprovals copies the approval settings that the command doesn't name from before to v.
+func keepApprovals(v, before *client.Tool, separateNamed bool) error {
+	perTool := configMembers(before)["tools"]
+	var settings map[string]struct {
+		Approval string `json:"approval"`
+	}
+	if before.Kind == "mcp" && perTool != nil {
+		if err := json.Unmarshal(perTool, &settings); err != nil {
+			return err
+		}
+	}
+	someApproved := false
+	for _, s := range settings {
+		someApproved = someApproved || s.Approval == "always"
+	}
+	if someApproved && v.Kind != "mcp" {
+		if v.Approval == "" && before.Approval != "always" {
+			return cli.UsageError("some tools of %s need an approval; give --approval always or --approval never", before.ID)
+		}
+		someApproved = false
+	}
+	v.Approval = cmp.Or(v.Approval, before.Approval)
+	v.WaitMS = before.WaitMS
+	if !separateNamed && (v.Approval == "always" || someApproved) {
+		v.SeparateApprover = before.SeparateApprover
+	}
+	if v.Kind != "mcp" || len(settings) == 0 {
+		return nil
+	}
+	config := configMembers(v)
+	config["tools"] = perTool
+	var err error
+	v.Config, err = json.Marshal(config)
+	return err
+}
+
+// removedSettings names the settings that a tool had before a put, and doesn't have after it.
+func removedSettings(before, after *client.Tool) (names []string) {
+	was, is := configMembers(before), configMembers(after)
+	for _, name := range slices.Sorted(maps.Keys(was)) {
+		if is[name] == nil && !slices.Contains([]string{"url", "queue", "agent_id", "files"}, name) {
+			names = append(names, name)
+		}
+	}
+	if before.Kind == "agent" && string(was["files"]) != "true" && string(is["files"]) == "true" {
+		names = append(names, "--no-files")
+	}
+	if before.Description != "" && after.Description == "" {
+		names = append(names, "description")
+	}
+	if before.Idempotent && !after.Idempotent {
+		names = append(names, "idempotent")
+	}
+	if before.Kind == after.Kind && !bytes.Equal(before.InputSchema, after.InputSchema) {
+		names = append(names, "input_schema")
+	}
+	return names
+}
+
+// configMembers returns the members of a tool's config, and none if it has no config.
+func configMembers(t *client.Tool) (members map[string]json.RawMessage) {
+	if json.Unmarshal(t.Config, &members) != nil {
+		return nil
+	}
+	return members
+}

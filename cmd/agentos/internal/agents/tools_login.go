@@ -1,0 +1,95 @@
+package agents
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// oauthFlags are the flags of "tools add" for a server that uses OAuth.
+type oauthFlags struct {
+	config              toolauth.Config
+	secretFile, keyFile string
+}
+
+func (o *oauthFlags) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.config.Grant, "oauth", "", `login (then run "agentos tools login"), or client-credentials`)
+	f.StringVar(&o.config.ClientID, "oauth-client-id", "", "id of a registered client; without it, a login registers one")
+	f.StringVar(&o.secretFile, "oauth-client-secret-file", "", "file with the client's secret")
+	f.StringVar(&o.keyFile, "oauth-private-key-file", "", "instead of a secret: file with the client's key (PKCS #8 PEM)")
+	f.StringSliceVar(&o.config.Scopes, "oauth-scope", nil, "scopes to request, instead of those that the server asks for")
+	f.StringVar(&o.config.Issuer, "oauth-issuer", "", "URL of the only authorization server to accept")
+}
+
+// read returns the config with its secrets, or nil without --oauth.
+func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
+	c := o.config
+	switch c.Grant {
+	case "login":
+		c.Grant = toolauth.AuthorizationCode
+	case "client-credentials":
+		c.Grant = toolauth.ClientCredentials
+	default:
+		if c.Grant+c.ClientID+c.Issuer+o.secretFile+o.keyFile == "" && len(c.Scopes) == 0 {
+			return nil, nil
+		}
+		return nil, cli.UsageError("give --oauth login or --oauth client-credentials")
+	}
+	if c.ClientSecret, err = cli.ReadSecret(o.secretFile); err == nil {
+		c.PrivateKey, err = cli.ReadSecret(o.keyFile)
+	}
+	return &c, err
+}
+
+// suggestOAuth adds a hint to the error of a server that wants credentials.
+func suggestOAuth(err error) error {
+	if fmt.Sprint(fault.Of(err).Details["status"]) != fmt.Sprint(http.StatusUnauthorized) {
+		return err
+	}
+	return cli.WithHint(err, "give --oauth login if the server uses OAuth, or its key in --header-file")
+}
+
+func toolsLoginCommand(a *cli.App, tools cli.Resource[client.Tool]) *cobra.Command {
+	var port uint16
+	var noBrowser bool
+	cmd := &cobra.Command{
+		Use: "login TOOL", Short: "Log in to an MCP server that uses OAuth",
+		Long: `Log in to an MCP server that was added with --oauth login, in a browser on this machine. The cluster
+stores the tokens and refreshes them. Every run of the tenant that may call the tool then acts with
+the access that you grant.`,
+		Example: "  agentos tools login crm\n  agentos tools login crm --port 8976 --no-browser",
+	}
+	cmd.Flags().Uint16Var(&port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
+	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
+	return tools.Change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Tool, error) {
+		return loginToTool(ctx, a, c, "tool."+strings.TrimPrefix(name, "tool."), port, !noBrowser)
+	})
+}
+
+func loginToTool(ctx context.Context, a *cli.App, c *client.Client, toolID string, port uint16, open bool) (*client.Tool, error) {
+	var login *client.ToolLogin
+	back, err := a.AwaitRedirect(ctx, port, open, func(redirect string) (address, state string, err error) {
+		if login, err = c.BeginToolLogin(ctx, toolID, redirect); err != nil {
+			return "", "", err
+		}
+		return login.AuthorizationURL, login.State, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if code := back.Get("error"); code != "" {
+		return nil, fmt.Errorf("the login was refused: %.300q", strings.TrimSpace(code+" "+back.Get("error_description")))
+	}
+	return c.CompleteToolLogin(ctx, toolID, client.ToolLoginCallback{
+		Attempt: login.Attempt, Code: back.Get("code"), State: back.Get("state"), Issuer: back.Get("iss"),
+	})
+}

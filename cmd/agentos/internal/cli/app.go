@@ -1,0 +1,298 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/node"
+)
+
+// App is one invocation of the command line.
+type App struct {
+	In        io.Reader
+	Out, Err  io.Writer
+	LookupEnv func(string) (string, bool)
+	// Version is the version that the linker has set, which requests carry.
+	Version string
+	// Build describes this binary.
+	Build node.Build
+	// StoreVersion returns the highest store version that this binary supports; 0 means the code's own.
+	StoreVersion func() (int, error)
+	// Commands returns the commands below the root, except for those of this package.
+	Commands func(*App) []*cobra.Command
+
+	Output   string // table or json
+	StateDir string
+	Org      string
+	as       string
+	Tenant   string
+	apiURL   string
+	keyFile  string
+	caFile   string
+	context  contextChoice
+	// calledContext is the name of the context with which a node was called, if any.
+	calledContext string
+	pinged        string // see ExpectPeer
+
+	byToken bool // whether the last call was made with a sign-in, not with a key
+	daemon  bool // whether the command runs a node
+
+	args    []string
+	tree    *cobra.Command // all commands
+	address []string       // flags for suggested commands, see addressed
+}
+
+// Run executes one command line and returns its exit code.
+func (a *App) Run(ctx context.Context, args []string) int {
+	root := a.Root()
+	root.SetArgs(args)
+	a.args = args
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
+	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		return ExitOK
+	}
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		a.printFinal(func() { a.Say("error: interrupted") })
+		return ExitInterrupted
+	}
+	a.printFinal(func() { a.fail(cmd, err) })
+	code, _ := judge(err)
+	return code
+}
+
+func (a *App) Root() *cobra.Command {
+	root := &cobra.Command{
+		Use:   "agentos",
+		Short: "Run agents on nodes that federate",
+		Long: `agentos runs nodes of AgentOS and sends requests to them.
+
+It finds a node in the deployment that "agentos up" created (--state-dir, --org, --as), or uses the one that you name
+(--api-url and --key-file, or AGENTOS_API_URL and AGENTOS_KEY_FILE), or a context ("agentos contexts"). After "agentos login" no key is needed.`,
+		Example:       "  agentos up\n  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos down",
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			a.addressed(cmd.Root())
+			return a.globals(cmd)
+		},
+	}
+	flags := root.PersistentFlags()
+	flags.StringVarP(&a.Output, "output", "o", "table", "output format: table or json")
+	flags.StringVar(&a.StateDir, "state-dir", a.Getenv("AGENTOS_STATE_DIR", ".agentos"), "directory of the deployment (AGENTOS_STATE_DIR)")
+	flags.StringVar(&a.Org, "org", "", "organisation of the deployment to call; the first when left out")
+	flags.StringVar(&a.as, "as", "", "role whose key to use: tenant_user, tenant_admin or platform_admin; by default the role that the command needs")
+	flags.StringVar(&a.Tenant, "tenant", "", "tenant to act in, to which the key must belong; the key's own, or the deployment's default tenant, when left out")
+	flags.StringVar(&a.apiURL, "api-url", "", "URL of the node to call, instead of the deployment's (AGENTOS_API_URL)")
+	flags.StringVar(&a.keyFile, "key-file", "", "file that holds the API key to use (AGENTOS_KEY_FILE)")
+	flags.StringVar(&a.caFile, "ca-file", "", "certificates to trust for https, PEM, instead of the system's (AGENTOS_CA_FILE)")
+	flags.StringVar(&a.context.name, "context", "", "context to use, instead of the current one (AGENTOS_CONTEXT)")
+	root.SetFlagErrorFunc(a.wrongFlag)
+	root.AddCommand(a.contextsCommand(), a.loginCommand(), a.logoutCommand(), a.whoamiCommand())
+	root.AddCommand(a.Commands(a)...)
+	a.standardCommands(root)
+	refuseStrangers(root)
+	eitherVerb(root)
+	a.complete(root)
+	root.SetHelpFunc(a.help)
+	return root
+}
+
+// standardCommands adapts the commands that cobra adds: they get examples, and reject arguments that they would ignore.
+func (a *App) standardCommands(root *cobra.Command) {
+	root.Version = a.Build.Version
+	root.SetVersionTemplate("agentos {{.Version}}\n")
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	for _, cmd := range root.Commands() {
+		switch cmd.Name() {
+		case "completion":
+			cmd.Short, cmd.Long = "Print a completion script for a shell", ""
+			cmd.Example = "  source <(agentos completion bash)\n  agentos completion zsh > ~/.zfunc/_agentos"
+			for _, shell := range cmd.Commands() {
+				shell.Short, shell.Long = "Print completions for "+shell.Name(), ""
+				shell.Example = "  agentos completion " + shell.Name()
+				shell.Args = NoArgs
+			}
+		case "help":
+			cmd.Example = "  agentos help runs create"
+			cmd.Run = nil
+			cmd.RunE = func(_ *cobra.Command, args []string) error {
+				about, rest, err := root.Find(args)
+				if err != nil || len(rest) > 0 {
+					return UsageError("agentos has no command %q", strings.Join(args, " "))
+				}
+				return about.Help()
+			}
+		}
+	}
+}
+
+// eitherVerb lets people type "show" where a command is called "get", and the reverse.
+func eitherVerb(cmd *cobra.Command) {
+	for name, other := range map[string]string{"get": "show", "show": "get"} {
+		for _, sub := range cmd.Commands() {
+			if sub.Name() == name && !slices.ContainsFunc(cmd.Commands(), func(c *cobra.Command) bool { return c.Name() == other }) {
+				sub.Aliases = []string{other}
+			}
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		eitherVerb(sub)
+	}
+}
+
+// refuseStrangers makes a command that only contains others reject an unknown subcommand, instead of printing help with exit code
+// 0.
+func refuseStrangers(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		refuseStrangers(sub)
+	}
+	if cmd.Run != nil || cmd.RunE != nil || !cmd.HasSubCommands() {
+		return
+	}
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return UsageError("%s needs a command", cmd.CommandPath())
+		}
+		err := &codedError{code: ExitUsage, err: fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])}
+		var near []string
+		for cmd.SuggestionsMinimumDistance = 1; len(near) == 0 && cmd.SuggestionsMinimumDistance <= 2; cmd.SuggestionsMinimumDistance++ {
+			near = cmd.SuggestionsFor(args[0])
+		}
+		if len(near) > 0 {
+			err.hint = "did you mean " + strings.Join(append([]string{cmd.CommandPath(), near[0]}, args[1:]...), " ") + "?"
+		}
+		return err
+	}
+}
+
+func (a *App) Getenv(name, fallback string) string {
+	if v, ok := a.LookupEnv(name); ok && v != "" {
+		return v
+	}
+	return fallback
+}
+
+// globals completes the flags of every command from the environment and the environment file, and checks them.
+func (a *App) globals(cmd *cobra.Command) error {
+	flags := cmd.Root().PersistentFlags()
+	file, err := a.ReadEnvFile()
+	if err != nil {
+		return err
+	}
+	for name, v := range a.connectionFlags() {
+		if !flags.Changed(name) {
+			*v = a.Getenv(node.EnvName(name), file[node.EnvName(name)])
+		}
+	}
+	switch {
+	case a.Output == "table", a.Output == "json", a.Output == "csv" && cmd.Name() == "usage":
+	case cmd.Name() == "usage":
+		return UsageError("--output is %q, and has to be table, json or csv, in lower case", a.Output)
+	default:
+		return UsageError("--output is %q, which is neither table nor json", a.Output)
+	}
+	switch a.as {
+	case "", RoleUser, RoleTenantAdmin, RolePlatformAdmin:
+	default:
+		return UsageError("--as is %q, and has to be tenant_user, tenant_admin or platform_admin", a.as)
+	}
+	return a.chooseContext(flags)
+}
+
+// connectionFlags returns the values that name a node and its key, by their flags.
+func (a *App) connectionFlags() map[string]*string {
+	return map[string]*string{"api-url": &a.apiURL, "key-file": &a.keyFile, "ca-file": &a.caFile}
+}
+
+// ExpectPeer declares that the command's request makes the node contact a peer at once. The request
+// is then not retried, and messages about its delay name the peer instead of the node.
+func (a *App) ExpectPeer(name string) { a.pinged = name }
+
+// BecomeDaemon declares that the command runs a node, which exits even if standard error is blocked.
+func (a *App) BecomeDaemon() { a.daemon = true }
+
+// Say writes one message for the user to standard error.
+func (a *App) Say(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if !strings.HasPrefix(text, "error: ") { // which names the user's own command
+		text = a.QualifyCommands(text)
+	}
+	text = "agentos: " + text
+	if columns := TerminalWidth(a.Err); columns > 0 {
+		text = strings.Replace(text, "error: agentos", "error:"+unbroken+"agentos", 1) // which isn't advice
+		text = strings.Join(Wrap(text, columns-len(Gap)), "\n"+Gap)
+	}
+	fmt.Fprintln(a.Err, text)
+}
+
+// printFinal calls write, which prints the command's last message. A node waits only briefly for that,
+// so that it exits even if nobody reads its standard error.
+func (a *App) printFinal(write func()) {
+	if !a.daemon {
+		write()
+		return
+	}
+	printed := make(chan struct{})
+	go func() { write(); close(printed) }()
+	select {
+	case <-printed:
+	case <-time.After(2 * time.Second):
+	}
+}
+
+// help prints what a command is for and how it is used, in lines that fit the screen.
+func (a *App) help(cmd *cobra.Command, _ []string) {
+	columns := 80
+	if screen := TerminalWidth(a.Out); screen > 0 {
+		columns = min(screen, 120)
+	}
+	var b strings.Builder
+	text := cmd.Long
+	if text == "" {
+		text = cmd.Short + "."
+	}
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		b.WriteString(strings.Join(Wrap(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
+	}
+	if cmd.Example != "" {
+		fmt.Fprintf(&b, "Examples:\n%s\n\n", cmd.Example)
+	}
+	if cmd.HasAvailableSubCommands() {
+		names := 0
+		for _, sub := range cmd.Commands() {
+			names = max(names, len(sub.Name()))
+		}
+		b.WriteString("Commands:\n")
+		for _, sub := range cmd.Commands() {
+			if !sub.IsAvailableCommand() && sub.Name() != "help" {
+				continue
+			}
+			name := sub.Name()
+			for _, line := range Wrap(sub.Short, columns-names-2*len(Gap)) {
+				b.WriteString(Gap + pad(name, names) + Gap + line + "\n")
+				name = ""
+			}
+		}
+		b.WriteString("\n")
+	}
+	if cmd.Runnable() && !cmd.HasSubCommands() || cmd.Name() == "models" {
+		fmt.Fprintf(&b, "Usage:\n  %s\n\n", cmd.UseLine())
+	}
+	if own := cmd.LocalNonPersistentFlags(); own.HasAvailableFlags() {
+		b.WriteString("Flags:\n" + own.FlagUsagesWrapped(columns) + "\n")
+	}
+	b.WriteString("Flags of every command:\n" + cmd.Root().PersistentFlags().FlagUsagesWrapped(columns))
+	fmt.Fprint(a.Out, b.String())
+}

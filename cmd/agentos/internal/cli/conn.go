@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"iter"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// Conn calls one node with one key, and keeps the last response, so that it can be printed as received.
+type Conn struct {
+	*client.Client
+	base   *client.Client
+	answer client.Answer
+	// tenantID is the tenant in which every call acts, if one was named.
+	tenantID string
+	// patience is how long a watcher waits in total; a negative value means without end. elsewhere switches to another node of
+	// the deployment; it is nil if there is no other, or if the node was named explicitly.
+	patience  time.Duration
+	elsewhere func() error
+	// aside is a second client for the same node, for calls that run concurrently with the command's own.
+	aside atomic.Pointer[client.Client]
+}
+
+// turn is how long a watcher keeps calling an unreachable node before it switches to another.
+const turn = 2 * time.Second
+
+// WithConn calls do with a connection to a node, for which it uses a key of this role.
+func (a *App) WithConn(role string, do func(*Conn) error) error {
+	c, err := a.Dial(role, client.DefaultPatience)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(c)
+}
+
+// WithTransport calls do with a connection that needs no key, such as one to a node's socket.
+func (a *App) WithTransport(transport http.RoundTripper, do func(*Conn) error) error {
+	c := &Conn{}
+
+	err := c.open(client.Options{
+		BaseURL: "http://localhost", HTTP: &http.Client{Transport: transport}, UserAgent: "agentos/" + a.Version,
+		Retries: -1, Timeout: 30 * time.Second,
+	})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(c)
+}
+
+// Connected returns the body of a command that has nothing to do before it calls a node.
+func (a *App) Connected(role string, run func(cmd *cobra.Command, c *Conn, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.WithConn(role, func(c *Conn) error { return run(cmd, c, args) })
+	}
+}
+
+// open creates the client, and closes the previous one.
+func (c *Conn) open(o client.Options) error {
+	base, err := client.New(o)
+	if err != nil {
+		return err
+	}
+	if c.base != nil {
+		c.base.Close()
+	}
+	c.base = base
+	c.Client = c.With(client.Call{})
+	c.aside.Store(base)
+	return nil
+}
+
+func (c *Conn) Close() { c.base.Close() }
+
+// With returns a client whose calls have further settings, such as a precondition. They act in c's
+// tenant, and set c's last response.
+func (c *Conn) With(call client.Call) *client.Client {
+	call.TenantID, call.Answer = c.tenantID, &c.answer
+	return c.base.With(call)
+}
+
+// BaseClient returns a client whose calls name no tenant, and leave c's last response unchanged.
+func (c *Conn) BaseClient() *client.Client { return c.base }
+
+// Concurrent returns a client that may be used while c is in use. It stores its responses in answer.
+func (c *Conn) Concurrent(answer *client.Answer) *client.Client {
+	return c.aside.Load().With(client.Call{TenantID: c.tenantID, Answer: answer})
+}
+
+// ETag returns the ETag of the last response.
+func (c *Conn) ETag() string { return c.answer.Header.Get("ETag") }
+
+// Body returns the body of the last response as received.
+func (c *Conn) Body() json.RawMessage { return c.answer.Body }
+
+// Omit removes a member from the last response, such as a secret that went to a file.
+func (c *Conn) Omit(member string) (err error) {
+	var body map[string]json.RawMessage
+	if err = json.Unmarshal(c.answer.Body, &body); err == nil {
+		delete(body, member)
+		c.answer.Body, err = json.Marshal(body)
+	}
+	return err
+}
+
+// SaveKey writes the secret of k, the key in the last response, to file. If that succeeds, the secret
+// is removed from both k and the response; otherwise it stays, so that it is printed.
+func (c *Conn) SaveKey(file *OutFile, k *client.Key) (err error) {
+	secret := k.Secret
+	if k.Secret, err = file.PutSecret(secret); k.Secret == secret {
+		return err
+	}
+	var body map[string]any
+	if err = json.Unmarshal(c.answer.Body, &body); err == nil {
+		key, _ := body["key"].(map[string]any)
+		delete(key, "secret")
+		c.answer.Body, err = json.Marshal(body)
+	}
+	return err
+}
+
+// Journal follows a run to its end. If the node becomes unreachable, it continues at another one, if the deployment has any.
+func (c *Conn) Journal(ctx context.Context, runID string) iter.Seq2[client.Frame, error] {
+	return func(yield func(client.Frame, error) bool) {
+		last, progress := uint64(0), time.Now()
+		for {
+			began, cut := time.Now(), error(nil)
+			for f, err := range c.Follow(ctx, runID, last) {
+				if errors.Is(err, client.ErrCut) && c.elsewhere != nil {
+					cut = err
+					break
+				}
+				if f.Gap != nil {
+					last = f.Gap.To
+				}
+				if err == nil && f.Event != nil && !f.Delta() {
+					last, progress = f.Event.Sequence, time.Now()
+				}
+				if !yield(f, err) {
+					return
+				}
+			}
+			if cut == nil {
+				return
+			}
+			// If Follow gave up without retrying, it would do the same at the next node.
+			over := c.patience >= 0 && time.Since(progress) > c.patience
+			if over || time.Since(began) < turn || ctx.Err() != nil {
+				yield(client.Frame{}, cut)
+				return
+			}
+			if err := c.elsewhere(); err != nil {
+				yield(client.Frame{}, err)
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/node"
+)
+
+const contextsFile = "contexts.json"
+
+// namedContext says which cluster commands call, and with which keys. It holds paths, never keys.
+type namedContext struct {
+	Name    string `json:"name"`
+	APIURL  string `json:"api_url,omitempty"`
+	KeyFile string `json:"key_file,omitempty"`
+	CAFile  string `json:"ca_file,omitempty"`
+	Tenant  string `json:"tenant,omitempty"`
+	// AdminURL and AdminKeyFile serve the commands of a platform administrator, which have a
+	// listener of their own in production.
+	AdminURL     string `json:"admin_url,omitempty"`
+	AdminKeyFile string `json:"admin_key_file,omitempty"`
+}
+
+// contexts is the content of contextsFile.
+type contexts struct {
+	Current  string                  `json:"current,omitempty"`
+	Contexts map[string]namedContext `json:"contexts"`
+}
+
+func (c *contexts) names() []string { return slices.Sorted(maps.Keys(c.Contexts)) }
+
+// get returns a context, or an error that lists those that exist.
+func (c *contexts) get(name string) (namedContext, error) {
+	found, ok := c.Contexts[name]
+	if ok {
+		found.Name = name
+		return found, nil
+	}
+	hint := "agentos contexts set creates one"
+	if len(c.Contexts) > 0 {
+		hint = "the contexts are " + Escape(strings.Join(c.names(), ", "))
+	}
+	return found, Fail(ExitNotFound, fmt.Errorf("there is no context %q", name), hint)
+}
+
+// contextChoice is how a command line selects its context.
+type contextChoice struct {
+	name string // from --context or AGENTOS_CONTEXT
+	// current says that nothing else selects a cluster, so that the current context applies.
+	current bool
+}
+
+// chooseContext decides which context applies. Flags win over the environment, and both win over
+// the current context. A context's key goes to another node only if --context and --api-url both
+// say so.
+func (a *App) chooseContext(flags *pflag.FlagSet) error {
+	deployment := flags.Changed("state-dir") || flags.Changed("org")
+	switch {
+	case a.context.name != "" && deployment:
+		return UsageError("--context names a cluster, and --state-dir and --org name a deployment; give one of them")
+	case a.context.name != "":
+	case deployment || flags.Changed("api-url"):
+	default:
+		a.context.name = a.Getenv("AGENTOS_CONTEXT", "")
+		a.context.current = a.context.name == "" && a.apiURL == "" && a.Getenv("AGENTOS_STATE_DIR", "") == ""
+	}
+	if a.context.name != "" {
+		for name, v := range a.connectionFlags() {
+			if !flags.Changed(name) {
+				*v = "" // what the environment names belongs to another cluster
+			}
+		}
+	}
+	return nil
+}
+
+// ContextGiven reports whether the command line has --context.
+func (a *App) ContextGiven() bool { return a.tree.PersistentFlags().Changed("context") }
+
+// selectedContext returns the context that applies to this command line, or nil. The file is read
+// only here, so that a damaged one doesn't affect commands that call no node.
+func (a *App) selectedContext() (*namedContext, error) {
+	if a.context.name == "" && !a.context.current {
+		return nil, nil
+	}
+	var all contexts
+	if err := a.readConfig(contextsFile, &all); err != nil {
+		return nil, err
+	}
+	name := cmp.Or(a.context.name, all.Current)
+	if name == "" {
+		return nil, nil
+	}
+	found, err := all.get(name)
+	return &found, err
+}
+
+// hintAtContexts names the saved contexts if err says that there is no deployment, and none is current.
+func (a *App) hintAtContexts(err error) error {
+	var all contexts
+	if !errors.Is(err, fleet.ErrNoDeployment) || !a.context.current || a.readConfig(contextsFile, &all) != nil || len(all.Contexts) == 0 {
+		return err
+	}
+	return Fail(ExitNotFound, err, "no context is current: give --context NAME, or run agentos contexts use NAME; "+
+		"the contexts are "+Escape(strings.Join(all.names(), ", ")))
+}
+
+// fill completes what flags have left open, for a command that needs the given role. as is the
+// role whose key the user asked for, or "".
+func (c *namedContext) fill(at *target, role, as string) {
+	apiURL, keyFile := cmp.Or(c.APIURL, c.AdminURL), c.KeyFile
+	if role == RolePlatformAdmin {
+		apiURL = cmp.Or(c.AdminURL, c.APIURL)
+	}
+	if cmp.Or(as, role) == RolePlatformAdmin {
+		keyFile = cmp.Or(c.AdminKeyFile, c.KeyFile)
+	} else if at.keyFile == "" {
+		at.tenant = cmp.Or(at.tenant, c.Tenant)
+	}
+	at.apiURL = cmp.Or(at.apiURL, apiURL)
+	at.keyFile = cmp.Or(at.keyFile, keyFile)
+	at.caFile = cmp.Or(at.caFile, c.CAFile)
+}
+
+// errNoKey is the error for a context that has no key for a command.
+func (c *namedContext) errNoKey(role string) error {
+	flag := "--key-file"
+	if role == RolePlatformAdmin {
+		flag = "--admin-key-file"
+	}
+	return Fail(ExitNotFound, fmt.Errorf("the context %s has no key for this command", c.Name),
+		fmt.Sprintf("add one with agentos contexts set %s %s FILE, or sign in with agentos login", c.Name, flag))
+}
+
+// DefaultTenant returns the tenant of --tenant, of the context or of the deployment, or "".
+func (a *App) DefaultTenant(ctx context.Context) (tenantID string, err error) {
+	named, err := a.selectedContext()
+	switch {
+	case err != nil || a.Tenant != "":
+		return a.Tenant, err
+	case named == nil && a.apiURL == "":
+		return node.DefaultTenantID, nil
+	case named == nil:
+		return "", nil
+	case named.Tenant != "" || named.KeyFile == "" || a.keyFile != "" || a.as != "":
+		return named.Tenant, nil
+	}
+	err = a.WithConn(RoleUser, func(c *Conn) error {
+		who, err := c.WhoAmI(ctx)
+		if err == nil && !slices.Contains(who.Auth.Roles, RolePlatformAdmin) {
+			tenantID = who.Auth.TenantID
+		}
+		return err
+	})
+	return tenantID, err
+}

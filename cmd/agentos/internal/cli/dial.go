@@ -1,0 +1,245 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/internal/secret"
+	"github.com/nexixai/agentos/internal/textfile"
+)
+
+// Roles for which a deployment stores keys.
+const (
+	RoleUser          = "tenant_user"
+	RoleTenantAdmin   = "tenant_admin"
+	RolePlatformAdmin = "platform_admin"
+)
+
+// Dial finds the node and a key of this role, unless flags or the environment name others. patience is
+// how long a stream waits for an unreachable node; 0 means without end.
+func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
+	switch {
+	case patience < 0:
+		return nil, UsageError("--patience has to be 0 or more")
+	case patience == 0:
+		patience = -1
+	}
+	c := &Conn{patience: patience}
+
+	at, err := a.target(role)
+	if err != nil {
+		return nil, err
+	}
+	if role != RolePlatformAdmin { // who names a tenant in order to administer it, while all other roles act in it
+		c.tenantID = at.tenant
+	}
+	o, err := a.clientOptions(at)
+	if err != nil {
+		return nil, err
+	}
+	o.Patience = patience
+	if at.others != nil {
+		if patience < 0 || patience > turn {
+			o.Patience = turn
+		}
+		c.elsewhere = func() (err error) {
+			if o.BaseURL, err = reachable(at.others); err != nil {
+				return err
+			}
+			return c.open(*o)
+		}
+	}
+	if err := c.open(*o); err != nil {
+		return nil, UsageError("%w", err)
+	}
+	return c, nil
+}
+
+// target is the node that a command calls, with the files of the key and of the CA certificates for it.
+type target struct {
+	apiURL, keyFile, caFile string
+	tenant                  string
+	signedIn                *signedIn           // in the place of keyFile
+	others                  *fleet.Organization // set if there are other nodes to switch to
+}
+
+// target finds in the context, or else in the deployment, what neither flags nor the environment name.
+func (a *App) target(role string) (target, error) {
+	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile, tenant: a.Tenant}
+	named, err := a.selectedContext()
+	if err != nil {
+		return at, err
+	}
+	if named != nil {
+		named.fill(&at, role, a.as)
+		a.calledContext = named.Name
+	}
+	role = cmp.Or(a.as, role)
+	if at.keyFile == "" && a.as == "" {
+		if at.signedIn, err = a.signedInAt(at.apiURL); err != nil {
+			return at, err
+		}
+	}
+	if at.apiURL != "" && (at.keyFile != "" || at.signedIn != nil) {
+		return at, nil
+	}
+	if named != nil {
+		return at, named.errNoKey(role)
+	}
+	access, err := fleet.ReadAccess(a.StateDir)
+	if err != nil {
+		return at, a.hintAtContexts(err)
+	}
+	org, err := access.Organization(a.Org)
+	if err != nil {
+		return at, UsageError("%w", err)
+	}
+	if at.apiURL == "" {
+		if at.apiURL, err = reachable(org); err != nil {
+			return at, err
+		}
+		if len(org.Nodes) > 1 {
+			at.others = org
+		}
+		if at.caFile == "" && org.CAFile != nil {
+			at.caFile = *org.CAFile
+		}
+	}
+	if at.signedIn == nil && at.keyFile == "" && a.as == "" {
+		if at.signedIn, err = a.signedInAt(at.apiURL); err != nil {
+			return at, err
+		}
+	}
+	if at.keyFile == "" && at.signedIn == nil {
+		tenant := a.Tenant
+		if role == RolePlatformAdmin {
+			tenant = ""
+		}
+		if at.keyFile, err = org.Key(tenant, role); err != nil {
+			return at, Fail(ExitNotFound, err, "give a key with --key-file, or make one with agentos keys issue")
+		}
+	}
+	return at, nil
+}
+
+// clientOptions returns the options for calls that a person waits for.
+func (a *App) clientOptions(at target) (o *client.Options, err error) {
+	o = &client.Options{BaseURL: at.apiURL, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second}
+	if a.byToken = at.signedIn != nil; a.byToken {
+		o.Key, err = a.token(at.signedIn)
+	} else {
+		o.Key, err = readKey(at.keyFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if o.RootCAs, err = trusted(at.caFile); err != nil {
+		return nil, err
+	}
+	o.Delayed = func(err error) {
+		if err == nil {
+			a.Say("no response from %s yet; waiting up to %v, and trying up to %d times", o.BaseURL, o.Timeout, o.Retries+1)
+			return
+		}
+		a.Say("%s; trying again", a.DescribeError(err))
+	}
+	o.Behind = sync.OnceFunc(func() {
+		a.Say("warning: this node has no leader or is behind its cluster, so what it shows may be out of date")
+	})
+	if a.pinged != "" {
+		o.Retries = -1
+		o.Delayed = func(error) { a.Say("no response from %s yet", Escape(a.pinged)) }
+	}
+	return o, nil
+}
+
+// readKey reads the API key that a file contains.
+func readKey(name string) (string, error) {
+	key, err := secret.ReadKey(name)
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return "", fmt.Errorf("API key: %w", err)
+	}
+	if err != nil {
+		return "", UsageError("API key: %w", err)
+	}
+	return key, nil
+}
+
+// reachable returns the API URL of the organisation's first node that accepts connections, so that a node which is down doesn't
+// hide the others. If none does, it returns that of the first node.
+func reachable(org *fleet.Organization) (string, error) {
+	if len(org.Nodes) == 0 {
+		return "", fmt.Errorf("organisation %s has no node", org.Name)
+	}
+	for _, n := range org.Nodes {
+		u, err := url.Parse(n.APIURL)
+		if err != nil {
+			return "", fmt.Errorf("node %s: %w", n.StackID, err)
+		}
+		if conn, err := net.DialTimeout("tcp", u.Host, 500*time.Millisecond); err == nil {
+			return n.APIURL, conn.Close()
+		}
+	}
+	return org.Nodes[0].APIURL, nil
+}
+
+// trusted reads the CA certificates in a file; without a file it returns nil, which means the system's.
+func trusted(caFile string) (*x509.CertPool, error) {
+	if caFile == "" {
+		return nil, nil
+	}
+	pem, err := textfile.Read(caFile)
+	if err != nil {
+		return nil, fmt.Errorf("CA certificates: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, UsageError("CA certificates: %s holds none", caFile)
+	}
+	return roots, nil
+}
+
+// DialAll returns clients for the nodes that a worker may ask: all those of the deployment, or those that the user names.
+func (a *App) DialAll(fallbacks []string) (nodes []*client.Client, done func(), err error) {
+	at, err := a.target(cmp.Or(a.as, RoleTenantAdmin))
+	if err != nil {
+		return nil, nil, err
+	}
+	o, err := a.clientOptions(at)
+	if err != nil {
+		return nil, nil, err
+	}
+	var all []*client.Client
+	done = func() {
+		for _, c := range all {
+			c.Close()
+		}
+	}
+	o.Delayed = nil // a fetch waits by itself
+	urls := append([]string{at.apiURL}, fallbacks...)
+	if at.others != nil {
+		for _, n := range at.others.Nodes {
+			if n.APIURL != at.apiURL {
+				urls = append(urls, n.APIURL)
+			}
+		}
+	}
+	for _, o.BaseURL = range urls {
+		c, err := client.New(*o)
+		if err != nil {
+			done()
+			return nil, nil, UsageError("%w", err)
+		}
+		all, nodes = append(all, c), append(nodes, c.With(client.Call{TenantID: a.Tenant}))
+	}
+	return nodes, done, nil
+}

@@ -1,0 +1,327 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node"
+)
+
+// Exit codes. docs/cli.md documents them, and a test keeps the two consistent.
+const (
+	ExitOK          = 0
+	ExitFailed      = 1
+	ExitUsage       = 2
+	ExitNotFound    = 3
+	ExitForbidden   = 4
+	ExitConflict    = 5
+	ExitLimit       = 6
+	ExitUnreachable = 7
+	ExitRunFailed   = 8
+	ExitCut         = 9
+	ExitInterrupted = 130
+)
+
+// codedError is an error with an exit code and, optionally, a hint at what to do next.
+type codedError struct {
+	code int
+	err  error
+	hint string
+}
+
+// Error implements error.
+func (e *codedError) Error() string { return e.err.Error() }
+
+// Unwrap returns the cause.
+func (e *codedError) Unwrap() error { return e.err }
+
+// Fail returns err with an exit code, and with a hint at what to do next, which may be "".
+func Fail(code int, err error, hint string) error {
+	return &codedError{code: code, err: err, hint: hint}
+}
+
+// WithHint returns err with its own exit code and another hint.
+func WithHint(err error, hint string) error {
+	code, _ := judge(err)
+	return Fail(code, err, hint)
+}
+
+// UsageError returns an error for wrong usage of the command line.
+func UsageError(format string, args ...any) error {
+	return &codedError{code: ExitUsage, err: fmt.Errorf(format, args...)}
+}
+
+// fail prints the error and a hint, if there is one.
+func (a *App) fail(cmd *cobra.Command, err error) {
+	code, hint := judge(err)
+	hint = a.fitting(cmd, hint)
+	if _, refused := errors.AsType[*fault.Error](err); refused && cmd != nil && cmd.Parent() != nil && cmd.Parent().Name() == "node" {
+		hint = "" // a starting node uses no API key, so there is no other one to try
+	}
+	if hint == otherRole && (a.keyFile != "" || a.calledContext != "") {
+		hint = "a key with another role may be allowed to: give one with --key-file, or make one with agentos keys issue"
+	}
+	if hint == otherKey && a.byToken {
+		hint = "sign in again: agentos login; if your identity provider has just changed its keys, wait a minute first"
+	}
+	text := a.DescribeError(err)
+	told := strings.Contains(text, "'agentos ") && !strings.Contains(text, " list'") // a command that shows more than a list does
+	if hint == "" && cmd != nil && !told && !errors.Is(err, fs.ErrNotExist) {        // a missing file needs no explanation
+		hint = next(cmd, code)
+	}
+	for line := range strings.Lines(text) {
+		a.Say("error: %s", strings.TrimRight(line, "\n"))
+	}
+	if failed, ok := errors.AsType[*fleet.FailedError](err); ok {
+		if len(failed.Log) > 0 {
+			a.Say("the last lines of %s:", failed.LogFile)
+			for _, line := range failed.Log {
+				fmt.Fprintln(a.Err, "  "+line)
+			}
+		}
+	}
+	if hint != "" {
+		a.Say("hint: %s", hint)
+	}
+}
+
+// Hints that only fit some calls; fitting adapts them.
+const (
+	hintStatus  = "agentos status shows whether the node is running"
+	hintUp      = "agentos status shows whether the node is running; agentos up starts it"
+	hintNone    = "agentos up makes one; --state-dir points to another; --api-url and --key-file reach any node"
+	hintExplain = "agentos routes explain shows why each place refused the run; agentos peers show shows what a peer lacks"
+)
+
+// fitting adapts a hint to the command: status and up know nothing about a node that was named explicitly, and after a failed
+// request for a run, the explanation has to be for that run.
+func (a *App) fitting(cmd *cobra.Command, hint string) string {
+	switch hint {
+	case hintNone:
+		if cmd != nil && cmd.CommandPath() == "agentos status" {
+			if a.apiURL != "" {
+				return "agentos cluster status shows the cluster of the node that --api-url or AGENTOS_API_URL names"
+			}
+			return "agentos up makes one to try things out; agentos cluster status shows a cluster in production"
+		}
+	case hintStatus, hintUp:
+		if a.calledContext != "" {
+			return "the node is that of the context " + a.calledContext + ": check that it is running, and look at its log"
+		}
+		if a.apiURL != "" {
+			return "the node was given by --api-url or AGENTOS_API_URL: check that it is running there, and look at its log"
+		}
+	case hintExplain:
+		if cmd == nil {
+			return hint
+		}
+		hint = strings.Replace(hint, "agentos routes explain", explainLike(cmd), 1)
+		if a.keyFile != "" { // else the deployment has the key for it
+			hint += "; explaining takes a tenant administrator's key (--key-file)"
+		}
+	}
+	return hint
+}
+
+// explainLike returns the command that explains where the run requested by cmd would go, with all flags that affect the answer.
+func explainLike(cmd *cobra.Command) string {
+	explain, _, err := cmd.Root().Find([]string{"routes", "explain"})
+	if err != nil {
+		return "agentos routes explain"
+	}
+	text := explain.CommandPath()
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if explain.Flags().Lookup(f.Name) == nil && explain.InheritedFlags().Lookup(f.Name) == nil || slices.Contains([]string{"as", "key-file", "output"}, f.Name) {
+			return
+		}
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, v := range values {
+			text += " --" + f.Name + " " + ShellQuote(v)
+		}
+	})
+	return text
+}
+
+// ShellQuote quotes a word for a shell, if necessary.
+func ShellQuote(word string) string { return fleet.Quote(Escape(word)) }
+
+// next returns what to try after an error that has no hint of its own.
+func next(cmd *cobra.Command, code int) string {
+	switch code {
+	case ExitUsage:
+		return cmd.CommandPath() + " --help"
+	case ExitNotFound:
+		if cmd.CommandPath() == "agentos runs create" {
+			return "agentos agents list shows which agents there are"
+		}
+		if parent := cmd.Parent(); parent != nil {
+			if parent.CommandPath() == "agentos cluster" {
+				return "agentos cluster members shows who belongs to it"
+			}
+			if list, _, err := parent.Find([]string{"list"}); err == nil && list != parent {
+				return list.CommandPath() + " shows what there is"
+			}
+		}
+	}
+	return ""
+}
+
+// DescribeError formats an error for people: for a node's error, its message and the details needed to follow it up.
+func (a *App) DescribeError(err error) string {
+	e, ok := errors.AsType[*fault.Error](err)
+	if !ok || errors.Is(err, client.ErrCut) {
+		return err.Error()
+	}
+	text := fmt.Sprintf("%s (%s)", Escape(strings.TrimSuffix(WithCommands(e.Message), ".")), e.Code)
+	if field, ok := e.Details["field"].(string); ok {
+		text += ", field " + field
+	}
+	if e.RetryAfter > 0 {
+		text += fmt.Sprintf(", try again in %v", e.RetryAfter)
+	}
+	if e.CorrelationID != "" && (e.Code == fault.Internal || e.Code == fault.Unavailable || e.Code == fault.Timeout) {
+		text += ", correlation id " + Escape(e.CorrelationID)
+	}
+	return text
+}
+
+// partList matches the API calls that list the parts of an object, for which there are commands.
+var partList = regexp.MustCompile(`GET /v1/(agents|webhooks)/([\w.{}-]+)/(revisions|deliveries)`)
+
+// WithCommands replaces the API calls that a node's message recommends with the equivalent commands. Advice in a peer's message is
+// meant for the peer's own users, and is removed.
+func WithCommands(message string) string {
+	if strings.Contains(message, " does not take the run: ") {
+		message, _, _ = strings.Cut(message, "; see GET /v1/")
+	}
+	message = partList.ReplaceAllStringFunc(message, func(call string) string {
+		m := partList.FindStringSubmatch(call)
+		of := m[2]
+		if strings.HasPrefix(of, "{") {
+			of = strings.ToUpper(strings.TrimSuffix(m[1], "s"))
+		}
+		return "'agentos " + m[1] + " " + m[3] + " " + of + "'"
+	})
+	return strings.NewReplacer(
+		"POST /v1/federation/routes:explain", "'agentos routes explain'", "GET /v1/federation/routes", "'agentos routes list'",
+		"GET /v1/agents", "'agentos agents list'", "GET /v1/models", "'agentos models list'",
+		"GET /v1/calls", "'agentos calls list'", "GET /v1/files", "'agentos files list'", "POST /v1/files", "'agentos files add'",
+		"GET /v1/schedules", "'agentos schedules list'", "GET /v1/webhooks", "'agentos webhooks list'",
+	).Replace(message)
+}
+
+// judge returns an error's exit code and hint.
+func judge(err error) (code int, hint string) {
+	if e, ok := errors.AsType[*codedError](err); ok {
+		return e.code, e.hint
+	}
+	if e, ok := errors.AsType[*fleet.RefusedError](err); ok {
+		return ExitUsage, e.Hint
+	}
+	if e, ok := errors.AsType[*fleet.FailedError](err); ok {
+		return ExitFailed, "next, try: " + e.Next
+	}
+	if _, ok := errors.AsType[*node.FieldError](err); ok {
+		return ExitUsage, ""
+	}
+	if errors.Is(err, fleet.ErrNoDeployment) {
+		return ExitNotFound, hintNone
+	}
+	if errors.Is(err, client.ErrCut) {
+		return ExitCut, hintStatus
+	}
+	if e, ok := errors.AsType[*fault.Error](err); ok {
+		return judgeFault(e)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return ExitNotFound, ""
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return ExitUnreachable, hintStatus
+	}
+	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+		return ExitUnreachable, "call the node by a name or address that its certificate has, or give it one with this name, and send it SIGHUP"
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return ExitUnreachable, "--ca-file names the certificates to trust"
+	}
+	if _, ok := errors.AsType[*url.Error](err); ok { // any other reason why no response arrived
+		return ExitUnreachable, hintUp
+	}
+	return ExitFailed, ""
+}
+
+// otherRole is the hint for a key that was selected by its role.
+const otherRole = "another role may be allowed to: --as tenant_admin or --as platform_admin"
+
+// otherKey is the hint for a refused key.
+const otherKey = "the key may have expired or been revoked: agentos keys list --as platform_admin; if no administrator's key is left: agentos admin recover, on a node's machine"
+
+func judgeFault(e *fault.Error) (code int, hint string) {
+	switch {
+	case e.Details["listener"] == "admin":
+		return ExitNotFound, "admin calls work at the admin listener, https://127.0.0.1:8424 on the node's machine: give that with --api-url"
+	case e.Details["listener"] == "api":
+		return ExitNotFound, "all calls but those work at the API listener, https://HOST:8420: give that with --api-url"
+	case e.Details["scheme"] == "https":
+		return ExitUsage, "give its URL with https://, and its certificate with --ca-file"
+	}
+	switch e.Code {
+	case fault.InvalidRequest, fault.MethodNotAllowed, fault.PayloadTooLarge, fault.UnsupportedMediaType:
+		return ExitUsage, ""
+	case fault.NotFound:
+		return ExitNotFound, ""
+	case fault.Unauthorized:
+		return ExitForbidden, otherKey
+	case fault.Forbidden:
+		if e.Details["field"] == "X-Tenant-Id" {
+			return ExitForbidden, "--tenant has to be the tenant that the key belongs to; agentos keys issue --tenant TENANT makes a key for another"
+		}
+		if e.Details["reason"] == "separate_approver" { // no role changes who the requester is
+			return ExitForbidden, ""
+		}
+		return ExitForbidden, otherRole
+	case fault.PolicyBlocked:
+		return ExitForbidden, "the tenant's policy forbids it; change the request, or the policy"
+	case fault.UnsupportedCapability:
+		kept := strings.Contains(fmt.Sprint(e.Details["missing"]), "input_files") // no route changes that
+		if e.Details["candidates"] != nil && !kept {
+			return ExitConflict, hintExplain
+		}
+		return ExitConflict, ""
+	case fault.Conflict, fault.LoopDetected:
+		return ExitConflict, ""
+	case fault.RateLimited, fault.QuotaExceeded, fault.ContextLengthExceeded, fault.StepLimit:
+		return ExitLimit, "agentos tenants quotas TENANT shows the limits, and changes them with --file"
+	case fault.Unavailable, fault.Timeout:
+		if e.Details["service"] == "quorum" {
+			return ExitUnreachable, "agentos cluster status shows which members are down"
+		}
+		if e.Details["service"] == "disk" {
+			return ExitUnreachable, "agentos cluster status names the full disks; the runbook AgentOSDiskFull says what frees them"
+		}
+		if e.Details["peer"] != nil {
+			return ExitUnreachable, "the other organisation's node is down or can't be reached; agentos peers list shows what is known about it"
+		}
+		return ExitUnreachable, hintUp
+	}
+	return ExitFailed, ""
+}

@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// ExactArgs rejects any other number of arguments, with our own messages instead of cobra's.
+func ExactArgs(n int, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) == n:
+			return nil
+		case n == 0:
+			return UsageError("%s takes no arguments, but %q was given", cmd.CommandPath(), args[0])
+		case len(args) < n:
+			return UsageError("%s needs %s", cmd.CommandPath(), what)
+		}
+		return UsageError("%s takes %s, but %d arguments were given", cmd.CommandPath(), what, len(args))
+	}
+}
+
+// MaxArgs rejects more than n arguments.
+func MaxArgs(n int, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > n {
+			return UsageError("%s takes %s at most, but %d arguments were given", cmd.CommandPath(), what, len(args))
+		}
+		return nil
+	}
+}
+
+func NoArgs(cmd *cobra.Command, args []string) error { return ExactArgs(0, "")(cmd, args) }
+
+// RequireFlags refuses a command without a value for each of the flags.
+func RequireFlags(flags ...string) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		for _, flag := range flags {
+			if cmd.Flags().Lookup(flag).Value.String() == "" {
+				return UsageError("%s needs --%s", cmd.CommandPath(), flag)
+			}
+		}
+		return nil
+	}
+}
+
+// FileFlag adds --file. what says what the file holds.
+func FileFlag(cmd *cobra.Command, file *string, what string) {
+	cmd.Flags().StringVarP(file, "file", "f", "", what+"; - reads standard input")
+}
+
+// ParseTimeFlag parses a date, or a date with a time of day. Without an offset, it is in UTC.
+func ParseTimeFlag(name, value string, into *time.Time) error {
+	if value == "" {
+		return nil
+	}
+	text := strings.Replace(strings.ToUpper(strings.TrimSpace(value)), " ", "T", 1)
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			*into = t
+			return nil
+		}
+	}
+	return UsageError("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31", name, value)
+}
+
+// secondsFlag is a duration that is sent in whole seconds. It refuses what would be rounded to 0,
+// which the API takes for its default.
+type secondsFlag time.Duration
+
+// SecondsFlag sets d to its default value, and returns it as a flag.
+func SecondsFlag(d *time.Duration, value time.Duration) *secondsFlag {
+	*d = value
+	return (*secondsFlag)(d)
+}
+
+func (f *secondsFlag) Set(text string) error {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		return err
+	}
+	if d != 0 && d.Abs() < time.Second {
+		return errors.New("it must be at least 1s")
+	}
+	*f = secondsFlag(d)
+	return nil
+}
+
+func (f *secondsFlag) String() string { return time.Duration(*f).String() }
+
+func (*secondsFlag) Type() string { return "duration" }
+
+// wrongDuration matches the error about a duration without a unit, or in days, which Go doesn't know.
+var wrongDuration = regexp.MustCompile(`^invalid argument "(\d{1,6})(d?)" for "(?:-\w, )?(--[\w-]+)" flag: time: `)
+
+// wrongValue matches the error about a value of another type. After the flag come the words of Go's parsers.
+var wrongValue = regexp.MustCompile(`^invalid argument (".*") for "(?:-\w, )?(--[\w-]+)" flag: (?:strconv\.Parse(\w+):|(time): )`)
+
+// kindOfValue returns what a flag takes, by the name of the parser in wrongValue.
+func kindOfValue(name string) string {
+	switch name {
+	case "time":
+		return "a duration such as 30s, 10m or 24h"
+	case "Bool":
+		return "true or false"
+	case "Float":
+		return "a number"
+	}
+	return "a whole number that is not too large"
+}
+
+// wrongFlag explains an error in the flags of a command.
+func (a *App) wrongFlag(cmd *cobra.Command, err error) error {
+	if m := wrongDuration.FindStringSubmatch(err.Error()); m != nil {
+		right := m[1] + "s"
+		if m[2] == "d" {
+			days, _ := strconv.Atoi(m[1])
+			right = strconv.Itoa(24*days) + "h"
+		}
+		return Fail(ExitUsage, fmt.Errorf("%s is %q, which has no unit that is known here", m[3], m[1]+m[2]), "write "+m[3]+" "+right)
+	}
+	if m := wrongValue.FindStringSubmatch(err.Error()); m != nil {
+		return UsageError("%s takes %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
+	}
+	if cmd.HasSubCommands() { // the flag may be that of a command whose name is misspelt
+		flags := cmd.Flags()
+		flags.ParseErrorsAllowlist.UnknownFlags = true
+		if _, rest, _ := cmd.Root().Find(a.args); flags.Parse(rest) == nil && flags.NArg() > 0 {
+			return cmd.RunE(cmd, flags.Args())
+		}
+	}
+	return UsageError("%w", err)
+}

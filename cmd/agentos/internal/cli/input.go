@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/textproto"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/internal/objectfile"
+	"github.com/nexixai/agentos/internal/secret"
+	"github.com/nexixai/agentos/internal/textfile"
+)
+
+// ReadFile reads a text file, or standard input for "-", and returns it in UTF-8.
+func (a *App) ReadFile(name string) ([]byte, error) {
+	if name == "-" {
+		raw, err := io.ReadAll(a.In)
+		if err != nil {
+			return nil, fmt.Errorf("read standard input: %w", err)
+		}
+		return textfile.Decode(raw), nil
+	}
+	raw, err := os.ReadFile(name)
+	return textfile.Decode(raw), err
+}
+
+// maxText is more than a node accepts in any body, in bytes.
+const maxText = 64 << 20
+
+// ReadRequestFile is readFile for input that has to fit in a request: a device without an end must not fill the memory first.
+func (a *App) ReadRequestFile(name string) ([]byte, error) {
+	raw, err := a.ReadAtMost(name, maxText+1)
+	if len(raw) > maxText {
+		return nil, UsageError("%s is longer than %d MiB", SourceName(name), maxText>>20)
+	}
+	return textfile.Decode(raw), err
+}
+
+// ReadAtMost reads up to n bytes of a file as they are, or of standard input for "-".
+func (a *App) ReadAtMost(name string, n int64) ([]byte, error) {
+	in := a.In
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		in = file
+	}
+	raw, err := io.ReadAll(io.LimitReader(in, n))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", SourceName(name), err)
+	}
+	return raw, nil
+}
+
+// ReadText returns the value of a flag, or standard input for "-".
+func (a *App) ReadText(value string) (string, error) {
+	raw, what, err := []byte(value), "the text", error(nil)
+	if value == "-" {
+		what = "standard input"
+		raw, err = a.ReadRequestFile("-")
+	}
+	if err == nil {
+		if wrong := textfile.Check(raw); wrong != nil {
+			a.Say("warning: %s: %v; such bytes are sent as U+FFFD", what, wrong)
+		}
+	}
+	return string(raw), err
+}
+
+// ReadTextFlag returns the text that --text gives, which a command can't do without.
+func (a *App) ReadTextFlag(cmd *cobra.Command, value string) (string, error) {
+	if !cmd.Flags().Changed("text") {
+		return "", UsageError("%s needs --text, which may be - for standard input", cmd.CommandPath())
+	}
+	return a.ReadText(value)
+}
+
+// ReadObject reads a JSON or YAML object from file, the value of --file, into v. It may be wrapped in a member called noun, as
+// --output json prints it. Unlike a node, which has to accept what newer clients send, readObject rejects a member that v doesn't
+// have: in a file written by hand, that's a typo.
+func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
+	if file == "" {
+		return UsageError("%s needs --file, which may be - for standard input", cmd.CommandPath())
+	}
+	raw, err := a.ReadRequestFile(file)
+	if err != nil {
+		return err
+	}
+	if err := objectfile.Decode(raw, noun, v); err != nil {
+		return UsageError("%s: %w", SourceName(file), err)
+	}
+	return nil
+}
+
+// SourceName names a file, or standard input for "-", in an error.
+func SourceName(file string) string {
+	if file == "-" {
+		return "standard input"
+	}
+	return file
+}
+
+// ReadHeaders reads the headers for a server from a file. It returns nil for "".
+func ReadHeaders(name string) (map[string]string, error) {
+	if name == "" {
+		return nil, nil
+	}
+	raw, err := ReadSecret(name)
+	if err != nil {
+		return nil, err
+	}
+	headers := make(map[string]string)
+	for line := range strings.Lines(raw) {
+		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		header, value, ok := strings.Cut(line, ":")
+		if !ok || strings.TrimSpace(value) == "" {
+			return nil, UsageError("%s has a line that isn't NAME: VALUE", name) // the line may be a secret
+		}
+		headers[textproto.CanonicalMIMEHeaderKey(strings.TrimSpace(header))] = strings.TrimSpace(value)
+	}
+	return headers, nil
+}
+
+// ReadSecret reads the secret that name refers to, or returns "" for "".
+func ReadSecret(name string) (string, error) {
+	if name == "" {
+		return "", nil
+	}
+	source, err := secret.Parse(name)
+	if err != nil {
+		return "", UsageError("%w", err)
+	}
+	raw, err := source.Read()
+	return strings.TrimSpace(string(raw)), err
+}

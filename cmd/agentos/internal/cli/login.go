@@ -1,0 +1,241 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/secret"
+	"github.com/nexixai/agentos/internal/signin"
+)
+
+func (a *App) loginCommand() *cobra.Command {
+	var device, noBrowser bool
+	var secretFile string
+	cmd := &cobra.Command{
+		Use:   "login [ISSUER]",
+		Short: "Sign in with your identity provider; later commands need no key",
+		Long: `Sign in with your identity provider, in a browser on this machine. Later commands for the same node then
+act in your name, until "agentos logout" or until the identity provider ends the session. --key-file and --as still
+choose a key.`,
+		Example: "  agentos login --api-url https://agentos.example.com\n  agentos login keycloak --device",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			at, err := a.nodeURL()
+			if err != nil {
+				return err
+			}
+			s := &signedIn{url: strings.TrimRight(at.apiURL, "/")}
+			if secretFile != "" {
+				source, err := secret.Parse(secretFile)
+				if s.SecretFile = secretFile; err == nil && source.Path != "" { // later commands may run in another directory
+					s.SecretFile, err = filepath.Abs(source.Path)
+				}
+				if err != nil {
+					return UsageError("--client-secret-file: %w", err)
+				}
+			}
+			if s.Issuer, err = a.chooseIssuer(cmd.Context(), at, append(args, "")[0]); err != nil {
+				return err
+			}
+			p, err := s.provider(cmd.Context())
+			if err != nil {
+				return err
+			}
+			var session *signin.Session
+			if device {
+				session, err = p.Device(cmd.Context(), func(address, code string) { a.Say("open %s and type %s there", Escape(address), Escape(code)) })
+			} else {
+				session, err = a.signInByBrowser(cmd.Context(), p, !noBrowser)
+			}
+			if err != nil {
+				return fmt.Errorf("sign in: %w", err)
+			}
+			s.Session = *session
+			if err := a.changeLogins(func(all map[string]*signedIn) error { all[s.url] = s; return nil }); err != nil {
+				return err
+			}
+			a.keyFile, a.as = "", ""
+			return a.whoami(cmd)
+		},
+	}
+	cmd.Flags().BoolVar(&device, "device", false, "sign in on another device, where you type a code; some identity providers don't allow it")
+	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
+	cmd.Flags().StringVar(&secretFile, "client-secret-file", "", "file with the client secret, for identity providers that require one, such as Google")
+	return cmd
+}
+
+// chooseIssuer returns the issuer with this name, or the only one.
+func (a *App) chooseIssuer(ctx context.Context, at target, name string) (one client.SignIn, err error) {
+	roots, err := trusted(at.caFile)
+	if err != nil {
+		return one, err
+	}
+	c, err := client.New(client.Options{BaseURL: at.apiURL, RootCAs: roots, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second})
+	if err != nil {
+		return one, UsageError("%w", err)
+	}
+	defer c.Close()
+	all, err := c.SignIns(ctx)
+	if err != nil {
+		return one, err
+	}
+	var names []string
+	for _, i := range all {
+		if i.IssuerID == name || name == "" && len(all) == 1 {
+			return i, nil
+		}
+		names = append(names, Escape(i.IssuerID))
+	}
+	switch {
+	case len(all) == 0:
+		return one, Fail(ExitNotFound, fmt.Errorf("%s knows no issuer with which people can sign in", at.apiURL),
+			"an administrator adds one with agentos issuers put")
+	case name == "":
+		return one, UsageError("there are several issuers; name one of %s", strings.Join(names, ", "))
+	}
+	return one, UsageError("there is no issuer %q with which people can sign in; there are %s", name, strings.Join(names, ", "))
+}
+
+// signInByBrowser waits until somebody has signed in in a browser on this machine.
+func (a *App) signInByBrowser(ctx context.Context, p *signin.Provider, open bool) (*signin.Session, error) {
+	var attempt signin.Attempt
+	back, err := a.AwaitRedirect(ctx, 0, open, func(redirect string) (string, string, error) {
+		attempt = p.Begin(redirect)
+		return attempt.URL, attempt.State, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.Finish(ctx, attempt, back)
+}
+
+// AwaitRedirect sends a browser to the address that begin returns, and returns the parameters with
+// which it comes back to a port of this machine; 0 means a free one.
+func (a *App) AwaitRedirect(
+	ctx context.Context, port uint16, open bool, begin func(redirect string) (address, state string, err error),
+) (url.Values, error) {
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		return nil, err
+	}
+	defer ln.Close()
+	address, state, err := begin("http://" + ln.Addr().String() + "/")
+	if err != nil {
+		return nil, err
+	}
+	back := make(chan url.Values, 1)
+	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if q := r.URL.Query(); r.URL.Path == "/" && q.Get("state") == state { // anybody on this machine can ask
+			select {
+			case back <- q:
+			default:
+			}
+			w.Header().Set("Content-Type", "text/html; charset=utf-8")
+			_, _ = w.Write([]byte(redirectPage(q)))
+			return
+		}
+		http.NotFound(w, r)
+	})}
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(ln) }()
+	defer func() {
+		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second) // so that the page arrives
+		defer cancel()
+		_ = server.Shutdown(stop)
+		_ = server.Close()
+		<-served
+	}()
+	if open && openBrowser(ctx, address) == nil {
+		a.Say("your browser asks you to sign in; if it doesn't, open %s", Escape(address))
+	} else {
+		a.Say("to sign in, open %s", Escape(address))
+	}
+	select {
+	case q := <-back:
+		return q, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(10 * time.Minute):
+		return nil, errors.New("nobody has signed in within 10 minutes")
+	}
+}
+
+// redirectPage returns the page for a browser that comes back with the parameters q. It shows none
+// of them, since they are another server's text.
+func redirectPage(q url.Values) string {
+	text := "You can close this page: the command line has what it needs."
+	if q.Get("error") != "" {
+		text = "The login was denied or has failed. The command line shows the reason."
+	}
+	return "<!doctype html><title>AgentOS</title><main>" + text + "</main>"
+}
+
+// openBrowser opens an address in the browser that people use.
+func openBrowser(ctx context.Context, address string) error {
+	program := "xdg-open"
+	if runtime.GOOS == "darwin" {
+		program = "open"
+	}
+	return exec.CommandContext(ctx, program, address).Run()
+}
+
+func (a *App) logoutCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "logout", Short: "Sign out from a node", Example: "  agentos logout", Args: NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			at, err := a.nodeURL()
+			if err != nil {
+				return err
+			}
+			name := strings.TrimRight(at.apiURL, "/")
+			if err := a.changeLogins(func(all map[string]*signedIn) error { delete(all, name); return nil }); err != nil {
+				return err
+			}
+			return a.PrintDone("signed out of", name)
+		},
+	}
+}
+
+func (a *App) whoamiCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "whoami", Short: "Show the current identity, its roles and its expiry", Example: "  agentos whoami", Args: NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.whoami(cmd) },
+	}
+}
+
+func (a *App) whoami(cmd *cobra.Command) error {
+	return a.WithConn(RoleUser, func(c *Conn) error {
+		i, err := c.WhoAmI(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return a.PrintResponse(c, func(t *Table) {
+			t.Row("principal", i.Auth.Principal.ID)
+			if i.Auth.Principal.DisplayName != "" {
+				t.Row("name", i.Auth.Principal.DisplayName)
+			}
+			t.Row("tenant", i.Auth.TenantID)
+			t.Row("roles", strings.Join(i.Auth.Roles, ", "))
+			if i.Auth.Login != nil {
+				t.Row("signed in with", i.Auth.Login.IssuerID+", rule "+i.Auth.Login.Rule)
+			} else {
+				t.Row("key", i.KeyID)
+			}
+			if i.ExpiresAt != nil {
+				t.Row("expires", *i.ExpiresAt)
+			}
+		})
+	})
+}

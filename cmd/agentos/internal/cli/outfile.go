@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// OutFile is the file that --out names. It is opened before the node is called, so that a mistake in the name has no
+// consequences.
+type OutFile struct {
+	*os.File
+	name     string // as the user gave it
+	replaces string // the path that the complete file is moved to; "" for a pipe or a device, which is written directly
+}
+
+// OpenOut opens the file that --out names, or returns nil for "". A regular file, or the one that a link points to, is only
+// replaced once the new one is complete; a pipe or a device is written directly.
+func OpenOut(name string) (*OutFile, error) {
+	if name == "" {
+		return nil, nil
+	}
+	info, err := os.Stat(name)
+	if os.IsPathSeparator(name[len(name)-1]) || err == nil && info.IsDir() {
+		return nil, UsageError("--out names a file, and %s is a directory; add the name of the file", name)
+	}
+	if err == nil && !info.Mode().IsRegular() {
+		f, err := os.OpenFile(name, os.O_WRONLY, 0)
+		if err != nil {
+			return nil, err
+		}
+		return &OutFile{File: f, name: name}, nil
+	}
+	replaces := name
+	if _, linkErr := os.Lstat(name); linkErr == nil { // EvalSymlinks fails for a dangling link
+		if replaces, err = filepath.EvalSymlinks(name); err != nil {
+			return nil, err
+		}
+	}
+	f, err := os.CreateTemp(filepath.Dir(replaces), "."+filepath.Base(replaces)+".*") // mode 0600
+	if at, ok := errors.AsType[*fs.PathError](err); ok {
+		at.Path = name
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &OutFile{File: f, name: name, replaces: replaces}, nil
+}
+
+// OpenNewOut is openOut for a new secret: it refuses to replace a file, which may contain another secret.
+func OpenNewOut(name string) (*OutFile, error) {
+	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+		return nil, Fail(ExitConflict, fmt.Errorf("%s exists already and may hold a key", name), "choose a file that does not exist yet with --out")
+	}
+	return OpenOut(name)
+}
+
+// PutSecret writes a new secret, and returns what to print in its place. If there is no file, or if it can't be written, that is the secret
+// itself: losing it may lock everybody out.
+func (o *OutFile) PutSecret(secret string) (shown string, err error) {
+	if o == nil || secret == "" {
+		return secret, nil
+	}
+	if _, err = o.WriteString(secret + "\n"); err == nil {
+		err = o.Commit()
+	}
+	if err != nil {
+		return secret, fmt.Errorf("the secret was made, but can't be written, and is printed instead: %w", err)
+	}
+	return "in " + o.name, nil
+}
+
+// Commit syncs the complete file and moves it to its path.
+func (o *OutFile) Commit() error {
+	if o.replaces == "" {
+		return o.Close()
+	}
+	if err := errors.Join(o.Sync(), o.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(o.Name(), o.replaces); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(o.replaces))
+	o.replaces = ""
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// Discard removes a file that was not committed. It does nothing if o is nil, as without --out.
+func (o *OutFile) Discard() {
+	if o == nil {
+		return
+	}
+	_ = o.Close()
+	if o.replaces != "" {
+		_ = os.Remove(o.Name())
+	}
+}

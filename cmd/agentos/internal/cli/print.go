@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/nexixai/agentos/internal/strictjson"
+)
+
+// PrintJSON writes v as indented JSON.
+func (a *App) PrintJSON(v any) error {
+	var encoded, safe strings.Builder
+	enc := json.NewEncoder(&encoded)
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", "  ")
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	for _, r := range encoded.String() { // JSON escapes only ASCII controls, but terminals obey these too
+		if r > unicode.MaxASCII && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
+			fmt.Fprintf(&safe, `\u%04x`, r)
+		} else {
+			safe.WriteRune(r)
+		}
+	}
+	_, err := fmt.Fprint(a.Out, safe.String())
+	return err
+}
+
+// PrintResult prints a result: v as JSON, or else the table that rows fills.
+func (a *App) PrintResult(v any, rows func(*Table), heads ...string) error {
+	if a.Output == "json" {
+		return a.PrintJSON(v)
+	}
+	t := a.NewTable(heads...)
+	rows(t)
+	return t.Flush()
+}
+
+// PrintJSONLines writes each value as one line, otherwise unchanged.
+func (a *App) PrintJSONLines(values ...json.RawMessage) error {
+	text, err := AppendLines(nil, values...)
+	if err == nil {
+		_, err = a.Out.Write(text)
+	}
+	return err
+}
+
+// AppendLines appends each JSON value to text as one line, otherwise unchanged.
+func AppendLines(text []byte, values ...json.RawMessage) ([]byte, error) {
+	b := bytes.NewBuffer(text)
+	for _, v := range values {
+		if err := json.Compact(b, v); err != nil {
+			return nil, err
+		}
+		b.WriteByte('\n')
+	}
+	return b.Bytes(), nil
+}
+
+// Cell formats a value for a table.
+func Cell(c any) string {
+	var s string
+	switch v := c.(type) {
+	case nil:
+		return "-"
+	case time.Time:
+		if v.IsZero() {
+			return "-"
+		}
+		return v.UTC().Format("2006-01-02T15:04:05Z")
+	case *time.Time:
+		if v == nil {
+			return "-"
+		}
+		return Cell(*v)
+	case time.Duration: // 24h, not 24h0m0s
+		s = v.String()
+		for _, zero := range []string{"m0s", "h0m"} {
+			if strings.HasSuffix(s, zero) {
+				s = s[:len(s)-2]
+			}
+		}
+	case []string:
+		s = strings.Join(v, ",")
+	default:
+		s = fmt.Sprint(v)
+	}
+	if s == "" {
+		return "-"
+	}
+	return Escape(s)
+}
+
+// ReadableJSON returns a text that is JSON without its escapes of printable characters, such as \u0026, and any other as it is.
+func ReadableJSON(s string) string {
+	if !strings.Contains(s, `\u`) || !json.Valid([]byte(s)) {
+		return s
+	}
+	return string(strictjson.Readable(json.RawMessage(s)))
+}
+
+// Escape escapes control characters in text from elsewhere, so that a terminal shows them instead of obeying them.
+func Escape(s string) string {
+	clean := func(r rune) bool {
+		return unicode.IsControl(r) || r == '\u2028' || r == '\u2029' || unicode.Is(unicode.Cf, r)
+	}
+	if strings.IndexFunc(s, clean) < 0 {
+		return s
+	}
+	var b strings.Builder
+	for _, r := range s {
+		switch {
+		case r == '\n':
+			b.WriteString(`\n`)
+		case r == '\t':
+			b.WriteString(`\t`)
+		case clean(r):
+			fmt.Fprintf(&b, `\u%04x`, r)
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+// EscapeLines is plain for text that keeps its line breaks and tabs.
+func EscapeLines(s string) string {
+	parts := strings.Split(s, "\n")
+	for i, p := range parts {
+		inner := strings.Split(strings.TrimSuffix(p, "\r"), "\t")
+		for j := range inner {
+			inner[j] = Escape(inner[j])
+		}
+		parts[i] = strings.Join(inner, "\t")
+	}
+	return strings.Join(parts, "\n")
+}
+
+// PrintResponse prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
+func (a *App) PrintResponse(c *Conn, rows func(*Table), heads ...string) error {
+	for _, w := range c.answer.Warnings() {
+		a.Say("warning: %s", Escape(w))
+	}
+	if names := c.answer.Ignored(); len(names) > 0 {
+		a.Say("warning: the node doesn't know %s", Escape(strings.Join(names, ", ")))
+	}
+	if a.Output == "json" {
+		return a.PrintJSON(c.Body())
+	}
+	t := a.NewTable(heads...)
+	rows(t)
+	if t.screen > 0 && t.Heads != nil && len(t.rows) == 0 {
+		a.Say("there is nothing to show")
+		return nil
+	}
+	return t.Flush()
+}
+
+// PrintDone reports an action whose response contains no object.
+func (a *App) PrintDone(what, name string) error {
+	if a.Output == "json" {
+		return a.PrintJSON(map[string]any{what: name})
+	}
+	a.Say("%s %s", what, name)
+	return nil
+}
+
+// ShortPath shortens a path below the working directory to a relative one, for people. Programs get the whole path.
+func (a *App) ShortPath(path string) string {
+	here, err := os.Getwd()
+	if err != nil || TerminalWidth(a.Out) == 0 {
+		return path
+	}
+	if short, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(short) {
+		return short
+	}
+	return path
+}

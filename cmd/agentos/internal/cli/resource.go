@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// Resource describes a kind of object that a node keeps. The commands that show, put and delete one follow from it; its methods complete
+// a command that has its texts.
+type Resource[T any] struct {
+	Noun                string // the member that holds one in responses and files, such as agent
+	Argument            string // what the commands' argument is, such as "one agent id"
+	ReadRole, WriteRole string // the roles whose keys read and change it
+	Rows                func(*Table, *T)
+	// Printer, if set, replaces print for an object whose output is more than one table.
+	Printer func(context.Context, *Conn, *T) error
+}
+
+// Group returns cmd, which only contains the commands subs.
+func Group(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
+	cmd.AddCommand(subs...)
+	return cmd
+}
+
+// Fetch makes one call with a key of this role, and prints the object that it returns.
+func Fetch[T any](a *App, role string, rows func(*Table, *T), call func(*Conn) (*T, error)) error {
+	return a.WithConn(role, func(c *Conn) error {
+		v, err := call(c)
+		if err != nil {
+			return err
+		}
+		return a.PrintResponse(c, func(t *Table) { rows(t, v) })
+	})
+}
+
+// Get prints the object that the argument names.
+func (r Resource[T]) Get(a *App, cmd *cobra.Command, get func(*client.Client, context.Context, string) (*T, error)) *cobra.Command {
+	return r.call(a, cmd, r.ReadRole, get)
+}
+
+// Change changes the object that the argument names, and prints it.
+func (r Resource[T]) Change(a *App, cmd *cobra.Command, change func(*client.Client, context.Context, string) (*T, error)) *cobra.Command {
+	return r.call(a, cmd, r.WriteRole, change)
+}
+
+func (r Resource[T]) call(a *App, cmd *cobra.Command, role string, call func(*client.Client, context.Context, string) (*T, error)) *cobra.Command {
+	if cmd.Args == nil {
+		cmd.Args = ExactArgs(1, r.Argument)
+	}
+	cmd.RunE = a.Connected(role, func(cmd *cobra.Command, c *Conn, args []string) error {
+		v, err := call(c.Client, cmd.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		return r.show(cmd.Context(), a, c, v)
+	})
+	return cmd
+}
+
+// show prints the object that a node has returned.
+func (r Resource[T]) show(ctx context.Context, a *App, c *Conn, v *T) error {
+	if r.Printer != nil {
+		return r.Printer(ctx, c, v)
+	}
+	return a.PrintResponse(c, func(t *Table) { r.Rows(t, v) })
+}
+
+// Put creates or replaces an object from the file that --file names. clear removes what the argument and the key say, which a file made by
+// "get --output json" contains too.
+func (r Resource[T]) Put(a *App, cmd *cobra.Command, clear func(*T), put func(*client.Client, context.Context, string, T) (*T, error)) *cobra.Command {
+	var file string
+	var unchanged bool
+	cmd.Args = ExactArgs(1, r.Argument)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var v T
+		if err := a.ReadObject(cmd, file, r.Noun, &v); err != nil {
+			return err
+		}
+		var call client.Call
+		if unchanged {
+			if call.IfMatch = editionOf(&v); call.IfMatch == "" {
+				return UsageError(`%s has no updated_at, which --if-unchanged compares; "get --output json" prints it`, SourceName(file))
+			}
+		}
+		clear(&v)
+		return a.WithConn(r.WriteRole, func(c *Conn) error {
+
+			stored, err := put(c.With(call), cmd.Context(), args[0], v)
+			if err != nil {
+				return err
+			}
+			return r.show(cmd.Context(), a, c, stored)
+		})
+	}
+	FileFlag(cmd, &file, "JSON or YAML file")
+	cmd.Flags().BoolVar(&unchanged, "if-unchanged", false, `fail if it has changed since "get --output json" printed the file`)
+	return cmd
+}
+
+// editionOf returns the ETag that a node's definition had when it was printed; "" if it says nothing of that.
+func editionOf(v any) string {
+	var printed struct {
+		UpdatedAt time.Time `json:"updated_at"`
+	}
+	if raw, err := json.Marshal(v); err != nil || json.Unmarshal(raw, &printed) != nil || printed.UpdatedAt.IsZero() {
+		return ""
+	}
+	return `"` + printed.UpdatedAt.UTC().Format(time.RFC3339Nano) + `"`
+}
+
+// Delete deletes the object that the argument names.
+func (r Resource[T]) Delete(a *App, cmd *cobra.Command, del func(*client.Client, context.Context, string) error) *cobra.Command {
+	return a.ActionCommand(cmd, r.WriteRole, r.Argument, "deleted", del)
+}
+
+// ActionCommand completes a command that does something with what its argument names, and then says what was done.
+func (a *App) ActionCommand(cmd *cobra.Command, role, id, done string, do func(*client.Client, context.Context, string) error) *cobra.Command {
+	cmd.Args = ExactArgs(1, id)
+	cmd.RunE = a.Connected(role, func(cmd *cobra.Command, c *Conn, args []string) error {
+		if err := do(c.Client, cmd.Context(), args[0]); err != nil {
+			return err
+		}
+		return a.PrintDone(done, args[0])
+	})
+	return cmd
+}

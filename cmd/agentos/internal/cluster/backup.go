@@ -1,0 +1,247 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+func backupCommand(a *cli.App) *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use:   "backup --out FILE",
+		Short: "Back up a cluster to a file",
+		Long: `Copy a running cluster's whole store, with all tenants, into a file (mode 0600). The file appears only
+when it is complete; a pipe gets the data as it is copied. To restore it, you also need the cluster's seal key, which it
+doesn't contain.`,
+		Example: "  agentos backup --out acme.backup\n  agentos backup --out globex.backup --org globex",
+		Args:    cli.NoArgs,
+		PreRunE: cli.RequireFlags("out"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			file, err := cli.OpenOut(out)
+			if err != nil {
+				return err
+			}
+			defer file.Discard()
+			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+				began := time.Now()
+				var size int64
+				last := began
+				index, err := c.Backup(cmd.Context(), file, func(done, all int64) {
+					if size = all; time.Since(last) > time.Second {
+						last = time.Now()
+						a.Say("backup: %d of %d MiB", done>>20, all>>20)
+					}
+				})
+				if err == nil {
+					err = file.Commit()
+				}
+				if err != nil {
+					return err
+				}
+				result := map[string]any{"file": out, "index": index, "bytes": size, "duration_ms": time.Since(began).Milliseconds()}
+				return a.PrintResult(result, func(t *cli.Table) {
+					t.Row("file", out)
+					t.Row("index", index)
+					t.Row("bytes", size)
+				})
+			})
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "", "the file to write")
+	return cli.Group(cmd, backupVerifyCommand(a), backupTargetsCommand(a))
+}
+
+func restoreCommand(a *cli.App) *cobra.Command {
+	var from, deletions string
+	var at backupSource
+	cmd := &cobra.Command{
+		Use:   "restore --from FILE --data-dir DIR",
+		Short: "Create a new cluster from a backup",
+		Long: `Create the first node of a new cluster from a backup, in an empty data directory. It keeps the
+organisation, CA, tenants, keys, agents and runs of the old cluster. It gets a new cluster id and store epoch, from
+which peers detect the restore. The old cluster must be stopped.
+
+Then start the node with "agentos node run". Further nodes join with the join secret in its settings, or with one from
+the backup. Peers refuse the new cluster until they confirm it; the command prints what to send them.
+
+A node can start on the directory only after the restore is complete. A refused restore leaves nothing behind. After an
+interrupted one, the next attempt starts over.
+
+Tenants that were deleted after the backup was made are deleted again when the node starts, before it serves requests.
+Scheduled backups have the list of deleted tenants next to them. For other backups, pass it with --deletions.`,
+		Example: "  agentos restore --from acme.backup --data-dir data --seal-key-file seal.key --stack-id stk_acme_node_01\n" +
+			"  agentos restore --from /mnt/backups --config /etc/agentos/node.yaml",
+		Args:    cli.NoArgs,
+		PreRunE: cli.RequireFlags("from"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			config, err := loadSettings(a, cmd.Flags())
+			if err != nil {
+				return err
+			}
+			b, err := at.open(cmd.Context(), "restore", from)
+			if err != nil {
+				return err
+			}
+			defer b.Close()
+			if config.Options.Deletions, err = deletionsFor(a, b, deletions); err != nil {
+				return err
+			}
+			if deletions == "" && len(b.DeletedElsewhere) > 0 {
+				a.Say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", fault.Enumerate(b.DeletedElsewhere))
+			}
+			restored, err := node.RestoreCluster(config.Options, b)
+			if err != nil {
+				return badBackup("restore", err, b.Name)
+			}
+			result := struct {
+				*node.Restored
+				DataDir string `json:"data_dir"`
+			}{restored, config.Options.DataDir}
+			return a.PrintResult(result, func(t *cli.Table) {
+				t.Row("cluster", restored.ClusterID)
+				t.Row("index", restored.Index)
+				if gone := config.Options.Deletions; len(gone) > 0 {
+					ids := make([]string, len(gone))
+					for i := range gone {
+						ids[i] = gone[i].TenantID
+					}
+					t.Row("stay deleted", fault.Enumerate(ids))
+				}
+				partnerRows(t, restored)
+				t.Row("next", startCommand(cmd.Flags(), config.Options.DataDir))
+			})
+		},
+	}
+	settingFlags(cmd.Flags())
+	cmd.Flags().StringVar(&from, "from", "", "the backup: a file, a directory, or s3://BUCKET/NAME; a directory, or a NAME that ends in a slash, selects the newest one there")
+	at.flags(cmd.Flags())
+	cmd.Flags().StringVar(&deletions, "deletions", "", "file with the tenants that were deleted, as \"tenants deletions --all --output json\" prints them; - reads standard input")
+	return cmd
+}
+
+// startCommand returns the command that starts the node of a data directory. In production it names the mode and the file with the node's
+// settings, without which the node would come up in demo, and the seal key if the flags name it.
+func startCommand(flags *pflag.FlagSet, dir string) string {
+	command := "agentos node run --data-dir " + cli.ShellQuote(dir)
+	if !node.InProduction(dir) {
+		return command
+	}
+	config := "node.yaml" // its name in the manual
+	if f := flags.Lookup("config"); f != nil && f.Changed {
+		config = f.Value.String()
+	}
+	command += " --mode prod --config " + cli.ShellQuote(config)
+	for _, name := range []string{"seal-key-file", "seal-key-command"} {
+		if f := flags.Lookup(name); f != nil && f.Changed {
+			command += " --" + name + " " + cli.ShellQuote(f.Value.String())
+		}
+	}
+	return command
+}
+
+// badBackup adds an exit code and a hint to the error of an operation on a backup.
+func badBackup(operation string, err error, from string) error {
+	err = fmt.Errorf("%s: %w", operation, err)
+
+	switch refused, _ := errors.AsType[*fault.Error](err); {
+	case errors.Is(err, node.ErrBackup):
+		return cli.WithHint(err, "compare "+from+" with the copy that it came from, or take another backup: agentos backup --out FILE")
+	case refused != nil && refused.Code == fault.Forbidden:
+		return cli.WithHint(err, "--seal-key-file names the seal key of the cluster that the backup was made of")
+	case refused != nil && refused.Code == fault.UnsupportedCapability:
+		return cli.WithHint(err, "agentos version shows the highest store version that a binary supports")
+	}
+	return err
+}
+
+func clusterRecoverCommand(a *cli.App) *cobra.Command {
+	var dir string
+	var sure bool
+	cmd := &cobra.Command{
+		Use:   "recover --data-dir DIR --yes-really",
+		Short: "Recover a cluster from one node after permanent loss of quorum",
+		Long: `Make the node in a data directory the only member of its cluster. Use this when more than half of the
+voters are permanently lost. The node must be stopped. Writes that only the lost nodes had acknowledged are lost. Never
+start those nodes on their old data again; they can rejoin with empty data directories.`,
+		Example: "  agentos cluster recover --data-dir data --yes-really && agentos node run --data-dir data",
+		Args:    cli.NoArgs,
+		PreRunE: cli.RequireFlags("data-dir"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !sure {
+				return cli.UsageError("recovering leaves every other member behind for good; add --yes-really if you mean it")
+			}
+			highest, err := a.StoreVersion()
+			if err != nil {
+				return err
+			}
+			stackID, err := node.Recover(node.Options{DataDir: dir, StoreVersion: highest})
+			if err != nil {
+				return fmt.Errorf("recover: %w", err)
+			}
+			a.Say("start it with: %s", startCommand(cmd.Flags(), dir))
+			return a.PrintDone("recovered", stackID)
+		},
+	}
+	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the node to continue with")
+	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
+	return cmd
+}
+
+// deletionsFor returns the tenants that a restore has to delete again: those of the lists beside the backup, and those in file, if one is given.
+func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion, error) {
+	if file == "" {
+		if b.ListErr != nil {
+			return nil, cli.Fail(cli.ExitFailed, fmt.Errorf("the list of deleted tenants beside %s can't be read: %w", b.Name, b.ListErr),
+				"give the restore a good one: --deletions FILE")
+		}
+		return b.Deleted, nil
+	}
+	all, err := readDeletions(a, file)
+	for _, d := range b.Deleted {
+		if !slices.ContainsFunc(all, func(named tenancy.Deletion) bool { return named.TenantID == d.TenantID }) {
+			all = append(all, d)
+		}
+	}
+	return all, err
+}
+
+// readDeletions reads what "tenants deletions --output json" has printed.
+func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
+	raw, err := a.ReadRequestFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var list struct {
+		All []tenancy.Deletion `json:"tenant_deletions"`
+	}
+	if err := json.Unmarshal(raw, &list); err != nil || list.All == nil {
+		return nil, cli.UsageError("%s is not a list of deleted tenants, as \"agentos tenants deletions --all --output json\" prints it", cli.SourceName(file))
+	}
+	return list.All, nil
+}
+
+// partnerRows prints what the operator of a restored cluster has to send its partners.
+func partnerRows(t *cli.Table, r *node.Restored) {
+	if len(r.Reattach) > 0 {
+		t.Row("partners", fault.Enumerate(r.Reattach))
+		t.Row("send them", registry.ReattachCommand(r.Organization, r.ClusterID))
+		t.Row("CA fingerprint", r.CAFingerprint)
+		t.Row("if they show another", "send trust/ca.crt too, for: agentos peering trust "+r.Organization+" --ca ca.crt")
+	}
+	if len(r.PairAgain) > 0 {
+		t.Row("revoke and pair again", fault.Enumerate(r.PairAgain)+" (no reattachment in that release)")
+	}
+}

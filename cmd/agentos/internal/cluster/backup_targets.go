@@ -1,0 +1,160 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/retry"
+)
+
+func backupTargetsCommand(a *cli.App) *cobra.Command {
+	targets := cli.Resource[client.BackupTarget]{Noun: "backup_target", Argument: "one target's name", ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: backupTargetRows}
+	list := cli.Listing[client.BackupTarget]{
+		Role: cli.RolePlatformAdmin, Plural: "backup_targets", From: (*client.Client).BackupTargets,
+		Heads:  []string{"target", "place", "every", "last backup", "failure"},
+		Layout: cli.Layout{Optional: []string{"every"}, Below: []string{"place", "failure"}},
+		Row: func(t *cli.Table, v client.BackupTarget) {
+			var last, failing any
+			if v.LastBackup != nil {
+				last = v.LastBackup.Time
+				if why := v.LastBackup.ExpiryFailure; why != "" {
+					failing = "old backups can't be deleted: " + why
+				}
+			}
+			if v.LastFailure != nil {
+				failing = v.LastFailure.Reason
+			}
+			if v.Paused {
+				failing = "paused since the restore; to resume: agentos backup targets run " + v.Name
+			}
+			t.Row(v.Name, placeOf(&v), time.Duration(v.EverySeconds)*time.Second, last, failing)
+		},
+	}
+	return cli.Group(
+		&cobra.Command{
+			Use: "targets", Short: "Manage scheduled backups",
+			Long: `Manage scheduled backups to a directory or an S3 bucket. The leader writes each backup, and reads it
+back to verify it.`,
+			Example: "  agentos backup targets put nightly --dir /mnt/backups --at 02:30\n  agentos backup targets list",
+		},
+		list.Command(a, &cobra.Command{Use: "list", Short: "List backup targets, with their last backups", Example: "  agentos backup targets list"}),
+		targets.Get(a, &cobra.Command{Use: "get TARGET", Short: "Show one backup target", Example: "  agentos backup targets get nightly"}, (*client.Client).GetBackupTarget),
+		backupTargetsPutCommand(a, &targets),
+		targets.Delete(a, &cobra.Command{
+			Use: "delete TARGET", Short: "Delete a backup target; its backups stay", Example: "  agentos backup targets delete nightly",
+		}, (*client.Client).DeleteBackupTarget),
+		targets.Change(a, &cobra.Command{
+			Use: "run TARGET", Short: "Write a backup now, and wait for it", Example: "  agentos backup targets run nightly",
+		}, runBackup),
+	)
+}
+
+func backupTargetsPutCommand(a *cli.App, targets *cli.Resource[client.BackupTarget]) *cobra.Command {
+	var t client.BackupTarget
+	var s3 client.BackupS3
+	var every time.Duration
+	var secrets s3Secrets
+	var keepLast int
+	cmd := &cobra.Command{
+		Use: "put TARGET", Short: "Create a backup target, or replace it",
+		Long: `Create a backup target, or replace it. A new destination gets its first backup at once; the command
+warns if that fails.
+
+A directory must be shared by all nodes that can become leader, for example as a network mount. The S3 secret key is
+stored encrypted; leave --s3-secret-file out to keep it.`,
+		Example: `  agentos backup targets put nightly --dir /mnt/backups --at 02:30 --keep-last 30
+  agentos backup targets put offsite --s3-endpoint https://s3.example.com --s3-bucket backups --s3-access-key AKIA... --s3-secret-file s3.secret`,
+		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
+			t.EverySeconds = int64(every / time.Second)
+			if cmd.Flags().Changed("keep-last") {
+				t.KeepLast = &keepLast
+			}
+			s3.SecretKey, s3.SessionToken, err = secrets.read()
+			if s3 != (client.BackupS3{}) {
+				t.S3 = &s3
+			}
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&t.Directory, "dir", "", "directory on the nodes' machines")
+	flags.StringVar(&s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT]")
+	flags.StringVar(&s3.Region, "s3-region", "", "region of the bucket; taken from the endpoint or the server when left out")
+	flags.StringVar(&s3.Bucket, "s3-bucket", "", "bucket, which has to exist")
+	flags.StringVar(&s3.Prefix, "s3-prefix", "", "prefix of the backups' names, such as acme/")
+	flags.StringVar(&s3.AccessKeyID, "s3-access-key", "", "ID of the access key")
+	secrets.flags(flags, &s3.Credentials)
+	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption: AES256 or aws:kms; the bucket's default when left out")
+	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
+	flags.Var(cli.SecondsFlag(&every, 24*time.Hour), "every", "interval, from 1m to 744h")
+	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
+	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
+	flags.IntVar(&t.KeepDays, "keep-days", 0, "how many days to keep backups")
+	return targets.Change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
+		return c.PutBackupTarget(ctx, name, t)
+	})
+}
+
+// runBackup requests a backup, and waits until an attempt that began after the request has ended.
+func runBackup(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
+	t, err := c.RunBackupTarget(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	for after := *t.RequestedAt; ; {
+		switch t, err = c.GetBackupTarget(ctx, name); {
+		case err != nil:
+			return nil, err
+		case t.LastFailure != nil && t.LastFailure.Time.After(after):
+			return nil, fmt.Errorf("the backup failed: %s", cli.Escape(t.LastFailure.Reason))
+		case t.LastBackup != nil && !t.LastBackup.Time.Before(after):
+			return t, nil
+		case !retry.Wait(ctx, nil, 500*time.Millisecond):
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func placeOf(v *client.BackupTarget) string {
+	if v.S3 != nil {
+		return v.S3.Endpoint + "/" + v.S3.Bucket + "/" + v.S3.Prefix
+	}
+	return v.Directory
+}
+
+func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
+	t.Row("target", v.Name)
+	t.Row("place", placeOf(v))
+	if v.Paused {
+		t.Row("paused", "since the restore; to resume: agentos backup targets run "+v.Name)
+	}
+	t.Row("every", time.Duration(v.EverySeconds)*time.Second)
+	t.Row("from", v.At+" UTC")
+	limited := v.KeepLast != nil && *v.KeepLast > 0
+	if limited {
+		t.Row("keeps", fmt.Sprintf("the last %d", *v.KeepLast))
+	}
+	if v.KeepDays > 0 {
+		t.Row("keeps", fmt.Sprintf("%d days", v.KeepDays))
+	}
+	if !limited && v.KeepDays == 0 {
+		t.Row("keeps", "all")
+	}
+	if b := v.LastBackup; b != nil {
+		t.Row("last backup", b.Name)
+		t.Row("made", b.Time)
+		t.Row("bytes", b.Bytes)
+		if b.ExpiryFailure != "" {
+			t.Row("failure", "old backups can't be deleted: "+b.ExpiryFailure)
+		}
+	}
+	if f := v.LastFailure; f != nil {
+		t.Row("failure", f.Reason)
+		t.Row("attempts", f.Attempts)
+	}
+}

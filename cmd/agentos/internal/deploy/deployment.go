@@ -1,0 +1,130 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/node"
+)
+
+// Commands returns the top-level commands of this group.
+func Commands(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{
+		upCommand(a), statusCommand(a), validateCommand(a), logsCommand(a), redeployCommand(a),
+		restartCommand(a), downCommand(a), nukeCommand(a), testAlertCommand(a),
+	}
+}
+
+// deployment holds the flags of the commands that act on a whole deployment.
+type deployment struct {
+	reportDir string
+}
+
+func (d *deployment) flags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&d.reportDir, "report-dir", "", "directory for the report of this action; reports beside the state directory when left out")
+}
+
+// openFleet opens the deployment.
+func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fleet.Fleet, error) {
+	if a.ContextGiven() {
+		return nil, cli.Fail(cli.ExitUsage, errors.New("this command acts on the deployment of agentos up, not on a context"),
+			"agentos cluster status shows the cluster of a context")
+	}
+	env, err := a.ReadEnvFile()
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range node.Settings() {
+		name := node.EnvName(s.Name)
+		if _, ok := env[name]; ok && fleet.PerNode(s.Name) && s.Name != "mode" {
+			return nil, cli.UsageError("%s names %s, which a deployment decides for each of its nodes; take it out", a.EnvFile(), name)
+		}
+	}
+	o := fleet.Options{StateDir: a.StateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: newProgress(a).print}
+	if shape != nil {
+		if err := shape(&o); err != nil {
+			return nil, err
+		}
+	}
+	f, err := fleet.Open(o)
+	if err == nil && a.Org != "" && f.Exists() {
+		access, missing := fleet.ReadAccess(a.StateDir)
+		if missing == nil {
+			if _, unknown := access.Organization(a.Org); unknown != nil {
+				return nil, cli.UsageError("%w", unknown)
+			}
+		}
+	}
+	return f, err
+}
+
+// act opens the deployment, performs an action on it, and names the action's report.
+func act(a *cli.App, d deployment, shape func(*fleet.Options) error, do action) (*fleet.Fleet, *fleet.Report, error) {
+	f, err := openFleet(a, d, shape)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := do(f)
+	if r != nil && len(r.Files) > 0 {
+		a.Say("report: %s", a.ShortPath(r.Files[0])) // the one for programs lies beside it
+	}
+	return f, r, err
+}
+
+// action changes or checks a deployment. It may return a report along with an error.
+type action func(*fleet.Fleet) (*fleet.Report, error)
+
+// progress shows the events of a fleet on standard error: on a terminal in one line, which is gone when the action is done, and
+// elsewhere as plain lines.
+type progress struct {
+	w       io.Writer
+	columns int // width of the terminal; 0 if there is none
+}
+
+func newProgress(a *cli.App) *progress {
+	p := &progress{w: a.Err, columns: cli.TerminalWidth(a.Err)}
+	if os.Getenv("TERM") == "dumb" { // it can't clear a line
+		p.columns = 0
+	}
+	return p
+}
+
+// print prints one event.
+func (p *progress) print(e fleet.Event) {
+	if p.columns > 0 {
+		p.printTerminal(e)
+		return
+	}
+	switch e.Kind {
+	case fleet.Begin:
+		fmt.Fprintf(p.w, "%s: begins\n", e.Phase)
+	case fleet.Step:
+		fmt.Fprintf(p.w, "%s: %s %s\n", e.Phase, count(e), e.Text)
+	case fleet.Done:
+		fmt.Fprintf(p.w, "%s: ok, %s in %s\n", e.Phase, count(e), e.Took.Round(time.Millisecond))
+	case fleet.Failed:
+		fmt.Fprintf(p.w, "%s: FAILED after %s at %s\n", e.Phase, e.Took.Round(time.Millisecond), count(e))
+	}
+}
+
+const clearLine = "\r\x1b[2K"
+
+func (p *progress) printTerminal(e fleet.Event) {
+	line := ""
+	switch e.Kind {
+	case fleet.Begin:
+		line = fmt.Sprintf("%-10s …", e.Phase)
+	case fleet.Step:
+		line = fmt.Sprintf("%-10s %s %s", e.Phase, count(e), cli.Escape(e.Text))
+	}
+	fmt.Fprint(p.w, clearLine+cli.Truncate(line, p.columns-1)) // a full line would move the cursor to the next one
+}
+
+func count(e fleet.Event) string { return fmt.Sprintf("%d/%d", e.Done, e.Total) }

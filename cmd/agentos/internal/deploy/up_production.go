@@ -1,0 +1,193 @@
+package deploy
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/mattn/go-isatty"
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cluster"
+	"github.com/nexixai/agentos/cmd/agentos/internal/production"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/peer/trust"
+)
+
+// prepared is what "up --mode prod" has reached, for programs.
+type prepared struct {
+	Directory     string   `json:"directory"`
+	Created       []string `json:"created"`
+	CAFingerprint string   `json:"ca_fingerprint,omitempty"` // once the cluster exists
+	Keep          []string `json:"keep,omitempty"`
+}
+
+// upProduction prepares a cluster of several machines, and creates it when its nodes run.
+func upProduction(a *cli.App, cmd *cobra.Command, name string) error {
+	for _, flag := range []string{"nodes", "orgs", "base-port"} {
+		if cmd.Flags().Changed(flag) {
+			return cli.UsageError("--%s is not for --mode prod: the cluster file lists the nodes", flag)
+		}
+	}
+	dir := strings.TrimSuffix(name, filepath.Ext(name))
+	if name == "" || dir == name {
+		return cli.UsageError("%s --mode prod needs --answers with a file such as acme.yaml", cmd.CommandPath())
+	}
+	answers, err := readAnswers(a, name)
+	if err != nil {
+		return err
+	}
+	made, err := production.Prepare(dir, answers)
+	if err != nil {
+		return cli.Fail(cli.ExitUsage, err, "")
+	}
+	differing, err := production.Differing(dir, answers)
+	if err != nil {
+		return err
+	}
+	for _, file := range differing {
+		a.Say("warning: %s differs from the cluster file; delete it to regenerate it", filepath.Join(dir, file))
+	}
+	r := prepared{Directory: dir, Created: append([]string{}, made...)}
+	if text, err := textfile.ReadKey(filepath.Join(dir, production.CAFingerprint)); err == nil {
+		r.CAFingerprint = text
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	} else if len(r.Created) == 0 { // otherwise no machine can have its settings yet
+		if r.CAFingerprint, err = createCluster(a, cmd, dir, answers); err != nil {
+			return err
+		}
+		r.Created = []string{production.AdminKey, production.CAFingerprint}
+	}
+	return printPrepared(a, r, answers)
+}
+
+// readAnswers reads the file of answers. On a terminal it asks for what is missing there, and writes a new file.
+func readAnswers(a *cli.App, name string) (production.Answers, error) {
+	answers, err := production.Read(name)
+	if err != nil {
+		return answers, cli.Fail(cli.ExitUsage, err, "")
+	}
+	missing := answers.Missing()
+	terminal, ok := a.In.(*os.File)
+	if len(missing) == 0 {
+		return answers, nil
+	}
+	_, statErr := os.Stat(name)
+	if !ok || !isatty.IsTerminal(terminal.Fd()) || statErr == nil {
+		lacks := fmt.Errorf("%s lacks %s", name, strings.Join(missing, " and "))
+		if errors.Is(statErr, fs.ErrNotExist) {
+			lacks = fmt.Errorf("there is no file %s", name)
+		}
+		return answers, cli.Fail(cli.ExitUsage, lacks,
+			`it looks like this: {organization: acme, nodes: {stk_a: a.acme.internal, stk_b: b.acme.internal, stk_c: c.acme.internal}}`)
+	}
+	lines := bufio.NewScanner(a.In)
+	ask := func(question string) string {
+		fmt.Fprint(a.Err, question+": ")
+		lines.Scan()
+		return strings.TrimSpace(lines.Text())
+	}
+	answers.Organization = ask("Name of the organisation, such as acme")
+	answers.Nodes = map[string]string{}
+	for i, host := range strings.Fields(ask("Names of the machines, with spaces between them")) {
+		answers.Nodes[fmt.Sprintf("stk_%d", i+1)] = host
+	}
+	if missing := answers.Missing(); len(missing) > 0 {
+		return answers, cli.UsageError("there is no answer for %s", strings.Join(missing, " and "))
+	}
+	return answers, answers.Write(name)
+}
+
+// createCluster lets the nodes create the cluster, stores its first key in dir, and returns the fingerprint of its CA.
+func createCluster(a *cli.App, cmd *cobra.Command, dir string, answers production.Answers) (string, error) {
+	text, err := textfile.ReadKey(filepath.Join(dir, production.JoinSecret))
+	if err != nil {
+		return "", err
+	}
+	secret, err := trust.ParseJoinSecret(text)
+	if err != nil {
+		return "", err
+	}
+	keyFile := filepath.Join(dir, production.AdminKey)
+	if _, err := os.Stat(keyFile); err == nil {
+		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("%s is the first key of a cluster that exists already, so none is created", keyFile),
+			"a restored cluster needs no more than running nodes; for a new one, move the key away")
+	}
+	key, err := cli.OpenNewOut(keyFile)
+	if err != nil {
+		return "", err
+	}
+	defer key.Discard()
+	fingerprint, err := cli.OpenNewOut(filepath.Join(dir, production.CAFingerprint))
+	if err != nil {
+		return "", err
+	}
+	defer fingerprint.Discard()
+	addr, made, err := cluster.Init(cmd.Context(), secret, answers.Addresses(), nil)
+	if err != nil {
+
+		hint := "start all nodes with the settings in " + dir + " first"
+		if fault.Is(err, fault.Conflict) {
+			hint = "a cluster that was restored, or created by 'agentos cluster init', needs no more; if you lack its first key: agentos admin recover, on a node's machine"
+		}
+		return "", cli.WithHint(err, hint)
+	}
+	if shown, err := key.PutSecret(made.AdminKey); err != nil {
+		fmt.Fprintln(a.Out, shown)
+		return "", err
+	}
+	if _, err := fingerprint.PutSecret(made.CAFingerprint); err != nil {
+		return "", err
+	}
+	return made.CAFingerprint, cluster.ConfirmInit(cmd.Context(), a, secret, addr)
+}
+
+// printPrepared says what to do next or, when the cluster exists, what to keep elsewhere.
+func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
+	if r.CAFingerprint != "" {
+		r.Keep = []string{filepath.Join(r.Directory, production.SealKey), filepath.Join(r.Directory, production.AdminKey), r.CAFingerprint}
+	}
+	if a.Output == "json" {
+		return a.PrintJSON(r)
+	}
+	t := a.NewTable()
+	if r.CAFingerprint == "" {
+		t.Row("prepared", r.Directory)
+		t.Row("next", "copy "+filepath.Join(r.Directory, "keys")+" and each node's settings to its machine, and start the nodes")
+		t.Row("then", "run this command again: it creates the cluster")
+		return t.Flush()
+	}
+	t.Row("ready", "the cluster exists; keep these three elsewhere:")
+	t.Row("seal key", r.Keep[0]+", without which no backup can be restored")
+	if _, err := os.Stat(r.Keep[1]); errors.Is(err, fs.ErrNotExist) {
+		t.Row("admin key", r.Keep[1]+" is not here any more; if you lost it: agentos admin recover, on a node's machine")
+	} else {
+		t.Row("admin key", r.Keep[1]+", which may do everything")
+	}
+	t.Row("CA fingerprint", r.CAFingerprint+", by which others recognise the organisation")
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	here, err := filepath.Abs(r.Directory)
+	if err != nil {
+		return err
+	}
+	id, url := answers.AdminURL()
+	_, err = fmt.Fprintf(a.Out, `
+For admin calls, on the machine of %[1]s:
+  export AGENTOS_API_URL=%[2]s
+  export AGENTOS_KEY_FILE=%[3]s
+  export AGENTOS_CA_FILE=%[4]s
+Or store them as a context:
+  agentos contexts set %[5]s --api-url %[6]s --ca-file %[4]s --admin-url %[2]s --admin-key-file %[3]s
+`, id, url, cli.ShellQuote(filepath.Join(here, production.AdminKey)), cli.ShellQuote(filepath.Join(here, production.APICertificate)),
+		answers.Organization, answers.APIURL())
+	return err
+}

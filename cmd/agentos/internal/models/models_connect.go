@@ -1,0 +1,278 @@
+package models
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/secret"
+	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/model/backend"
+)
+
+// backendCommands returns the commands for model servers.
+func backendCommands(a *cli.App) []*cobra.Command {
+	const id = "one backend's name"
+	backends := cli.Resource[client.ConnectedBackend]{Argument: id, ReadRole: cli.RolePlatformAdmin, Rows: backendRows}
+	list := cli.Listing[client.Backend]{
+		Role: cli.RolePlatformAdmin, Plural: "backends", From: (*client.Client).Backends,
+		Heads:  []string{"backend", "kind", "state"},
+		Layout: cli.Layout{Below: []string{"state"}},
+		Row: func(t *cli.Table, b client.Backend) {
+			state := "answers"
+			if !b.Healthy {
+				state = b.Reason
+			}
+			t.Row(b.Name, b.Kind, state)
+		},
+	}
+	return []*cobra.Command{
+		modelsConnectCommand(a),
+		list.Command(a, &cobra.Command{Use: "backends", Short: "List the model backends and their health", Example: "  agentos models backends"}),
+		backends.Get(a, &cobra.Command{
+			Use: "show NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models show local",
+		}, (*client.Client).GetBackend),
+		a.ActionCommand(&cobra.Command{
+			Use: "disconnect NAME", Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models disconnect local",
+		}, cli.RolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend),
+	}
+}
+
+func modelsConnectCommand(a *cli.App) *cobra.Command {
+	var b client.BackendPut
+	var file, keyFile, onNodes string
+	var tenants []string
+	var credentials credentialFlags
+	cmd := &cobra.Command{
+		Use:   "connect NAME",
+		Short: "Connect a model server, or change its settings",
+		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the
+server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models,
+or the tenants that --tenant names.
+
+NAME becomes the prefix of the models' names. If NAME is one of the kinds below, --kind can be left out, and most kinds
+have a default URL. Here --key-file is the model server's API key; the key for the node comes from AGENTOS_KEY_FILE or
+from the deployment.
+Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
+		Example: `  agentos models connect openai --key-file openai.key
+  agentos models connect local --kind vllm --url http://127.0.0.1:8000/v1
+  agentos models connect work --kind azure --url https://NAME.openai.azure.com/openai/v1 --key-file azure.key`,
+		Args: cli.ExactArgs(1, "a name for the backend"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if file != "" {
+				if err := a.ReadObject(cmd, file, "backend", &b); err != nil {
+					return err
+				}
+			}
+			if keyFile != "" {
+				key, err := modelKey(a, keyFile)
+				if err != nil {
+					return err
+				}
+				b.Key = &key
+			}
+			if onNodes != "" {
+				b.KeyFile = onNodes
+			}
+			if err := credentials.apply(&b); err != nil {
+				return err
+			}
+			if a.Tenant != "" {
+				tenants = strings.Split(a.Tenant, ",")
+			}
+			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+				got, err := c.PutBackend(cmd.Context(), args[0], b, tenants)
+				if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), args[0]) {
+					return cli.Fail(cli.ExitUsage, fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", args[0]),
+						cmd.CommandPath()+" "+args[0]+" --url http://127.0.0.1:8000/v1")
+				}
+				if f := fault.Of(err); err != nil && f.Details["service"] == args[0] {
+					hint := "start the model server, or correct --url"
+					if f.Details["reason"] == "not_ready" {
+						hint = "the server is running: wait, and repeat this command"
+					}
+					return cli.Fail(cli.ExitUnreachable, err, hint)
+				}
+				if err == nil {
+					err = a.PrintResponse(c, func(t *cli.Table) { backendRows(t, got) })
+				}
+				if err != nil {
+					return err
+				}
+				return sayTiers(cmd.Context(), a, c)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&b.Kind, "kind", "", "model provider or server software")
+	f.StringVar(&b.URL, "url", "", "the server's base URL, which usually ends in /v1")
+	f.StringVar(&keyFile, "key-file", "", "file that holds the key of the model server; it is sent to the node and encrypted there; - reads standard input")
+	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
+	f.StringVar(&b.Region, "region", "", "region of the model provider, if it has regions")
+	credentials.define(cmd)
+	cli.FileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
+	return cmd
+}
+
+// modelKey reads the key of a model server from a file, or from standard input for "-".
+func modelKey(a *cli.App, name string) (string, error) {
+	if name == "-" {
+		text, err := a.ReadText("-")
+		return strings.TrimSpace(text), err
+	}
+	key, err := secret.ReadKey(name)
+	if err != nil {
+		if os.IsNotExist(err) {
+			return "", fmt.Errorf("key of the model server: %w", err)
+		}
+		return "", cli.UsageError("key of the model server: %w", err)
+	}
+	return key, nil
+}
+
+// sayTiers says which models answer agents that name a tier.
+func sayTiers(ctx context.Context, a *cli.App, c *cli.Conn) error {
+	all, err := c.Tiers().Page(ctx, "", 0)
+	if err != nil {
+		return err
+	}
+	first := func(t client.Tier) string { return append(t.Models, "")[0] }
+	same := !slices.ContainsFunc(all.Items, func(t client.Tier) bool { return first(t) != first(all.Items[0]) })
+	if m := first(all.Items[0]); same && m != "" {
+		a.Say("agents whose model is a tier are answered by %s; agentos models tier changes that", cli.Escape(m))
+	} else if !same {
+		a.Say("agentos models tier shows which models answer agents whose model is a tier")
+	}
+	return nil
+}
+
+func backendRows(t *cli.Table, b *client.ConnectedBackend) {
+	t.Row("backend", b.Name)
+	t.Row("kind", b.Kind)
+	t.Row("url", b.URL)
+	if b.Region != "" {
+		t.Row("region", b.Region)
+	}
+	credentialRows(t, b)
+	if b.Source == "settings" {
+		t.Row("source", "settings of the node")
+	}
+	const most = 20
+	for i, m := range b.Models {
+		if i == most {
+			t.Row("", fmt.Sprintf("and %d more; agentos models list shows them", len(b.Models)-most))
+			break
+		}
+		t.Row("model", modelLine(m))
+	}
+	if len(b.Models) == 0 {
+		t.Row("models", "none yet")
+	}
+}
+
+// modelLine describes a model in one line.
+func modelLine(m client.Model) string {
+	parts := []string{m.ID}
+	if m.ContextWindowTokens > 0 {
+		parts = append(parts, fmt.Sprintf("context %d", m.ContextWindowTokens))
+	}
+	if len(m.Tiers) > 0 {
+		parts = append(parts, "serves "+strings.Join(m.Tiers, ", "))
+	}
+	if m.Unpriced {
+		parts = append(parts, "no price")
+	}
+	return strings.Join(parts, "; ")
+}
+
+func modelsTestCommand(a *cli.App) *cobra.Command {
+	var model string
+	cmd := &cobra.Command{
+		Use:   "test NAME",
+		Short: "Check that a model of a backend answers",
+		Long: `Ask a backend's model for a one-word answer. Unlike listing the models, this checks that the API key is
+valid for calls, that the account has credit, and that the model works. It costs a few tokens, which are charged to no
+tenant.`,
+		Example: "  agentos models test local\n  agentos models test openai --model gpt-4o",
+		Args:    cli.ExactArgs(1, "one backend's name"),
+		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			r, err := c.TestBackend(cmd.Context(), args[0], strings.TrimPrefix(model, args[0]+"/"))
+			if err != nil {
+				return err
+			}
+			if err := a.PrintResponse(c, func(t *cli.Table) {
+				t.Row("backend", r.Name)
+				t.Row("model", r.Model)
+				t.Row("took", fmt.Sprintf("%d ms", r.LatencyMS))
+			}); err != nil {
+				return err
+			}
+			if !r.Healthy {
+				return fmt.Errorf("the test failed: %s", cli.Escape(r.Reason))
+			}
+			a.Say("the model answers")
+			return nil
+		}),
+	}
+	cmd.Flags().StringVar(&model, "model", "", "the model to call; the first chat model when left out")
+	return cmd
+}
+
+// credentialFlags are the flags of "models connect" for key commands, extra headers and a private CA.
+type credentialFlags struct{ keyCommand, headerFile, caFile string }
+
+func (c *credentialFlags) define(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&c.keyCommand, "key-command", "", "instead of --key-file: name of a command in the nodes' --model-key-commands-file")
+	f.StringVar(&c.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
+	f.StringVar(&c.caFile, "server-ca-file", "", "certificates of the private CA of the model server, PEM")
+}
+
+// apply puts what the flags name into b.
+func (c *credentialFlags) apply(b *client.BackendPut) (err error) {
+	if c.keyCommand != "" {
+		b.KeyCommand = c.keyCommand
+	}
+	if c.headerFile != "" {
+		if b.Headers, err = cli.ReadHeaders(c.headerFile); err != nil {
+			return err
+		}
+	}
+	if c.caFile != "" {
+		text, err := textfile.Read(c.caFile)
+		if err != nil {
+			return err
+		}
+		if block, _ := pem.Decode(text); block == nil || strings.Contains(string(text), "PRIVATE KEY") {
+			return cli.UsageError("%s must hold certificates in PEM form, and no private key", c.caFile)
+		}
+		b.CAPEM = new(string(text))
+	}
+	return nil
+}
+
+// credentialRows shows where a backend's key comes from, and its headers and CA.
+func credentialRows(t *cli.Table, b *client.ConnectedBackend) {
+	switch b.Key {
+	case "file":
+		t.Row("key", "in "+b.KeyFile+" on each node")
+	case "command":
+		t.Row("key", "from the command "+b.KeyCommand+" of each node")
+	default:
+		t.Row("key", b.Key)
+	}
+	if len(b.HeaderNames) > 0 {
+		t.Row("headers", b.HeaderNames)
+	}
+	if b.CAPEM != "" {
+		t.Row("ca", "private")
+	}
+}

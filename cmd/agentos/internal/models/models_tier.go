@@ -1,0 +1,135 @@
+package models
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func modelsTierCommand(a *cli.App) *cobra.Command {
+	var automatic bool
+	var canary client.Canary
+	cmd := &cobra.Command{
+		Use:   "tier [TIER [MODEL,...]]",
+		Short: "Show or set which models serve the tiers",
+		Long: `Show or set which models serve the tiers. The models are tried in the given order: the next one answers when one
+fails. Until they are set, each connected backend serves every tier with one model.
+
+A canary is tried first for the chat calls of a percentage of the tenants or agents. Setting the
+tier without it removes it.`,
+		Example: `  agentos models tier
+  agentos models tier fast local/qwen3,openai/gpt-4o-mini
+  agentos models tier fast local/qwen3 --canary openai/gpt-4o-mini --percent 10
+  agentos models tier fast --automatic`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 2 || len(args) == 0 && automatic || len(args) == 2 && automatic {
+				return cli.UsageError("%s takes a tier, and its models with commas between them or --automatic", cmd.CommandPath())
+			}
+			switch {
+			case canary == client.Canary{}:
+			case len(args) != 2:
+				return cli.UsageError("a canary needs the tier and its usual models as arguments, such as: fast local/qwen3")
+			case canary.Model == "":
+				return cli.UsageError("--canary is missing: the model to try")
+			case !cmd.Flags().Changed("percent"):
+				return cli.UsageError("--percent is missing: the canary's share, 1 to 100")
+			}
+			return nil
+		},
+		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			switch {
+			case automatic:
+				if err := c.DeleteTier(cmd.Context(), args[0]); err != nil {
+					return err
+				}
+				return a.PrintDone("automatic", args[0])
+			case len(args) == 2:
+				return setTier(cmd.Context(), a, c, args[0], args[1], canary)
+			}
+			all, err := c.Tiers().Page(cmd.Context(), "", 0)
+			if err != nil {
+				return err
+			}
+			return a.PrintResponse(c, func(table *cli.Table) {
+				table.Layout = cli.Layout{Optional: []string{"chosen by"}, Below: []string{"models"}}
+				for _, t := range all.Items {
+					if len(args) == 0 || args[0] == t.Tier {
+						models := strings.Join(t.Models, ", ") + describeCanary(t.Canary)
+						if models == "" && table.OnTerminal() { // an empty column would be left out
+							models = "none is connected"
+						}
+						table.Row(t.Tier, models, chooser(t))
+					}
+				}
+			}, "tier", "models", "chosen by")
+		}),
+	}
+	cmd.Flags().BoolVar(&automatic, "automatic", false, "return to automatic model selection")
+	cmd.Flags().StringVar(&canary.Model, "canary", "", "model to try first for a share of the chat calls")
+	cmd.Flags().IntVar(&canary.Percent, "percent", 0, "the canary's share, 1 to 100")
+	cmd.Flags().StringVar(&canary.By, "by", "", "split the canary's share by tenant or agent; by default as the current canary does, or by tenant")
+	return cmd
+}
+
+func setTier(ctx context.Context, a *cli.App, c *cli.Conn, tier, models string, canary client.Canary) error {
+	var with *client.Canary
+	if canary.Model != "" {
+		with = &canary
+	}
+	if with != nil && with.By == "" {
+		all, err := c.Tiers().Page(ctx, "", 0)
+		if err != nil {
+			return err
+		}
+		for _, t := range all.Items {
+			if t.Tier == tier && t.Canary != nil {
+				with.By = t.Canary.By
+			}
+		}
+	}
+	t, err := c.PutTierWithCanary(ctx, tier, strings.Split(strings.ReplaceAll(models, " ", ""), ","), with)
+	if err != nil {
+		return err
+	}
+	all := client.Tier{Models: t.Models}
+	if t.Canary != nil {
+		all.Models = append(slices.Clip(t.Models), t.Canary.Model)
+	} else if with != nil {
+		return errors.New("the tier was set without its canary: the node is of a release that has none")
+	}
+	warnOfTier(ctx, a, c, &all)
+	return a.PrintResponse(c, func(table *cli.Table) { table.Row(t.Tier, strings.Join(t.Models, ",")+describeCanary(t.Canary)) })
+}
+
+func describeCanary(c *client.Canary) string {
+	if c == nil {
+		return ""
+	}
+	return fmt.Sprintf("; canary %s for %d%% by %s", c.Model, c.Percent, c.By)
+}
+
+func chooser(t client.Tier) string {
+	if t.Set {
+		return "an operator"
+	}
+	return "the node"
+}
+
+// warnOfTier warns of models that their backends don't list. They are only warnings, because a server may get a model later.
+func warnOfTier(ctx context.Context, a *cli.App, c *cli.Conn, t *client.Tier) {
+	for _, id := range t.Models {
+		name, _, _ := strings.Cut(id, "/")
+		b, err := c.GetBackend(ctx, name)
+		if err != nil || len(b.Models) == 0 || slices.ContainsFunc(b.Models, func(m client.Model) bool { return m.ID == id || m.ID == id+":latest" }) {
+			continue // it is there, or nothing is known
+		}
+		a.Say("warning: the backend %s lists no model %s; until it does, this model doesn't serve the tier (agentos models show %s)", cli.Escape(name), cli.Escape(id), cli.Escape(name))
+	}
+}

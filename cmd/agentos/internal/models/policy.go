@@ -1,0 +1,94 @@
+package models
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func policyCommand(a *cli.App) *cobra.Command {
+	rulesets := cli.Resource[client.Ruleset]{Noun: "ruleset", Argument: "one ruleset id", ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: rulesetRows}
+	list := cli.Listing[client.Ruleset]{
+		Role: cli.RoleTenantAdmin, Plural: "rulesets", From: (*client.Client).Rulesets,
+		Heads:  []string{"ruleset", "redacts", "custom", "denies", "updated"},
+		Layout: cli.Layout{Below: []string{"redacts"}},
+		Row:    func(t *cli.Table, v client.Ruleset) { t.Row(v.ID, v.Redact, len(v.Custom), len(v.Deny), v.UpdatedAt) },
+	}
+	return cli.Group(
+		&cobra.Command{
+			Use: "policy", Short: "Check a text against policy; list, show, put and delete rulesets",
+			Example: "  agentos policy check --text \"write to ann@example.com\"\n  agentos policy put pol_mine --file policy.yaml",
+		},
+		policyCheckCommand(a),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List rulesets", Example: "  agentos policy list"}),
+		rulesets.Get(a, &cobra.Command{Use: "get RULESET", Short: "Show one ruleset", Example: "  agentos policy get pol_default"}, (*client.Client).GetRuleset),
+		rulesets.Put(a, &cobra.Command{
+			Use: "put RULESET --file FILE", Short: "Create or replace a ruleset",
+			Long: `Create or replace a ruleset, from a JSON or YAML file with its fields (redact, custom, deny, allow,
+reversible, report_only, limits). They stand at the top level or under "ruleset", as "policy get --output json" prints
+them. Unknown fields are rejected.`,
+			Example: `  agentos policy put pol_mine --file policy.yaml
+  echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos policy put pol_mine --file -`,
+		}, func(v *client.Ruleset) { v.ID, v.TenantID = "", "" }, (*client.Client).PutRuleset),
+		rulesets.Delete(a, &cobra.Command{Use: "delete RULESET", Short: "Delete one of the tenant's own rulesets", Example: "  agentos policy delete pol_mine"}, (*client.Client).DeleteRuleset),
+	)
+}
+
+func rulesetRows(t *cli.Table, v *client.Ruleset) {
+	t.Row("ruleset", v.ID)
+	t.Row("redacts", strings.Join(v.Redact, ", "))
+	for _, e := range v.Custom {
+		t.Row("redacts "+e.Name, e.Pattern)
+	}
+	for _, e := range v.Deny {
+		t.Row("denies "+e.Name, e.Pattern)
+	}
+	for _, e := range v.Allow {
+		t.Row("leaves alone", cmp.Or(e.Text, e.Pattern))
+	}
+	if v.ReportOnly {
+		t.Row("mode", "only reports")
+	} else if v.Reversible {
+		t.Row("mode", "reversible")
+	}
+	t.Row("updated", v.UpdatedAt)
+}
+
+func policyCheckCommand(a *cli.App) *cobra.Command {
+	var text, ruleset string
+	cmd := &cobra.Command{
+		Use: "check --text TEXT", Short: "Show what policy would do to a text, without calling a model",
+		Example: `  agentos policy check --text "write to ann@example.com"
+  cat letter.txt | agentos policy check --ruleset pol_mine --text -`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			text, err := a.ReadTextFlag(cmd, text)
+			if err != nil {
+				return err
+			}
+			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
+				p, err := c.CheckPolicy(cmd.Context(), text, ruleset)
+				if err != nil {
+					return err
+				}
+				return a.PrintResponse(c, func(t *cli.Table) {
+					t.Row("decision", p.Decision)
+					for _, reason := range p.Reasons {
+						t.Row("reason", reason)
+					}
+					for _, r := range p.Redactions {
+						t.Row(r.Type, fmt.Sprintf("bytes %d to %d become %s", r.Start, r.End, r.Replacement))
+					}
+				})
+			})
+		},
+	}
+	cmd.Flags().StringVar(&text, "text", "", "text to check; - reads standard input")
+	cmd.Flags().StringVar(&ruleset, "ruleset", "", "ruleset to apply; the tenant's own when left out")
+	return cmd
+}

@@ -1,0 +1,205 @@
+package peers
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func offersCommand(a *cli.App) *cobra.Command {
+	return cli.Group(
+		&cobra.Command{
+			Use: "offers", Short: "Share agents, tools and models with partners, and use theirs",
+			Long: `Share an agent, a tool or a model with a tenant of a paired organisation, free or at a price, and find and use what
+partners offer to you.`,
+			Example: "  agentos offers add agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02\n" +
+				"  agentos offers list\n  agentos offers use globex/agt_summarizer",
+		},
+		offersAddCommand(a), offersListCommand(a), offersShowCommand(a), offersUseCommand(a), offersRemoveCommand(a),
+	)
+}
+
+func offersListCommand(a *cli.App) *cobra.Command {
+	empty := true
+	catalog := cli.Listing[client.CatalogEntry]{
+		Role: cli.RoleUser, Plural: "entries", From: (*client.Client).Catalog,
+		Heads:  []string{"offer", "kind", "state", "price", "description"},
+		Layout: cli.Layout{Optional: []string{"kind"}, Below: []string{"description", "price"}, MaxLines: 2},
+		Footer: func() {
+			if empty {
+				a.Say("only partners with an active peering are listed, not suspended or revoked ones; --own lists your own offers")
+			}
+		},
+		Row: func(t *cli.Table, e client.CatalogEntry) {
+			empty = false
+			d := cmp.Or(e.Details, &client.OfferDetails{Description: staleNote(&e)})
+			t.Row(e.Organization+"/"+e.AgentID, d.Kind, e.State, prices(e.Terms, e.Announced), cmp.Or(d.Description, d.Name))
+		},
+	}
+	ours := cli.Listing[client.Offer]{
+		Role: cli.RolePlatformAdmin, Plural: "offers", From: (*client.Client).Offers,
+		Heads:  []string{"offer", "tenant", "agent", "to", "journal", "granted", "price"},
+		Layout: cli.Layout{Optional: []string{"offer", "journal"}, Below: []string{"price"}},
+		Row: func(t *cli.Table, o client.Offer) {
+			t.Row(o.ID, o.TenantID, o.AgentID, partner(&o), o.Journal, cli.YesNo(o.Granted, ""), prices(o.Terms, o.Announced))
+		},
+	}
+	var p cli.Paging
+	var own bool
+	cmd := &cobra.Command{
+		Use: "list", Short: "List what partners offer to the tenant, or with --own what you offer",
+		Example: "  agentos offers list\n  agentos offers list --own", Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !own {
+				return catalog.Show(cmd.Context(), a, p)
+			}
+			return ours.Show(cmd.Context(), a, p)
+		},
+	}
+	p.AddFlags(cmd)
+	cmd.Flags().BoolVar(&own, "own", false, "list the offers that this organisation makes")
+	return cmd
+}
+
+func offersShowCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "show ORGANISATION/AGENT", Short: "Show a partner's offer with its terms and schemas, or one of yours by its id",
+		Example: "  agentos offers show globex/agt_summarizer", Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if isOfferID(args[0]) {
+				return cli.Fetch(a, cli.RolePlatformAdmin, offerRows, func(c *cli.Conn) (*client.Offer, error) {
+					return c.GetOffer(cmd.Context(), args[0])
+				})
+			}
+			organization, agentID, err := offerName(args[0])
+			if err != nil {
+				return err
+			}
+			return cli.Fetch(a, cli.RoleUser, entryRows, func(c *cli.Conn) (*client.CatalogEntry, error) {
+				return c.GetCatalogEntry(cmd.Context(), organization, agentID)
+			})
+		},
+	}
+}
+
+func offersUseCommand(a *cli.App) *cobra.Command {
+	var u client.OfferUse
+	cmd := &cobra.Command{
+		Use: "use ORGANISATION/AGENT", Short: "Accept a partner's offer, and route its agent's runs to the partner",
+		Long: `Accept a partner's offer: write a route with its current price, and pin its description and schemas. A higher price is
+refused until you use the offer again. Personal data is redacted before it is sent, unless you pass --no-redact.`,
+		Example: "  agentos offers use globex/agt_summarizer\n  agentos offers use globex/agt_summarizer --as-tool tool.summarize",
+		Args:    cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			organization, agentID, err := offerName(args[0])
+			if err != nil {
+				return err
+			}
+			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
+				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
+				if err != nil {
+					return err
+				}
+				return a.PrintResponse(c, func(t *cli.Table) {
+					entryRows(t, &used.Entry)
+					t.Row("redacts by", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "nothing: inputs are sent as they are"))
+					if used.Tool != nil {
+						t.Row("tool", used.Tool.ID)
+					}
+				})
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&u.AsTool, "as-tool", "", "also create a tool with this id, with which your agents call the offered one")
+	flags.BoolVar(&u.NoFiles, "no-files", false, "with --as-tool: don't send the calling run's files")
+	flags.BoolVar(&u.History, "history", false, "with --as-tool: make the calls of one run a conversation")
+	flags.BoolVar(&u.Also, "also", false, "split the runs between the partner and your existing agent or route with this id")
+	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced, from its date on")
+	flags.StringVar(&u.PolicyID, "policy", "", "ruleset that redacts what is sent; pol_default when left out")
+	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
+	return cmd
+}
+
+func isOfferID(name string) bool {
+	return strings.HasPrefix(name, "ofr_") && !strings.Contains(name, "/")
+}
+
+// offerName parses ORGANISATION/AGENT.
+func offerName(name string) (organization, agentID string, err error) {
+	if organization, agentID, _ = strings.Cut(name, "/"); organization == "" || agentID == "" {
+		err = cli.UsageError("%q is not ORGANISATION/AGENT, as agentos offers list prints it", name)
+	}
+	return organization, agentID, err
+}
+
+func partner(o *client.Offer) string { return o.Organization + "/" + o.PartnerTenantID }
+
+// prices describes the current price, and the announced one if there is any.
+func prices(current client.Terms, announced *client.AnnouncedTerms) string {
+	switch {
+	case announced == nil:
+		return cli.FormatPrice(current)
+	case !time.Now().Before(announced.From):
+		return cli.FormatPrice(announced.Terms)
+	}
+	return cli.FormatPrice(current) + "; from " + announced.From.UTC().Format(time.DateOnly) + ": " + cli.FormatPrice(announced.Terms)
+}
+
+// staleNote says how old an entry is whose seller did not answer.
+func staleNote(e *client.CatalogEntry) string {
+	return "(" + e.Organization + " doesn't answer; last seen " + cli.Ago(e.SeenAt, time.Now()) + ")"
+}
+
+func termsRows(t *cli.Table, terms client.Terms, announced *client.AnnouncedTerms, journal string) {
+	t.Row("price", cli.FormatPrice(terms))
+	if announced != nil {
+		t.Row("announced", cli.FormatPrice(announced.Terms)+", from "+cli.Cell(announced.From))
+	}
+	t.Row("subcontracts", cli.YesNo(terms.Subcontracts, ""))
+	t.Row("repeatable", cli.YesNo(terms.Repeatable, ""))
+	if journal == "full" {
+		t.Row("journal", "full: the buyer sees the tool calls, intermediate answers, models and costs")
+	} else {
+		t.Row("journal", "withheld: the buyer sees results and token counts, not the seller's work")
+	}
+}
+
+func offerRows(t *cli.Table, o *client.Offer) {
+	t.Row("offer", o.ID)
+	t.Row("agent", o.AgentID)
+	t.Row("tenant", o.TenantID)
+	t.Row("to", partner(o))
+	termsRows(t, o.Terms, o.Announced, o.Journal)
+	if o.Listed {
+		t.Row("listed", "yes: its name is on your card")
+	}
+	if !o.Granted {
+		t.Row("granted", "no: the partner has no grant for the agent; add the offer again to restore it")
+	}
+}
+
+// entryRows prints a partner's offer. The table escapes its texts.
+func entryRows(t *cli.Table, e *client.CatalogEntry) {
+	t.Row("offer", e.Organization+"/"+e.AgentID)
+	if d := e.Details; d == nil {
+		t.Row("description", staleNote(e))
+	} else {
+		t.Row("kind", d.Kind)
+		t.Row("name", d.Name)
+		t.Row("description", d.Description)
+		t.Row("input schema", cli.ReadableJSON(string(d.InputSchema)))
+		t.Row("output schema", cli.ReadableJSON(string(d.OutputSchema)))
+	}
+	termsRows(t, e.Terms, e.Announced, e.Journal)
+	t.Row("state", e.State)
+	if e.Accepted != nil {
+		t.Row("accepted", cli.FormatPrice(*e.Accepted))
+		t.Row("route", e.RouteID)
+	}
+}

@@ -1,0 +1,266 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/offer"
+)
+
+// offerFlags are the flags of offers add.
+type offerFlags struct {
+	offer                        client.NewOffer
+	to, from                     string
+	perRun, perIn, perOut, limit string
+	listed                       bool
+	subcontracts, repeatable     bool
+	budget                       budgetFlags
+}
+
+func offersAddCommand(a *cli.App) *cobra.Command {
+	var f offerFlags
+	cmd := &cobra.Command{
+		Use:   "add (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
+		Short: "Offer an agent, a tool or a model to a partner",
+		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
+that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
+tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
+replaced as a whole, and everything that you leave out stays.`,
+		Example: `  agentos offers add agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
+  agentos offers add --tool tool.crm.find --tenant tnt_partner --to acme/tnt_sales
+  agentos offers add --model tier:fast --tenant tnt_partner --to acme/tnt_sales --per-million-in 3 --per-million-out 15`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.complete(a, cmd, args); err != nil {
+				return err
+			}
+			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) (err error) {
+				if f.offer.Terms, err = f.terms(cmd.Context(), cmd.Flags(), c); err != nil {
+					return err
+				}
+				o, err := c.AddOffer(cmd.Context(), f.offer)
+				if err != nil {
+					return hintAtMissing(err, f.offer.TenantID)
+				}
+				limits := offerLimits(cmd.Context(), a, c, o)
+				return a.PrintResponse(c, func(t *cli.Table) {
+					offerRows(t, o)
+					if terms := budgetTerms(limits); len(terms) > 0 {
+						t.Row("grant's limits", strings.Join(terms, " "))
+					}
+				})
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.to, "to", "", "the partner, ORGANISATION/TENANT; without /TENANT, its tenant with the same id as yours")
+	flags.StringVar(&f.offer.ToolID, "tool", "", "offer this tool: each run calls it once, without a model")
+	flags.StringVar(&f.offer.ModelRef, "model", "", "offer this model or tier: text in, text out")
+	flags.StringVar(&f.perRun, "per-run", "", "price of a run, in USD")
+	flags.StringVar(&f.perIn, "per-million-in", "", "price of a million input tokens, in USD")
+	flags.StringVar(&f.perOut, "per-million-out", "", "price of a million output tokens, in USD")
+	flags.StringVar(&f.limit, "cap", "", "maximum charge for one run, in USD; by default --per-run, plus 1 if tokens have a price")
+	flags.StringVar(&f.from, "from", "", "announce the terms for this date or RFC 3339 time, and keep the current ones until then")
+	flags.BoolVar(&f.subcontracts, "subcontracts", false, "declare that you may subcontract work to other organisations")
+	flags.BoolVar(&f.repeatable, "repeatable", false, "declare that runs are safe to repeat, so that a buyer may replace lost runs")
+	flags.StringVar(&f.offer.Journal, "journal", "", "how much of a run's journal the buyer sees: withheld (the default) or full")
+	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false, "confirm that the partner's runs may use memory that other runs use")
+	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
+	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
+	f.budget.add(flags)
+	return cmd
+}
+
+// complete fills in f.offer, except for its terms.
+func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) error {
+	o := &f.offer
+	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
+	switch {
+	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":
+		return cli.UsageError("%s needs one agent id, --tool or --model", cmd.CommandPath())
+	case o.Organization == "":
+		return cli.UsageError("%s needs --to, the partner as ORGANISATION/TENANT", cmd.CommandPath())
+	case len(args) == 1:
+		o.AgentID = args[0]
+	}
+	if cmd.Flags().Changed("listed") {
+		o.Listed = &f.listed
+	}
+	var err error
+	if o.TenantID, err = a.DefaultTenant(cmd.Context()); err != nil {
+		return err
+	}
+	if o.TenantID == "" {
+		return cli.UsageError("%s needs --tenant, the tenant of yours that has what is offered", cmd.CommandPath())
+	}
+	if f.from != "" {
+		if o.From, err = time.Parse(time.DateOnly, f.from); err != nil {
+			o.From, err = time.Parse(time.RFC3339, f.from)
+		}
+		if err != nil {
+			return cli.UsageError("--from is %q, which is neither a date such as 2027-01-31 nor an RFC 3339 time", f.from)
+		}
+	}
+	var g client.Grant
+	err = f.budget.apply(&g)
+	if g.Quotas != nil {
+		o.Budget, o.MaxRunCostUSD = g.Quotas.Budget, g.Quotas.MaxRunCostUSD
+	}
+	return err
+}
+
+// hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.
+func hintAtMissing(err error, tenantID string) error {
+	e, ok := errors.AsType[*fault.Error](err)
+	if !ok || e.Code != fault.NotFound || e.Details["listener"] != nil {
+		return err
+	}
+	list := "peering list"
+	switch e.Details["field"] {
+	case "offer.tenant_id":
+		list = "tenants list"
+	case "offer.agent_id":
+		list = "agents list --tenant " + cli.ShellQuote(tenantID)
+	case "offer.tool_id":
+		list = "tools list --tenant " + cli.ShellQuote(tenantID)
+	}
+	return cli.Fail(cli.ExitNotFound, err, "agentos "+list+" shows what there is")
+}
+
+// offerLimits returns the quotas of an offer's grant, or nil, and warns if its budget is below the cap.
+func offerLimits(ctx context.Context, a *cli.App, c *cli.Conn, o *client.Offer) *client.GrantQuotas {
+	p, err := c.BaseClient().GetPeering(ctx, o.PeeringID)
+	if err != nil {
+		return nil // the offer is stored all the same
+	}
+	i := grantOf(p.Exports, o.PartnerTenantID)
+	if i < 0 {
+		return nil
+	}
+	q := p.Exports[i].Quotas
+	if q != nil && q.Budget != nil && o.Terms.CapUSD > q.Budget.MaxCostUSD {
+		a.Say("warning: one run may be charged %s USD, more than the grant's whole budget of %s USD per %s; lower --cap or raise --budget",
+			cli.FormatDollars(o.Terms.CapUSD), cli.FormatDollars(q.Budget.MaxCostUSD), cli.Escape(q.Budget.Window))
+	}
+	return q
+}
+
+// terms returns the terms that the flags ask for, or nil if they say nothing about them. What they leave
+// out is taken from the existing offer, so that changing one thing doesn't make it free.
+func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *cli.Conn) (*client.Terms, error) {
+	priced := slices.ContainsFunc([]string{"per-run", "per-million-in", "per-million-out"}, flags.Changed)
+	if !priced && !slices.ContainsFunc([]string{"cap", "subcontracts", "repeatable"}, flags.Changed) {
+		return nil, nil
+	}
+	o := &f.offer
+	agentID := cmp.Or(o.AgentID, offer.DerivedAgentID(cmp.Or(o.ToolID, o.ModelRef)))
+	existing, err := findOffers(ctx, c, o.TenantID, agentID, o.Organization+"/"+cmp.Or(o.PartnerTenantID, o.TenantID))
+	if err != nil {
+		return nil, err
+	}
+	var t client.Terms
+	if len(existing) > 0 {
+		t = existing[0].Terms
+	}
+	if priced {
+		t = client.Terms{Subcontracts: t.Subcontracts, Repeatable: t.Repeatable}
+	}
+	if flags.Changed("repeatable") {
+		t.Repeatable = f.repeatable
+	}
+	if flags.Changed("subcontracts") {
+		t.Subcontracts = f.subcontracts
+	}
+	for _, flag := range [...]struct {
+		name, text string
+		amount     *float64
+	}{
+		{"per-run", f.perRun, &t.PerRunUSD},
+		{"per-million-in", f.perIn, &t.PerMillionInputUSD},
+		{"per-million-out", f.perOut, &t.PerMillionOutputUSD},
+		{"cap", f.limit, &t.CapUSD},
+	} {
+		if !flags.Changed(flag.name) {
+			continue
+		}
+		if strings.ContainsAny(flag.text, "$,") {
+			return nil, cli.UsageError("--%s is %q, which is not an amount in USD such as 0.50"+cli.DollarsHint, flag.name, flag.text)
+		}
+		amount, err := negotiation.ParseAmount(flag.text)
+		if err != nil {
+			return nil, cli.UsageError("--%s is %q, but %v, such as 0.50", flag.name, flag.text, err)
+		}
+		*flag.amount = amount.USD()
+	}
+	return &t, nil
+}
+
+// findOffers returns this cluster's offers of an agent. tenantID and to, as ORGANISATION[/TENANT], narrow
+// them unless they are "".
+func findOffers(ctx context.Context, c *cli.Conn, tenantID, agentID, to string) (found []client.Offer, err error) {
+	organization, theirs, _ := strings.Cut(to, "/")
+	for o, err := range c.Offers().All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if o.AgentID == agentID && cmp.Or(tenantID, o.TenantID) == o.TenantID && cmp.Or(theirs, o.PartnerTenantID) == o.PartnerTenantID &&
+			slices.Contains([]string{"", o.Organization, o.PeeringID}, organization) {
+			found = append(found, o)
+		}
+	}
+	return found, nil
+}
+
+func offersRemoveCommand(a *cli.App) *cobra.Command {
+	var to, toolID, modelRef string
+	cmd := &cobra.Command{
+		Use: "remove (AGENT | --tool TOOL | --model MODEL)", Short: "Withdraw an offer, and remove its agent from the partner's grant",
+		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the partner's grant. Runs
+in progress keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
+		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(slices.DeleteFunc(append([]string{toolID, modelRef}, args...), func(s string) bool { return s == "" })) != 1 {
+				return cli.UsageError("%s needs one agent id or offer id, --tool or --model", cmd.CommandPath())
+			}
+			return nil
+		},
+		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			if source := cmp.Or(toolID, modelRef); source != "" {
+				args = []string{offer.DerivedAgentID(source)}
+			}
+			offerID := args[0]
+			if !isOfferID(offerID) {
+				found, err := findOffers(cmd.Context(), c, a.Tenant, args[0], to)
+				switch {
+				case err != nil:
+					return err
+				case len(found) == 0:
+					return fault.New(fault.NotFound, "There is no such offer of %s; 'agentos offers list --own' shows those there are.", args[0])
+				case len(found) > 1:
+					return cli.UsageError("%s is offered %d times; say which offer is meant, such as --tenant %s --to %s",
+						args[0], len(found), found[0].TenantID, partner(&found[0]))
+				}
+				offerID = found[0].ID
+			}
+			if err := c.RemoveOffer(cmd.Context(), offerID); err != nil {
+				return err
+			}
+			return a.PrintDone("removed", offerID)
+		}),
+	}
+	cmd.Flags().StringVar(&to, "to", "", "the partner, ORGANISATION or ORGANISATION/TENANT")
+	cmd.Flags().StringVar(&toolID, "tool", "", "the offered tool, unless its agent was given another id")
+	cmd.Flags().StringVar(&modelRef, "model", "", "the offered model or tier, unless its agent was given another id")
+	return cmd
+}

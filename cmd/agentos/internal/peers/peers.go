@@ -1,0 +1,199 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/carrier"
+)
+
+// Commands returns the top-level commands of this group.
+func Commands(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{peeringCommand(a), peersCommand(a), offersCommand(a), receiptsCommand(a)}
+}
+
+func peersCommand(a *cli.App) *cobra.Command {
+	return cli.Group(
+		&cobra.Command{
+			Use: "peers", Short: "Inspect other organisations' nodes and what was negotiated with them",
+			Long: `Inspect the known nodes: those of paired organisations, and those of the cluster itself. The commands show what the called
+node knows; ping and check contact the peer, and show asks it for the titles of its offers.
+
+A peer is named ORG/NODE, ORG for that organisation's most available node, or NODE if no other organisation has a node of that name.`,
+			Example: "  agentos peers list\n  agentos peers show globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",
+		},
+		peersListCommand(a), peersShowCommand(a), peersCompareCommand(a), peersPingCommand(a), peersCheckCommand(a),
+	)
+}
+
+func peersListCommand(a *cli.App) *cobra.Command {
+	away := []client.AwayPeer{}
+	list := cli.Listing[client.KnownPeer]{
+		Role: cli.RoleUser, Plural: "peers", From: (*client.Client).Peers, Members: map[string]any{"unreachable": &away},
+		Heads: []string{"stack", "organisation", "region", "source", "state", "reachable", "usable", "free", "last seen", "address", "capabilities"},
+		Row: func(t *cli.Table, k client.KnownPeer) {
+			t.Row(k.StackID, k.Organization, k.Region, k.Source, k.State, k.Reachable, usable(&k), k.FreeSlots, cli.PeerAge(&k), k.Address, abilities(&k))
+		},
+		Terminal: &cli.View[client.KnownPeer]{
+			Heads:  []string{"node", "organisation", "region", "state", "free", "address", "capabilities"},
+			Layout: cli.Layout{Optional: []string{"region"}, Below: []string{"capabilities"}},
+			Row: func(t *cli.Table, k client.KnownPeer) {
+				t.Row(k.StackID, k.Organization, k.Region, cli.PeerState(&k), k.FreeSlots, k.Address, abilities(&k))
+			},
+		},
+		Footer: func() {
+			for _, w := range away {
+				a.Say("unreachable: %s of %s at %s: %s", cli.Cell(w.StackID), cli.Escape(w.Organization), cli.Escape(carrier.Describe(w.Address)), cli.Escape(w.Reason))
+			}
+		},
+	}
+	return list.Command(a, &cobra.Command{
+		Use: "list", Short: "List known nodes, and addresses that don't respond",
+		Long: `List the known nodes: those of this cluster and of paired organisations, with their states and
+capabilities. Runs can go to a node that is usable. Organisations that a partner introduces come last, in the state
+seen; "peering request" asks one of them for a peering. Addresses that don't respond are named below.`,
+		Example: "  agentos peers list\n  agentos peers list --output json",
+	})
+}
+
+func peersShowCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show PEER",
+		Short: "Show a peer's capabilities and offers, the agreement with it, and what is missing",
+		Long: `Show the capabilities that a peer reports, what was negotiated with it, how old that is, and why each missing capability is
+missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
+		Example: "  agentos peers show globex\n  agentos peers show globex/stk_globex_node_01 --output json",
+		Args:    cli.ExactArgs(1, "one peer"),
+		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			p, err := getPeer(cmd.Context(), a, c, args[0])
+			if err != nil {
+				return err
+			}
+			if a.Output == "json" {
+				return a.PrintJSON(c.Body())
+			}
+			t := a.NewTable()
+			for _, f := range facts(p) {
+				t.Row(f.name, f.value)
+			}
+			if err := t.Flush(); err != nil {
+				return err
+			}
+			if err := showOffers(cmd.Context(), a, c, p); err != nil {
+				return err
+			}
+			return showMissing(a, p)
+		}),
+	}
+}
+
+// showMissing prints what a peer doesn't offer.
+func showMissing(a *cli.App, p *client.KnownPeer) error {
+	if p.Agreement == nil || len(p.Agreement.Missing) == 0 {
+		return nil
+	}
+	fmt.Fprintln(a.Out)
+	t := a.NewTable("missing", "why")
+	for _, m := range p.Agreement.Missing {
+		t.Row(m.Name, m.Reason)
+	}
+	return t.Flush()
+}
+
+func peersPingCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "ping PEER",
+		Short: "Ping a peer from the node",
+		Long: `Ping a peer from the node, over the connection that runs would use, and show the round-trip time. If the
+peer doesn't respond, the error contains its address and the reason.`,
+		Example: "  agentos peers ping globex\n  agentos peers ping globex/stk_globex_node_01",
+		Args:    cli.ExactArgs(1, "one peer"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a.ExpectPeer(args[0])
+			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
+				pong, err := c.PingPeer(cmd.Context(), args[0])
+				if err != nil {
+					return notInForce(cmd.Context(), c, args[0], err)
+				}
+				if a.Output == "json" {
+					return a.PrintJSON(c.Body())
+				}
+				text := fmt.Sprintf("%s of %s answered at %s in %.2f ms (ready: %s, free slots: %d)",
+					cli.Escape(pong.StackID), cli.Escape(pong.Organization), cli.Escape(carrier.Describe(pong.Address)), pong.TookMS, cli.YesNo(pong.Ready, ""), pong.FreeSlots)
+				if columns := cli.TerminalWidth(a.Out); columns > 0 {
+					text = strings.Join(cli.Wrap(text, columns), "\n")
+				}
+				_, err = fmt.Fprintln(a.Out, text)
+				return err
+			})
+		},
+	}
+}
+
+// notInForce returns err, or a clearer error if there is nothing to wait for, because the peering was suspended or revoked here.
+func notInForce(ctx context.Context, c *cli.Conn, stackID string, err error) error {
+	if !fault.Is(err, fault.Unavailable) {
+		return err
+	}
+	p, lookErr := c.GetPeer(ctx, stackID)
+	if lookErr != nil {
+		return err
+	}
+	hint := ""
+	switch p.State {
+	case "suspended":
+		hint = "agentos peering resume " + p.PeeringID
+	case "revoked":
+		hint = "to pair again, both organisations revoke the old peering; then agentos peering invite"
+	default:
+		return err
+	}
+	return cli.Fail(cli.ExitUnreachable, fmt.Errorf("%s was not contacted: the peering with %s is %s", cli.Escape(stackID), cli.Escape(p.Organization), p.State), hint)
+}
+
+// getPeer returns the peer that an argument names, and warns if the name also applies to others.
+func getPeer(ctx context.Context, a *cli.App, c *cli.Conn, name string) (*client.KnownPeer, error) {
+	p, err := c.GetPeer(ctx, name)
+	if err == nil && len(p.Namesakes) > 0 {
+		a.Say("warning: the name %s is ambiguous: this is %s, of this cluster; for another, use %s",
+			cli.Escape(name), cli.Escape(p.FullName()), cli.Escape(fault.Enumerate(p.Namesakes)))
+	}
+	return p, err
+}
+
+// titlesPatience limits how long "peers show" waits for the titles of offers.
+const titlesPatience = 3 * time.Second
+
+// showOffers prints the offers that a peer has reported. Reports have no titles, so it asks the
+// catalog of each tenant for them, and does without if the peer doesn't answer or the key may not.
+func showOffers(ctx context.Context, a *cli.App, c *cli.Conn, p *client.KnownPeer) error {
+	if p.Capabilities == nil || len(p.Capabilities.Offers) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, titlesPatience)
+	defer cancel()
+	titles := make(map[[2]string]string) // by tenant and agent
+	var asked []string
+	fmt.Fprintln(a.Out)
+	t := a.NewTable("offer", "title", "price", "for tenant")
+	for _, o := range p.Capabilities.Offers {
+		if p.Reachable && !slices.Contains(asked, o.TenantID) {
+			asked = append(asked, o.TenantID)
+			for e, err := range c.BaseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
+				if err == nil && e.Organization == p.Organization && e.Details != nil {
+					titles[[2]string{o.TenantID, e.AgentID}] = e.Details.Name
+				}
+			}
+		}
+		t.Row(p.Organization+"/"+o.AgentID, cli.Truncate(titles[[2]string{o.TenantID, o.AgentID}], 60), prices(o.Terms, o.Announced), o.TenantID)
+	}
+	return t.Flush()
+}

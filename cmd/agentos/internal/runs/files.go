@@ -1,0 +1,147 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func filesCommand(a *cli.App) *cobra.Command {
+	files := cli.Resource[client.File]{Noun: "file", Argument: "one file id", ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: fileRows}
+	list := cli.Listing[client.File]{
+		Role: cli.RoleUser, Plural: "files", From: (*client.Client).Files,
+		Heads:  []string{"file", "name", "type", "bytes", "expires"},
+		Layout: cli.Layout{Optional: []string{"type"}, Below: []string{"name"}},
+		Row:    func(t *cli.Table, v client.File) { t.Row(v.ID, v.Name, v.MediaType, v.Bytes, v.ExpiresAt) },
+	}
+	return cli.Group(
+		&cobra.Command{
+			Use: "files", Short: "Upload images, documents and texts for runs",
+			Example: "  agentos files add invoice.pdf\n  agentos files list",
+		},
+		filesAddCommand(a),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List files, the oldest first", Example: "  agentos files list"}),
+		filesGetCommand(a),
+		files.Delete(a, &cobra.Command{Use: "delete FILE", Short: "Delete a file", Example: "  agentos files delete file_01J..."}, (*client.Client).DeleteFile),
+	)
+}
+
+func fileRows(t *cli.Table, f *client.File) {
+	t.Row("file", f.ID)
+	t.Row("name", f.Name)
+	t.Row("type", f.MediaType)
+	if f.Charset != "" {
+		t.Row("charset", f.Charset)
+	}
+	t.Row("bytes", f.Bytes)
+	t.Row("sha256", f.SHA256)
+	t.Row("expires", f.ExpiresAt)
+}
+
+func filesAddCommand(a *cli.App) *cobra.Command {
+	var name string
+	cmd := &cobra.Command{
+		Use: "add PATH", Short: "Upload a file",
+		Long: `Upload a file of up to 16 MiB, for messages to refer to. It is deleted 30 days after its last use.
+Uploading the same file again prints the existing one.`,
+		Example: "  agentos files add invoice.pdf\n  pdftotext invoice.pdf - | agentos files add - --name invoice.txt",
+		Args:    cli.ExactArgs(1, "the path of one file, which may be - for standard input"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			one, err := readUpload(a, args[0], name)
+			if err != nil {
+				return err
+			}
+			return cli.Fetch(a, cli.RoleUser, fileRows, func(c *cli.Conn) (*client.File, error) {
+				return c.CreateFile(cmd.Context(), one.name, one.content)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "file name; taken from the path when left out")
+	return cmd
+}
+
+func filesGetCommand(a *cli.App) *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use: "get FILE", Short: "Show one file, or save it", Example: "  agentos files get file_01J...\n  agentos files get file_01J... --out invoice.pdf",
+		Args: cli.ExactArgs(1, "one file id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			to, err := cli.OpenOut(out)
+			if err != nil {
+				return err
+			}
+			defer to.Discard()
+			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
+				f, err := c.GetFile(cmd.Context(), args[0])
+				if err != nil {
+					return err
+				}
+				if to == nil {
+					return a.PrintResponse(c, func(t *cli.Table) { fileRows(t, f) })
+				}
+				content, err := c.FileContent(cmd.Context(), args[0])
+				if err != nil {
+					return err
+				}
+				if _, err = to.Write(content); err == nil {
+					err = to.Commit()
+				}
+				if err != nil {
+					return err
+				}
+				return a.PrintDone("saved", out)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "", "file to save the content in")
+	return cmd
+}
+
+// maxUpload is the size of the largest file that a node takes.
+const maxUpload = 16 << 20
+
+// upload is a file that is to be uploaded.
+type upload struct {
+	name    string
+	content []byte
+}
+
+// readUpload reads a file as it is, or standard input for "-". name replaces that of the path, if it isn't "".
+func readUpload(a *cli.App, path, name string) (upload, error) {
+	if name == "" && path == "-" {
+		return upload{}, cli.UsageError("a file from standard input needs a --name")
+	}
+	content, err := a.ReadAtMost(path, maxUpload+1)
+	switch what := cli.SourceName(path); {
+	case err != nil:
+		return upload{}, err
+	case len(content) == 0:
+		return upload{}, cli.UsageError("%s is empty", what)
+	case len(content) > maxUpload:
+		return upload{}, cli.UsageError("%s is longer than %d MiB, the most that a file may have", what, maxUpload>>20)
+	}
+	return upload{cmp.Or(name, filepath.Base(path)), content}, nil
+}
+
+// attach uploads files, and returns the parts of a message that refer to them.
+func attach(ctx context.Context, c *cli.Conn, files []upload) ([]client.InputPart, error) {
+	parts := make([]client.InputPart, len(files))
+	for i, one := range files {
+		f, err := c.CreateFile(ctx, one.name, one.content)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", one.name, err)
+		}
+		parts[i] = client.InputPart{Type: "file", FileID: f.ID}
+		switch f.MediaType {
+		case "image/png", "image/jpeg", "image/gif", "image/webp":
+			parts[i].Type = "image"
+		}
+	}
+	return parts, nil
+}

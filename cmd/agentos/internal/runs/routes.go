@@ -1,0 +1,117 @@
+package runs
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func routesCommand(a *cli.App) *cobra.Command {
+	routes := cli.Resource[client.Route]{Noun: "route", Argument: "one route id", ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: routeRows}
+	list := cli.Listing[client.Route]{
+		Role: cli.RoleTenantAdmin, Plural: "routes", From: (*client.Client).Routes,
+		Heads:  []string{"route", "matches", "leads to", "lost after"},
+		Layout: cli.Layout{Optional: []string{"lost after"}, Below: []string{"matches"}},
+		Row: func(t *cli.Table, v client.Route) {
+			t.Row(v.ID, cli.FormatMatch(v.Match), targets(v.Targets), lostAfter(v.LostAfterMS))
+		},
+	}
+	return cli.Group(
+		&cobra.Command{
+			Use: "routes", Short: "Manage and explain where a tenant's runs are placed",
+			Long: `Manage where a tenant's runs are placed. A route splits runs by weight between this cluster, single
+nodes and peers. Of the routes that match a run, the most specific one applies. Without one, a run stays in this
+cluster.`,
+			Example: "  agentos routes list\n  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex\n  agentos routes explain --agent agt_globex_summarizer_v1",
+		},
+		list.Command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
+		routes.Get(a, &cobra.Command{Use: "show ROUTE", Short: "Show one route", Example: "  agentos routes show rte_globex"}, (*client.Client).GetRoute),
+		routesPutCommand(a),
+		routes.Delete(a, &cobra.Command{
+			Use: "delete ROUTE", Short: "Delete a route; runs that it has placed stay where they are", Example: "  agentos routes delete rte_globex",
+		}, (*client.Client).DeleteRoute),
+		routesExplainCommand(a),
+	)
+}
+
+func routeRows(t *cli.Table, v *client.Route) {
+	t.Row("route", v.ID)
+	t.Row("matches", cli.FormatMatch(v.Match))
+	peers := "peers get"
+	for _, target := range v.Targets {
+		t.Row("leads to", targets([]client.RouteTarget{target}))
+		if target.Terms != nil {
+			t.Row("accepted price", cli.FormatPrice(*target.Terms))
+		}
+		if a := target.Announced; a != nil {
+			t.Row("accepted later", cli.FormatPrice(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
+		}
+		if target.Redact != nil {
+			t.Row("this peer gets", "everything "+redactionExposure(*target.Redact))
+			peers = "other peers get"
+		}
+	}
+	if leavesCluster(v) {
+		t.Row(peers, "input, history, answers and files, "+redactionExposure(v.Redact))
+	}
+	t.Row("lost after", lostAfter(v.LostAfterMS))
+	t.Row("on lost", onLost(v.OnLost))
+	t.Row("updated", v.UpdatedAt)
+}
+
+// targets describes in one line where a route leads, with any weights other than 1.
+func targets(list []client.RouteTarget) string {
+	parts := make([]string, len(list))
+	for i, t := range list {
+		switch {
+		case t.Local:
+			parts[i] = "local"
+		case t.StackID != "" && t.Organization != "":
+			parts[i] = t.Organization + "/" + t.StackID
+		case t.StackID != "":
+			parts[i] = "node " + t.StackID
+		default:
+			parts[i] = t.Organization
+		}
+		if t.Weight != nil && *t.Weight != 1 {
+			parts[i] += fmt.Sprintf(" (%d)", *t.Weight)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func lostAfter(ms int64) string {
+	if ms == 0 {
+		return "the run's deadline"
+	}
+	return (time.Duration(ms) * time.Millisecond).String()
+}
+
+const onLostReplace = "replace"
+
+// onLost says what happens to a run whose peer is lost.
+func onLost(setting string) string {
+	if setting == onLostReplace {
+		return "replace: the run starts again at the next target, so its work may be done twice"
+	}
+	return setting
+}
+
+// redactionExposure says what another organisation gets by a route with this redact setting.
+func redactionExposure(policyID string) string {
+	if policyID == "" {
+		return "unredacted"
+	}
+	return "redacted by " + policyID
+}
+
+// leavesCluster reports whether a route may lead to another organisation.
+func leavesCluster(r *client.Route) bool {
+	return slices.ContainsFunc(r.Targets, func(t client.RouteTarget) bool { return !t.Local })
+}

@@ -1,0 +1,262 @@
+package runs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// routeFlags are the flags of routes put.
+type routeFlags struct {
+	file, agent, tier, region, class string
+	redact, onLost                   string
+	labels, capabilities, to         []string
+	lostAfter                        time.Duration
+}
+
+func routesPutCommand(a *cli.App) *cobra.Command {
+	var f routeFlags
+	cmd := &cobra.Command{
+		Use:   "put ROUTE (--to TARGET | --file FILE | --on-lost ACTION)",
+		Short: "Create or replace a route",
+		Long: `Create or replace a route, from flags or from a JSON or YAML file with its fields (match, targets,
+lost_after_ms, …). They stand at the top level or under "route", as "routes show --output json" prints them.
+
+--to names a target and may be repeated: an organisation, "ORG/NODE", "node:NODE" or "local". Append "=WEIGHT" to set
+its share of the runs (default 1). A target of weight 0 is only a fallback.
+
+If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. With only
+--lost-after or --on-lost, an existing route keeps everything else.
+
+With --on-lost replace, a run whose peer is lost starts again at the next target, so its work may be done twice.`,
+		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
+  agentos routes put rte_canary --label team=red --to local=95 --to globex=5
+  agentos routes put rte_globex_agt_summarizer --lost-after 30s --on-lost replace
+  agentos routes put rte_eu --file route.yaml`,
+		Args: cli.ExactArgs(1, "one route id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			v, err := routeOf(a, cmd, &f)
+			if err != nil {
+				return err
+			}
+			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
+				put, err := putRoute(a, cmd, c, args[0], v, &f)
+				if err != nil {
+					return err
+				}
+				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
+				if err == nil {
+					warnOfRoute(cmd.Context(), a, c, put)
+					warnOfRedaction(cmd.Context(), a, c, put.Redact)
+				}
+				return err
+			})
+		},
+	}
+	flags := cmd.Flags()
+	cli.FileFlag(cmd, &f.file, "JSON or YAML file")
+	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
+	a.CompleteTargets(cmd, "to")
+	flags.StringVar(&f.agent, "agent", "", "match runs of this agent")
+	flags.StringArrayVar(&f.labels, "label", nil, "match runs with this label, KEY=VALUE; may be repeated")
+	flags.StringVar(&f.tier, "tier", "", "match runs of this model tier")
+	flags.StringVar(&f.region, "region", "", "match runs that are bound to this region")
+	flags.StringVar(&f.class, "class", "", "match runs with data of this class")
+	flags.StringArrayVar(&f.capabilities, "capability", nil, "capability that every target must have; may be repeated")
+	flags.StringVar(&f.redact, "redact", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
+	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
+	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
+	return cmd
+}
+
+// routeOf returns the route that the flags or the file describe.
+func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error) {
+	var v client.Route
+	if f.file != "" {
+		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "redact"} {
+			if cmd.Flags().Changed(name) {
+				return v, cli.UsageError("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
+			}
+		}
+		err := a.ReadObject(cmd, f.file, "route", &v)
+		v.ID, v.TenantID = "", "" // given by the argument and the key
+		return v, err
+	}
+	matching := []string{"agent", "label", "tier", "region", "class", "capability", "redact"}
+	changed := cmd.Flags().Changed
+	if len(f.to) == 0 && (!changed("lost-after") && !changed("on-lost") || slices.ContainsFunc(matching, changed)) {
+		return v, cli.UsageError("%s needs --to, which says where runs go, or --file", cmd.CommandPath())
+	}
+	labels, err := labelFlags(f.labels)
+	if err != nil {
+		return v, err
+	}
+	v.Match = client.RouteMatch{
+		AgentID: f.agent, Labels: labels, ModelTier: f.tier, Region: f.region, DataClassification: f.class, RequiredCapabilities: f.capabilities,
+	}
+	v.LostAfterMS = f.lostAfter.Milliseconds()
+	v.Redact, v.OnLost = f.redact, f.onLost
+	for _, text := range f.to {
+		t, err := targetFlag(text)
+		if err != nil {
+			return v, err
+		}
+		v.Targets = append(v.Targets, t)
+	}
+	return v, nil
+}
+
+// targetFlag parses a target: ORG, ORG/NODE, node:NODE or local, with =WEIGHT.
+func targetFlag(text string) (t client.RouteTarget, err error) {
+	name, share, weighted := strings.Cut(text, "=")
+	if weighted {
+		weight := 0
+		if _, err := fmt.Sscanf(share, "%d", &weight); err != nil || fmt.Sprint(weight) != share {
+			return t, cli.UsageError("--to is %q, and %q is not a whole number", text, share)
+		}
+		t.Weight = &weight
+	}
+	stack, node := strings.CutPrefix(name, "node:")
+	owner, owned, qualified := strings.Cut(stack, "/")
+	switch {
+	case owner == "" || qualified && owned == "":
+		return t, cli.UsageError("--to is %q, which is not ORG, ORG/NODE, node:NODE or local", text)
+	case qualified:
+		t.Organization, t.StackID = owner, owned
+	case node:
+		t.StackID = stack
+	case name == "local":
+		t.Local = true
+	default:
+		t.Organization = name
+	}
+	return t, nil
+}
+
+// putRoute stores the route that the flags describe. What "offers use" has written into the stored one
+// is kept, and the put fails if somebody else changes the route in between.
+func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v client.Route, f *routeFlags) (*client.Route, error) {
+	if f.file != "" {
+		return c.PutRoute(cmd.Context(), routeID, v)
+	}
+	stored, err := c.GetRoute(cmd.Context(), routeID)
+	if fault.Is(err, fault.NotFound) && len(f.to) > 0 {
+		return c.PutRoute(cmd.Context(), routeID, v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	changed := cmd.Flags().Changed
+	switch {
+	case len(f.to) == 0:
+		if changed("lost-after") {
+			stored.LostAfterMS = v.LostAfterMS
+		}
+		if changed("on-lost") {
+			stored.OnLost = v.OnLost
+		}
+		v = *stored
+	case !keepTerms(&v, stored):
+		return c.PutRoute(cmd.Context(), routeID, v)
+	case !changed("redact"):
+		v.Redact = stored.Redact
+		for i := range v.Targets {
+			if own := stored.RedactionFor(v.Targets[i].Organization); own != v.Redact && v.Targets[i].Organization != "" {
+				v.Targets[i].Redact = &own
+			}
+		}
+	}
+	return c.With(client.Call{IfMatch: c.ETag()}).PutRoute(cmd.Context(), routeID, v)
+}
+
+// keepTerms gives the targets of v the offers that stored has accepted from their organisations for the
+// same agent, and reports whether there were any.
+func keepTerms(v, stored *client.Route) (kept bool) {
+	if v.Match.AgentID != stored.Match.AgentID {
+		return false
+	}
+	for i := range v.Targets {
+		t := &v.Targets[i]
+		j := slices.IndexFunc(stored.Targets, func(s client.RouteTarget) bool {
+			return s.Terms != nil && s.Organization == t.Organization
+		})
+		if j >= 0 {
+			s := &stored.Targets[j]
+			t.Terms, t.Announced, t.Pinned, t.ToolID, kept = s.Terms, s.Announced, s.Pinned, s.ToolID, true
+		}
+	}
+	return kept
+}
+
+// warnOfRoute warns of probable mistakes in a route that was just put. They are only warnings, because a route may be created
+// before the peering and the agent that it is for.
+func warnOfRoute(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Route) {
+	if r.OnLost == onLostReplace && len(r.Targets) == 1 {
+		a.Say("warning: the route %s has only one target; until it has another, no run is replaced", cli.Escape(r.ID))
+	}
+	orgs, owners := map[string]bool{}, map[string][]string{} // owners are the organisations, by the names of their nodes
+	add := func(organization, stackID string) {
+		if orgs[organization] = true; !slices.Contains(owners[stackID], organization) {
+			owners[stackID] = append(owners[stackID], organization)
+		}
+	}
+	for page, err := range c.Peers().Pages(ctx) {
+		var away []client.AwayPeer
+		if err != nil || page.Beside("unreachable", &away) != nil {
+			return // nothing is known, so there is nothing to warn of
+		}
+		for _, p := range page.Items {
+			if p.State != "revoked" && p.State != "seen" {
+				add(p.Organization, p.StackID)
+			}
+		}
+		for _, p := range away {
+			add(p.Organization, p.StackID)
+		}
+	}
+	strange := false
+	for _, t := range r.Targets {
+		switch known := owners[t.StackID]; {
+		case t.StackID != "" && t.Organization == "" && len(known) > 1:
+			forms := strings.Join(known, "/"+t.StackID+", ") + "/" + t.StackID
+			a.Say("warning: the name %s is ambiguous, so the route %s sends nothing to another organisation's node of that name; use one of %s",
+				cli.Escape(t.StackID), cli.Escape(r.ID), cli.Escape(forms))
+		case t.StackID != "" && (len(known) == 0 || t.Organization != "" && !slices.Contains(known, t.Organization)):
+			strange = true
+			a.Say("warning: no node %s is known here; until there is one, the route %s sends nothing there (agentos peers list)",
+				cli.Escape(strings.TrimPrefix(t.Organization+"/"+t.StackID, "/")), cli.Escape(r.ID))
+		case t.StackID == "" && !t.Local && !orgs[t.Organization]:
+			strange = true
+			a.Say("warning: this cluster is not paired with an organisation %s; until it is, the route %s sends nothing there (agentos peers list)", cli.Escape(t.Organization), cli.Escape(r.ID))
+		}
+	}
+	if strange || r.Match.AgentID == "" {
+		return
+	}
+	e, err := c.ExplainRoute(ctx, client.RouteExplain{
+		AgentID: r.Match.AgentID, Context: &client.RunContext{Labels: r.Match.Labels},
+		PolicyContext: &client.PolicyContext{Region: r.Match.Region, DataClassification: r.Match.DataClassification},
+	})
+	if err == nil && e.Decision.Target == nil {
+		a.Say("warning: no place takes runs of %s now; agentos routes explain --agent %s shows why", cli.Escape(r.Match.AgentID), cli.Escape(r.Match.AgentID))
+	}
+}
+
+// warnOfRedaction warns if the ruleset that a route redacts with doesn't redact anything.
+func warnOfRedaction(ctx context.Context, a *cli.App, c *cli.Conn, policyID string) {
+	if policyID == "" {
+		return
+	}
+	r, err := c.BaseClient().GetRuleset(ctx, policyID)
+	if err == nil && (r.ReportOnly || len(r.Redact)+len(r.Custom) == 0) {
+		a.Say("warning: the ruleset %s redacts nothing, so everything is sent as it is", cli.Escape(policyID))
+	}
+}

@@ -1,0 +1,286 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+)
+
+// Commands returns the top-level commands of this group.
+func Commands(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{
+		runsCommand(a), callsCommand(a), filesCommand(a),
+		schedulesCommand(a), webhooksCommand(a), routesCommand(a),
+	}
+}
+
+// runResource describes the commands that print a run. id says what their argument is.
+func runResource(a *cli.App, id string) cli.Resource[client.Run] {
+	printer := func(_ context.Context, c *cli.Conn, r *client.Run) error { return printRun(a, c, r) }
+	return cli.Resource[client.Run]{Argument: id, ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Printer: printer}
+}
+
+func runsCommand(a *cli.App) *cobra.Command {
+	runs := runResource(a, "one run id")
+	return cli.Group(
+		&cobra.Command{
+			Use: "runs", Short: "Create, watch, list and cancel runs",
+			Example: "  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos runs list --status running",
+		},
+		runsCreateCommand(a), runsListCommand(a), runsWatchCommand(a), runsContextCommand(a), runsForgetCommand(a),
+		runs.Get(a, &cobra.Command{
+			Use: "get RUN", Short: "Show one run", Example: "  agentos runs get run_01J... --output json",
+		}, (*client.Client).GetRun),
+		runs.Change(a, &cobra.Command{
+			Use: "cancel RUN", Short: "Request the cancellation of a run", Example: "  agentos runs cancel run_01J...",
+		}, func(c *client.Client, ctx context.Context, runID string) (*client.Run, error) {
+			r, err := c.CancelRun(ctx, runID)
+			if err != nil {
+				return nil, err
+			}
+			if r.ID != runID {
+				a.Say("%s was replaced, so its replacement %s is canceled", cli.Escape(runID), cli.Escape(r.ID))
+			}
+			if !r.Final() && r.Waiting != nil && r.Waiting.For == "peer" {
+				a.Say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
+					cli.Escape(r.Placement.Organization), r.Status, cli.Cell(r.Deadline))
+			}
+			return r, nil
+		}),
+	)
+}
+
+// took returns how long a run took, or "" if it hasn't ended.
+func took(r *client.Run) string {
+	if r.CompletedAt == nil {
+		return ""
+	}
+	return r.CompletedAt.Sub(r.CreatedAt).Round(time.Millisecond).String()
+}
+
+func printRun(a *cli.App, c *cli.Conn, r *client.Run) error {
+	err := a.PrintResponse(c, func(t *cli.Table) {
+		t.Row("run", r.ID)
+		t.Row("agent", r.AgentID)
+		if r.AgentRevision > 0 {
+			t.Row("agent revision", r.AgentRevision)
+		}
+		if r.Waiting != nil && r.Waiting.For == "peer" { // it may well be running there
+			t.Row("status", r.Status)
+		} else {
+			t.Row("status", r.State())
+		}
+		placementRows(t, &r.Placement)
+		if r.Placement.RouteID != "" {
+			t.Row("by route", r.Placement.RouteID)
+		}
+		if r.Placement.ForwardedFrom != "" {
+			t.Row("forwarded from", r.Placement.ForwardedFrom)
+		}
+		if r.Waiting != nil {
+			t.Row("waits for", a.QualifyCommands(waitsFor(r)))
+			if no := r.Placement.LastRefusal; no != nil {
+				t.Row("refused last", fmt.Sprintf("by %s: %s", no.Organization, no.Message))
+			}
+		}
+		for _, need := range childNeeds(r.Children) {
+			t.Row("waits for", a.QualifyCommands(need))
+		}
+		if r.Replaces != "" {
+			t.Row("replaces", r.Replaces)
+		}
+		if r.ReplacedBy != "" {
+			t.Row("replaced by", r.ReplacedBy)
+		}
+		if late := r.Placement.LateResult; late != nil {
+			t.Row("too late", fmt.Sprintf("%s had it %s at %s", r.Placement.Organization, late.Status, cli.Cell(late.CompletedAt)))
+		}
+		if r.Placement.Superseded {
+			t.Row("superseded", r.Placement.ForwardedFrom+" has not accepted the result from here")
+		}
+		t.Row("created", r.CreatedAt)
+		t.Row("took", took(r))
+		t.Row("steps", fmt.Sprintf("%d, with %d model and %d tool calls", r.Summary.Steps, r.Summary.ModelCalls, r.Summary.ToolCalls))
+		t.Row("tokens", fmt.Sprintf("%d, %.6f USD", r.Usage.TotalTokens, r.Usage.CostUSD))
+		if all := r.TotalUsage; all != nil {
+			t.Row("with its agents", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
+		}
+		if limits := limitTerms(&r.Options); limits != "" {
+			t.Row("limits", limits)
+		}
+		childRows(t, r.Children, "")
+		if r.CancelRequestedAt != nil && !r.Final() {
+			t.Row("cancel", "requested at "+cli.Cell(r.CancelRequestedAt))
+		}
+		if r.Error != nil {
+			t.Row("error", string(r.Error.Code)+": "+cli.WithCommands(r.Error.Message))
+		}
+	})
+	if err == nil && a.Output != "json" && r.Output != nil {
+		err = printOutput(a, r)
+	}
+	return err
+}
+
+// placementRows shows who executes a run and, if it is passed on, its whole path.
+func placementRows(t *cli.Table, p *client.Placement) {
+	executor := client.Stop{Organization: p.Organization, StackID: p.StackID}
+	var path []string
+	if p.Path != nil {
+		for _, executor = range *p.Path {
+			path = append(path, executor.Organization)
+		}
+	}
+	t.Row("node", executor.StackID)
+	t.Row("organisation", executor.Organization)
+	if path != nil {
+		t.Row("path", strings.Join(path, " > "))
+	}
+}
+
+// childRows shows the tree of the runs below a run.
+func childRows(t *cli.Table, below []client.ChildRun, indent string) {
+	for i := range below {
+		c := &below[i]
+		t.Row("agent called", fmt.Sprintf("%s%s at %s: %s, %d tokens, %s", indent, c.AgentID, c.Organization, c.State(), c.Usage.TotalTokens, c.ID))
+		childRows(t, c.Children, indent+"  ")
+	}
+}
+
+// waitsFor says what a run is waiting for, and which command shows more.
+func waitsFor(r *client.Run) string {
+	w, p := r.Waiting, &r.Placement
+	what := w.For
+	switch w.For {
+	case "peer":
+		if r.StartedAt != nil {
+			return p.Organization + ", which has started it and does not respond; agentos peers show " + p.Organization
+		}
+		return p.Organization + ", which " + map[string]string{
+			"held": "does not have it yet", "offered": "has not responded to the request", "accepted": "has it and has not started it",
+		}[p.Phase] + "; agentos peers show " + p.Organization
+	case "worker":
+		what = "a node with a free slot"
+		if w.Region != "" {
+			what += " in region " + w.Region
+		}
+		return what + "; agentos peers list"
+	case "call":
+		return callsNeeded(r)
+	case "quota":
+		what = "the tenant's quota " + w.Limit
+	case "model":
+		what = "the model, which failed and is called again"
+	case "conversation":
+		return "its turn, until " + w.RunID + " has ended"
+	}
+	if w.Until != nil {
+		what += ", until " + cli.Cell(w.Until)
+	}
+	return what
+}
+
+func runsListCommand(a *cli.App) *cobra.Command {
+	var f client.RunFilter
+	var labels []string
+	list := cli.Listing[client.Run]{
+		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
+		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome"},
+		Layout: cli.Layout{Optional: []string{"tokens", "took", "created"}, Below: []string{"outcome"}, MaxLines: 1},
+		Hide:   func(r *client.Run) bool { return r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == "" },
+		Hidden: "those of up and validate",
+		Row: func(t *cli.Table, r client.Run) {
+			var result any = outcome(&r)
+			if r.Error != nil && t.OnTerminal() { // programs compare the code
+				result = cli.Untruncated(outcome(&r) + ": " + cli.WithCommands(r.Error.Message))
+			}
+			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+		},
+	}
+	cmd := list.Command(a, &cobra.Command{
+		Use: "list", Short: "List runs, newest first",
+		Long: `List runs, newest first. The table hides the test runs of "agentos up" and "agentos validate", unless
+you give --all or --label. JSON output includes them.`,
+		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
+		PreRunE: func(*cobra.Command, []string) (err error) {
+			f.Labels, err = labelFlags(labels)
+			return err
+		},
+	})
+	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
+	cmd.Flags().StringVar(&f.Status, "status", "", "only runs that are queued, running, waiting (for a person, a quota, …), completed, failed or canceled")
+	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
+	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
+	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
+	cmd.Flags().StringArrayVar(&labels, "label", nil, "only runs with this label, KEY=VALUE; may be repeated")
+	return cmd
+}
+
+// outcome summarises a run's result, or what the run is waiting for.
+func outcome(r *client.Run) string {
+	switch {
+	case r.ReplacedBy != "":
+		return "replaced"
+	case r.Error != nil:
+		return string(r.Error.Code)
+	case r.Output != nil:
+		return cli.ReadableJSON(r.Output.Text)
+	case r.Waiting != nil && len(r.Waiting.Calls) > 0:
+		return "waits for " + need(r.Waiting.Calls[0])
+	case r.Waiting != nil:
+		return "waits for " + cmp.Or(r.Waiting.Limit, r.Waiting.Peer, r.Waiting.For)
+	}
+	return ""
+}
+
+func runsContextCommand(a *cli.App) *cobra.Command {
+	messages := cli.Resource[client.RunMessages]{Argument: "one run id", ReadRole: cli.RoleUser, Rows: contextRows}
+	return messages.Get(a, &cobra.Command{
+		Use: "context RUN", Short: "Show the messages that a run's model gets", Example: "  agentos runs context run_01J...",
+		Long: `Show what a run's model got with its latest answered call, after policy and trimming, and what was left out. The
+messages that came after that call follow. The agent's instructions are not shown.`,
+	}, (*client.Client).RunMessages)
+}
+
+func contextRows(t *cli.Table, h *client.RunMessages) {
+	for _, phrase := range h.Omissions() {
+		t.Row("left out", phrase)
+	}
+	if h.LeftOut.Summarized {
+		t.Row("summarised", "the first message is a summary of earlier runs and steps that are left out")
+	}
+	for _, m := range h.Messages {
+		if m.Content != "" {
+			t.Row(m.Role, m.Content)
+		}
+		for _, f := range m.Files {
+			t.Row(m.Role, "with "+f.ID)
+		}
+		for _, call := range m.ToolCalls {
+			t.Row(m.Role, "calls "+call.ToolID+" "+string(call.Arguments))
+		}
+	}
+}
+
+func runsForgetCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "forget CONVERSATION", Short: "Delete a conversation's history", Example: "  agentos runs forget case-4711", Args: cli.ExactArgs(1, "one conversation id"),
+		Long: `Delete a conversation's history. The next run with its id starts a new conversation. The earlier runs
+are kept.`,
+		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			if err := c.DeleteConversation(cmd.Context(), args[0]); err != nil {
+				return err
+			}
+			a.Say("forgot the conversation %s", args[0])
+			return nil
+		}),
+	}
+}

@@ -1,0 +1,225 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// runFlags are the flags of runs create.
+type runFlags struct {
+	inputFlags
+	limits                     limitFlags
+	agent, key, priority       string
+	conversation, ifBusy       string
+	session, user              string
+	class, region              string
+	labels, allow, deny, ask   []string
+	timeout, maxWait, patience time.Duration
+	maxSteps, parallel         int
+	maxHops                    optionalInt
+	schema                     string
+	watch, dryRun              bool
+}
+
+func runsCreateCommand(a *cli.App) *cobra.Command {
+	var f runFlags
+	cmd := &cobra.Command{
+		Use:   "create",
+		Short: "Create a run, and optionally watch it",
+		Long: `Create a run. --watch prints its journal, one line per event, and then its output; the exit code is 8 when the
+run fails or is canceled, and 9 when the stream ends before the run does. Without an idempotency key one is
+generated, so that a repeated request creates no second run.`,
+		Example: `  agentos runs create --agent agt_sample_echo_v1 --text hello --watch
+  agentos runs create --agent agt_mine --file photo.jpg --text "What is this?"
+  echo "long input" | agentos runs create --agent agt_mine --text - --watch`,
+		Args:    cli.NoArgs,
+		PreRunE: cli.RequireFlags("agent"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := f.check(cmd); err != nil {
+				return err
+			}
+			if f.watch && f.dryRun {
+				return cli.UsageError("%s --dry-run creates no run, so there is nothing to --watch", cmd.CommandPath())
+			}
+			if f.dryRun && len(f.files) > 0 {
+				return cli.UsageError("%s --dry-run changes nothing, and so uploads no --file; name one that is there in --messages", cmd.CommandPath())
+			}
+			return createRun(a, cmd, f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.agent, "agent", "", "agent to run")
+	f.flags(cmd)
+	flags.BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")
+	patienceFlag(cmd, &f.patience)
+	flags.StringVar(&f.key, "idempotency-key", "", "requests with the same key create one run")
+	flags.StringVar(&f.priority, "priority", "", "low, normal or high")
+	flags.DurationVar(&f.timeout, "timeout", 0, "how long the run may take")
+	flags.DurationVar(&f.maxWait, "max-wait", 0, "how much longer it may take while it waits for approvals and answers, at most 720h")
+	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
+	f.limits.add(flags)
+	flags.IntVar(&f.parallel, "max-parallel-calls", 0, "how many tool calls of one model response may run concurrently, at most 16")
+	flags.Var(&f.maxHops, "max-hops", "how many organisations it may cross, 0 to 3; 2 or more lets a partner's agent subcontract")
+	flags.StringVar(&f.schema, "output-schema", "", "file with the JSON Schema that the answer must match")
+	flags.StringArrayVar(&f.labels, "label", nil, "label, KEY=VALUE; may be repeated")
+	flags.StringVar(&f.conversation, "conversation", "", "conversation to continue; the first run creates it")
+	flags.StringVar(&f.ifBusy, "if-busy", "", "while the conversation has an unfinished run: reject, enqueue or cancel (default reject)")
+	flags.StringVar(&f.session, "session", "", "session of the run; routes keep a session in one place")
+	flags.StringVar(&f.user, "user", "", "user of the run")
+	flags.StringVar(&f.class, "class", "", "class of the run's data: public, internal, confidential or restricted; it limits where the run may be placed")
+	flags.StringVar(&f.region, "region", "", "region that the run is bound to")
+	flags.StringArrayVar(&f.allow, "allow-tool", nil, "allow only these tools; may be repeated")
+	flags.StringArrayVar(&f.deny, "deny-tool", nil, "deny these tools; may be repeated")
+	flags.StringArrayVar(&f.ask, "require-approval", nil, "have each call of this tool approved by a person first; may be repeated")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would happen, without creating a run")
+	return cmd
+}
+
+// runRequest returns the request that the flags describe; whatever no flag sets is left to the node.
+func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
+	var req client.RunCreate
+	var err error
+	if f.priority != "" || f.timeout != 0 || f.maxWait != 0 || f.maxSteps != 0 || f.parallel != 0 {
+		req.Options = &client.RunOptions{
+			Priority: f.priority, TimeoutMS: f.timeout.Milliseconds(), MaxWaitMS: f.maxWait.Milliseconds(), MaxSteps: f.maxSteps, MaxParallelCalls: f.parallel,
+		}
+	}
+	if f.maxHops.value != nil {
+		req.Options = cmp.Or(req.Options, new(client.RunOptions))
+		req.Options.MaxHops = f.maxHops.value
+	}
+	req.Options = f.limits.apply(req.Options)
+	if f.schema != "" {
+		if req.OutputSchema, err = a.ReadRequestFile(f.schema); err != nil {
+			return req, cli.UsageError("--output-schema can't be read: %v", err)
+		}
+		if !json.Valid(req.OutputSchema) {
+			return req, cli.UsageError("--output-schema %s isn't JSON", f.schema)
+		}
+	}
+	if f.allow != nil || f.deny != nil || f.ask != nil {
+		req.Tooling = &client.Tooling{Allowlist: f.allow, Denymap: f.deny, RequireApproval: f.ask}
+	}
+	if len(f.labels) > 0 {
+		labels, err := labelFlags(f.labels)
+		if err != nil {
+			return req, err
+		}
+		req.Context = &client.RunContext{Labels: labels}
+	}
+	if f.session != "" || f.user != "" {
+		if req.Context == nil {
+			req.Context = new(client.RunContext)
+		}
+		req.Context.SessionID, req.Context.UserID = f.session, f.user
+	}
+	if f.conversation != "" {
+		req.Conversation = &client.Conversation{ID: f.conversation, IfBusy: f.ifBusy}
+	} else if f.ifBusy != "" {
+		return req, cli.UsageError("--if-busy needs --conversation")
+	}
+	if f.class != "" || f.region != "" {
+		req.PolicyContext = &client.PolicyContext{DataClassification: f.class, Region: f.region}
+	}
+	return req, nil
+}
+
+func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
+	if cmd.Flags().Changed("max-steps") && f.maxSteps < 1 {
+		return cli.UsageError("--max-steps is %d, which is not 1 or more", f.maxSteps)
+	}
+	if cmd.Flags().Changed("timeout") && f.timeout < time.Millisecond {
+		return cli.UsageError("--timeout is %v, which is shorter than a millisecond", f.timeout)
+	}
+	req, err := runRequest(a, f)
+	if err != nil {
+		return err
+	}
+	in, err := readInput(a, &f.inputFlags)
+	if err != nil {
+		return err
+	}
+	c, err := a.Dial(cli.RoleUser, f.patience)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if req.Input, err = in.send(cmd.Context(), c); err != nil {
+		return err
+	}
+	if f.dryRun {
+		d, err := c.DryRun(cmd.Context(), f.agent, req)
+		if err != nil {
+			return hintAtOffer(cmd.Context(), c, f.agent, err)
+		}
+		return printDryRun(a, c, d)
+	}
+	r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), f.agent, req)
+	if err != nil {
+		if len(f.files) > 0 {
+			a.Say("the files stay uploaded, for another try; agentos files list shows them")
+		}
+		return hintAtOffer(cmd.Context(), c, f.agent, err)
+	}
+	if f.watch {
+		a.Say("run %s", r.ID)
+		return watch(cmd.Context(), a, c, r.ID)
+	}
+	return printRun(a, c, r)
+}
+
+func printDryRun(a *cli.App, c *cli.Conn, d *client.DryRun) error {
+	return a.PrintResponse(c, func(t *cli.Table) {
+		t.Row("would run at", chosenName(cmp.Or(d.Decision.Target, "nowhere"), d.Candidates))
+		redactionRow(t, d.Candidates, d.Redact)
+		if t.OnTerminal() {
+			groupRows(t, d.Candidates)
+			d.Candidates = nil
+		}
+		for _, candidate := range d.Candidates {
+			for _, r := range candidate.Reasons {
+				t.Row(candidateName(&candidate, d.Candidates), fmt.Sprintf("%s: %s %s", r.Check, map[bool]string{true: "ok", false: "NO"}[r.OK], r.Detail))
+			}
+		}
+		if d.PolicyOutcome != nil {
+			t.Row("policy", d.PolicyOutcome.Decision)
+		}
+		for _, q := range d.Quotas {
+			limit := "unlimited"
+			if q.Limit != nil {
+				limit = cli.FormatNumber(*q.Limit)
+			}
+			t.Row(q.Name, fmt.Sprintf("%s of %s used, %s", cli.FormatNumber(q.Used), limit, map[bool]string{true: "ok", false: "EXHAUSTED"}[q.OK]))
+		}
+	})
+}
+
+// hintAtOffer points to "offers use" if a run was refused because its agent is an offer that isn't in use.
+func hintAtOffer(ctx context.Context, c *cli.Conn, agentID string, err error) error {
+	if !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	const hint = "a tenant administrator accepts the offer once: agentos offers use %s; then run it with --agent %s"
+	if _, bare, named := strings.Cut(agentID, "/"); named {
+		return cli.Fail(cli.ExitNotFound, fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
+			fmt.Sprintf(hint, cli.ShellQuote(agentID), cli.ShellQuote(bare)))
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	for e, failed := range c.Catalog().All(ctx) {
+		if failed == nil && e.AgentID == agentID && e.State == "available" {
+			return cli.Fail(cli.ExitNotFound, err, fmt.Sprintf(hint, cli.ShellQuote(e.Organization+"/"+agentID), cli.ShellQuote(agentID)))
+		}
+	}
+	return err
+}

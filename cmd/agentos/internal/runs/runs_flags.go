@@ -1,0 +1,98 @@
+package runs
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+// limitFlags are the flags that limit what a run and all runs below it spend.
+type limitFlags struct {
+	maxCostUSD *float64
+	maxTokens  *int64
+}
+
+func (f *limitFlags) add(flags *pflag.FlagSet) {
+	flags.Func("max-cost", "maximum cost of the run and its child runs, in `USD`", func(text string) error {
+		amount, ok := cli.ParseDollars(text)
+		if !ok {
+			return errors.New("it is not an amount in USD, such as 0.50" + cli.DollarsHint)
+		}
+		f.maxCostUSD = &amount
+		return nil
+	})
+	flags.Func("max-tokens", "maximum `number` of input and output tokens of the run and its child runs", func(text string) error {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < 0 {
+			return errors.New("it is not a whole number of 0 or more")
+		}
+		f.maxTokens = &n
+		return nil
+	})
+}
+
+// apply returns options, which may be nil, with the limits that were given.
+func (f *limitFlags) apply(options *client.RunOptions) *client.RunOptions {
+	if *f == (limitFlags{}) {
+		return options
+	}
+	if options == nil {
+		options = new(client.RunOptions)
+	}
+	options.MaxCostUSD, options.MaxTokens = f.maxCostUSD, f.maxTokens
+	return options
+}
+
+// limitTerms describes a run's limits on tokens and cost, or returns "" if it has none.
+func limitTerms(o *client.RunOptions) string {
+	var parts []string
+	if o.MaxTokens != nil {
+		parts = append(parts, strconv.FormatInt(*o.MaxTokens, 10)+" tokens")
+	}
+	if o.MaxCostUSD != nil {
+		parts = append(parts, cli.FormatDollars(*o.MaxCostUSD)+" USD")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// optionalInt is an integer flag for which 0 differs from not being set.
+type optionalInt struct{ value *int }
+
+// String implements pflag.Value.
+func (o *optionalInt) String() string {
+	if o.value == nil {
+		return ""
+	}
+	return strconv.Itoa(*o.value)
+}
+
+// Set implements pflag.Value.
+func (o *optionalInt) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return errors.New("it is not a whole number")
+	}
+	o.value = &n
+	return nil
+}
+
+// Type implements pflag.Value.
+func (*optionalInt) Type() string { return "int" }
+
+// labelFlags parses KEY=VALUE pairs.
+func labelFlags(pairs []string) (map[string]string, error) {
+	labels := map[string]string{}
+	for _, l := range pairs {
+		key, value, ok := strings.Cut(l, "=")
+		if !ok || key == "" {
+			return nil, cli.UsageError("--label is %q, which is not KEY=VALUE", l)
+		}
+		labels[key] = value
+	}
+	return labels, nil
+}

@@ -1,0 +1,306 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/retry"
+)
+
+func runsWatchCommand(a *cli.App) *cobra.Command {
+	var patience time.Duration
+	cmd := &cobra.Command{
+		Use:   "watch RUN",
+		Short: "Print a run's journal until the run ends, then its output",
+		Long: `Print a run's journal, one line per event (without the deltas of a streaming model), from its beginning
+until the run ends, and then its output. With JSON output each event is one line, as received, and the run is the last
+line. If the connection breaks, the command reconnects, to another node of the deployment if necessary, and resumes.
+Interrupting it does not cancel the run. The exit code is 8 if the run failed or was canceled, and 9 if its end was not
+seen within --patience. If the run is replaced because its peer is lost, the command follows the replacement.`,
+		Example: "  agentos runs watch run_01J...\n  agentos runs watch run_01J... --output json | jq .event.type",
+		Args:    cli.ExactArgs(1, "one run id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := a.Dial(cli.RoleUser, patience)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			return watch(cmd.Context(), a, c, args[0])
+		},
+	}
+	patienceFlag(cmd, &patience)
+	return cmd
+}
+
+// patienceFlag adds --patience to a command that watches runs.
+func patienceFlag(cmd *cobra.Command, d *time.Duration) {
+	cmd.Flags().DurationVar(d, "patience", client.DefaultPatience, "how long to keep trying when the node can't be reached; 0 retries forever")
+}
+
+// watch prints the journal of a run and then its outcome. With JSON output, each event is one line, as received, and the run is
+// the last line.
+func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
+	var final, replacement string
+	received, stop := reportWaits(ctx, a, c, runID)
+	defer stop()
+	for f, err := range c.Journal(ctx, runID) {
+		received()
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return cli.Fail(cli.ExitInterrupted, errors.New("interrupted"), "the run goes on; agentos runs watch "+runID)
+		case errors.Is(err, client.ErrCut):
+			return cli.Fail(cli.ExitCut, err, "the run may go on; check it with: agentos runs watch "+runID)
+		case err != nil:
+			return err
+		case f.Gap != nil:
+			a.Say("events %d to %d are no longer available (%s)", f.Gap.From, f.Gap.To, cli.Escape(f.Gap.Reason))
+			continue
+		case f.Delta(): // the complete answer follows
+			continue
+		}
+		if f.Event.Final() {
+			final, replacement = f.Event.Type, f.Event.ReplacedBy()
+		}
+		line := string(f.Data)
+		if a.Output != "json" {
+			line = eventLine(f.Event, cli.TerminalWidth(a.Out))
+		}
+		if _, err := fmt.Fprintln(a.Out, line); err != nil {
+			return err
+		}
+	}
+	stop()
+	if replacement != "" {
+		a.Say("the run was replaced; following %s", cli.Escape(replacement))
+		return watch(ctx, a, c, replacement)
+	}
+	r, err := c.GetRun(ctx, runID)
+	if err != nil {
+		return err
+	}
+	if a.Output == "json" {
+		err = a.PrintJSONLines(c.Body())
+	} else {
+		err = printOutcome(a, r)
+	}
+	if err == nil && final != client.RunCompleted {
+		err = cli.Fail(cli.ExitRunFailed, fmt.Errorf("run %s ended %s", runID, strings.TrimPrefix(final, "agentos.run.")), "agentos runs get "+runID)
+	}
+	return err
+}
+
+// quiet is how long a journal may be silent before the user is told what the run is waiting for.
+const quiet = 3 * time.Second
+
+// reportWaits tells the user what a run is waiting for while its journal is silent, and again only when that changes. The caller
+// has to call received for every frame of the journal. stop ends this, and may be called twice.
+func reportWaits(ctx context.Context, a *cli.App, c *cli.Conn, runID string) (received, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	frame, done := make(chan struct{}, 1), make(chan struct{})
+	go func() {
+		defer close(done)
+		reported := ""
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-frame:
+				continue
+			case <-time.After(quiet):
+			}
+			var answer client.Answer
+			r, err := c.Concurrent(&answer).GetRun(ctx, runID)
+			if err != nil || r.Final() {
+				continue // the stream reports the end, or its own error
+			}
+			now := ""
+			if r.Waiting != nil {
+				now = "it waits for " + waitsFor(r)
+			}
+			if needs := childNeeds(r.Children); len(needs) > 0 {
+				now = "it waits for " + strings.Join(needs, ", and ")
+			}
+			if answer.Stale() {
+				now = "the node is behind its cluster, or has no leader; the run may have gone on"
+			}
+			if now != reported {
+				a.Say("%s", cmp.Or(now, "it goes on"))
+			}
+			reported = now
+		}
+	}()
+	received = func() {
+		retry.Signal(frame)
+	}
+	return received, func() {
+		cancel()
+		<-done
+	}
+}
+
+// printOutcome prints a run's output or error.
+func printOutcome(a *cli.App, r *client.Run) error {
+	var err error
+	switch {
+	case r.Output != nil:
+		err = printOutput(a, r)
+	case r.Error != nil:
+		_, err = fmt.Fprintf(a.Out, "\n%s: %s\n", cli.Escape(string(r.Error.Code)), cli.Escape(cli.WithCommands(r.Error.Message)))
+		if r.Placement.Phase != "" && r.Usage.CostUSD > 0 {
+			a.Say("the run has failed, but costs $%s", cli.FormatNumber(r.Usage.CostUSD))
+		}
+	}
+	return err
+}
+
+// printOutput prints a run's output, and says if it is incomplete.
+func printOutput(a *cli.App, r *client.Run) error {
+	_, err := fmt.Fprintln(a.Out, "\n"+cli.EscapeLines(cli.ReadableJSON(r.Output.Text)))
+	if r.Output.Truncated {
+		a.Say("the output is truncated: it has reached a limit on tokens, cost or size")
+	}
+	return err
+}
+
+// eventLine formats an event for people: time, sequence, type, and what matters in it. On a terminal of so many columns, that is folded
+// to a few lines; 0 means that there is none.
+func eventLine(e *client.Event, columns int) string {
+	kind := strings.TrimPrefix(e.Type, "agentos.")
+	line, text := fmt.Sprintf("%s  %3d  %-20s  ", e.Time.Local().Format("15:04:05.000"), e.Sequence, cli.Escape(kind)), detail(kind, e.Payload)
+	if room := max(columns-cli.TextWidth(line), cli.MinWidth); columns > 0 {
+		text = strings.Join(cli.WrapLines(text, room, 4), "\n"+strings.Repeat(" ", cli.TextWidth(line)))
+	}
+	return strings.TrimRight(line+text, " ")
+}
+
+// payload contains every member that a line may show.
+type payload struct {
+	Status       string          `json:"status"`
+	StackID      string          `json:"stack_id"`
+	Organization string          `json:"organization"`
+	RouteID      string          `json:"route_id"`
+	Attempt      int             `json:"attempt"`
+	StepKind     string          `json:"step_kind"`
+	Name         string          `json:"name"`
+	Message      string          `json:"message"`
+	DurationMS   int64           `json:"duration_ms"`
+	LatencyMS    int64           `json:"latency_ms"`
+	ToolID       string          `json:"tool_id"`
+	ChildRunID   string          `json:"child_run_id"`
+	Input        json.RawMessage `json:"input"`
+	Output       json.RawMessage `json:"output"`
+	ModelRef     string          `json:"model_ref"`
+	Purpose      string          `json:"purpose"`
+	By           string          `json:"by"`
+	Summary      struct {
+		Messages int `json:"messages"`
+	} `json:"input_summary"`
+	Usage struct {
+		Input  int64 `json:"input_tokens"`
+		Output int64 `json:"output_tokens"`
+	} `json:"usage"`
+	Policy struct {
+		Decision string   `json:"decision"`
+		Reasons  []string `json:"reasons"`
+	} `json:"policy_outcome"`
+	Route struct {
+		Backend string `json:"backend"`
+		Model   string `json:"model"`
+	} `json:"route"`
+	Decision string               `json:"decision"`
+	Reason   string               `json:"reason"`
+	Calls    []client.WaitingCall `json:"calls"`
+	Error    *struct {
+		Code    string `json:"code"`
+		Message string `json:"message"`
+	} `json:"error"`
+}
+
+// detail summarises a payload. That of an unknown type is shown as received.
+func detail(kind string, raw json.RawMessage) string {
+	var p payload
+	raw = json.RawMessage(cli.ReadableJSON(string(raw)))
+	if json.Unmarshal(raw, &p) != nil {
+		return cli.Escape(string(raw))
+	}
+	var text string
+	switch kind {
+	case "run.created", "run.completed", "run.failed":
+		text = p.Status
+	case "run.started":
+		text = fmt.Sprintf("at %s, attempt %d", p.StackID, p.Attempt)
+	case "run.forwarded":
+		text = fmt.Sprintf("to %s of %s", p.StackID, p.Organization)
+		if p.RouteID != "" {
+			text += ", by route " + p.RouteID
+		}
+	case "run.step.started":
+		text = strings.TrimSpace(fmt.Sprintf("%s %s %s", p.StepKind, p.Name, p.Message))
+	case "run.step.completed":
+		text = fmt.Sprintf("%s in %d ms", p.Status, p.DurationMS)
+	case "tool.call.requested":
+		text = fmt.Sprintf("%s %s", p.ToolID, p.Input)
+		if p.ChildRunID != "" {
+			text = fmt.Sprintf("%s as %s %s", p.ToolID, p.ChildRunID, p.Input)
+		}
+	case "tool.call.completed":
+		text = fmt.Sprintf("%s %s in %d ms %s", p.ToolID, p.Status, p.DurationMS, absent(p.Output))
+	case "tool.call.decided":
+		text = strings.TrimSuffix(fmt.Sprintf("%s by %s: %s", p.Decision, p.By, p.Reason), ": ")
+		if len(p.Input) > 0 {
+			text += " (input edited)"
+		}
+	case "tool.call.answered":
+		text = fmt.Sprintf("%s by %s", absent(p.Output), p.By)
+	case "run.waiting":
+		for i, c := range p.Calls {
+			if i > 0 {
+				text += ", "
+			}
+			text += c.ToolID + " needs " + need(c)
+		}
+	case "model.requested":
+		text = fmt.Sprintf("%s, %d message(s)", p.ModelRef, p.Summary.Messages)
+		if p.Purpose == "summary" {
+			text = p.ModelRef + ", to summarise earlier messages"
+		}
+	case "model.completed":
+		text = p.Status
+		if p.Route.Backend != "" { // a model has answered
+			text += fmt.Sprintf(" by %s/%s", p.Route.Backend, p.Route.Model)
+		}
+		text += fmt.Sprintf(" in %d ms, %d+%d tokens", p.LatencyMS, p.Usage.Input, p.Usage.Output)
+		if p.Policy.Decision != "" {
+			text += ", policy " + p.Policy.Decision
+		}
+		if slices.Contains(p.Policy.Reasons, "tool_call_redacted") {
+			text += "; a tool call contains a redaction mark instead of a value"
+		}
+
+	case "run.canceled", "run.cancel_requested":
+		text = strings.TrimSpace("by " + p.By)
+	default:
+		text = string(raw)
+	}
+	if p.Error != nil {
+		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, cli.WithCommands(p.Error.Message))
+	}
+	return cli.Escape(strings.TrimSpace(text))
+}
+
+func absent(raw json.RawMessage) string {
+	if string(raw) == "null" {
+		return ""
+	}
+	return string(raw)
+}

@@ -1,0 +1,22 @@
+package runs
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// TestDetail_summary: a summary is recognisable in a run's journal.
+func TestDetail_summary(t *testing.T) {
+	if line := detail("model.requested", []byte(`{"model_ref":"m","purpose":"summary"}`)); !strings.Contains(line, "summarise") {
+		t.Errorf("the event is shown as %q", line)
+	}
+}
+
+// Formatting an event doesn't panic on a terminal that is narrower than any text.
+func TestEventLine_narrow(*testing.T) {
+	for columns := range 31 {
+		_ = eventLine(&client.Event{Type: "agentos.run.failed", Payload: []byte(`{"error":{"code":"timeout","message":"a,b,c,d"}}`)}, columns)
+	}
+}

@@ -1,0 +1,106 @@
+package runs
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func schedulesCommand(a *cli.App) *cobra.Command {
+	all := cli.Resource[client.Schedule]{Noun: "schedule", Argument: "one schedule id", ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: scheduleRows}
+	list := cli.Listing[client.Schedule]{
+		Role: cli.RoleUser, Plural: "schedules", From: (*client.Client).Schedules,
+		Heads:  []string{"schedule", "status", "cron", "time zone", "next", "last run"},
+		Layout: cli.Layout{Optional: []string{"time zone", "last run"}},
+		Row: func(t *cli.Table, v client.Schedule) {
+			t.Row(v.ID, v.Status, v.Cron, v.Timezone, first(v.NextAt), v.LastRunID)
+		},
+	}
+	return cli.Group(
+		&cobra.Command{
+			Use: "schedules", Short: "Manage schedules that create runs",
+			Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
+		},
+		list.Command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
+		all.Get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
+		schedulesPutCommand(a, &all),
+		all.Delete(a, &cobra.Command{Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news"}, (*client.Client).DeleteSchedule),
+		all.Change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
+		all.Change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
+		runResource(a, all.Argument).Change(a, &cobra.Command{
+			Use: "trigger SCHEDULE", Short: "Create a run of a schedule now", Long: "Create a run of a schedule now, even if the schedule is paused, and regardless of its --overlap setting.",
+			Example: "  agentos schedules trigger sch_news",
+		}, (*client.Client).TriggerSchedule),
+	)
+}
+
+func first(times []time.Time) any {
+	if len(times) == 0 {
+		return nil
+	}
+	return times[0]
+}
+
+func schedulesPutCommand(a *cli.App, all *cli.Resource[client.Schedule]) *cobra.Command {
+	var v client.Schedule
+	var f runFlags
+	var catchUp time.Duration
+	cmd := &cobra.Command{
+		Use: "put SCHEDULE --agent AGENT --text TEXT --cron LINE", Short: "Create a schedule, or replace it",
+		Long: `Create a schedule, or replace the one with this id. The cron expression has five fields: minute, hour,
+day of the month, month and day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to
+you.`,
+		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
+		PreRunE: cli.RequireFlags("agent", "text", "cron"),
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.agent, "agent", "", "agent to run")
+	flags.StringVar(&f.text, "text", "", "input of each run; - reads standard input")
+	flags.StringArrayVar(&f.labels, "label", nil, "label of each run, KEY=VALUE; may be repeated")
+	flags.DurationVar(&f.timeout, "timeout", 0, "how long each run may take")
+	f.limits.add(flags)
+	flags.StringVar(&v.Cron, "cron", "", "cron expression: minute, hour, day of the month, month, day of the week")
+	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the cron expression, such as Europe/Berlin; UTC when left out")
+	flags.StringVar(&v.Overlap, "overlap", "", "what to do while the last run has not ended: skip, enqueue, cancel or allow")
+	flags.DurationVar(&catchUp, "catch-up", time.Hour, "how late a run may be created after an outage")
+	return all.Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (*client.Schedule, error) {
+		req, err := runRequest(a, f)
+		if err != nil {
+			return nil, err
+		}
+		if req.Input.Text, err = a.ReadText(f.text); err != nil {
+			return nil, err
+		}
+		if v.RunRequest, err = json.Marshal(struct {
+			AgentID string `json:"agent_id"`
+			client.RunCreate
+		}{f.agent, req}); err != nil {
+			return nil, err
+		}
+		if cmd.Flags().Changed("catch-up") {
+			v.CatchUpMS = new(catchUp.Milliseconds())
+		}
+		return c.PutSchedule(ctx, id, v)
+	})
+}
+
+func scheduleRows(t *cli.Table, v *client.Schedule) {
+	t.Row("schedule", v.ID)
+	t.Row("cron", v.Cron+" in "+v.Timezone)
+	t.Row("overlap", v.Overlap)
+	t.Row("status", strings.TrimSuffix(v.Status+": "+v.PausedBecause, ": "))
+	t.Row("runs of", v.PrincipalID)
+	for _, at := range v.NextAt {
+		t.Row("next", at)
+	}
+	for _, s := range v.Skips {
+		t.Row("skipped", cli.Cell(s.At)+": "+s.Reason)
+	}
+	t.Row("last run", v.LastRunID)
+}

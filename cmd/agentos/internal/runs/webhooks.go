@@ -1,0 +1,118 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func webhooksCommand(a *cli.App) *cobra.Command {
+	hooks := cli.Resource[client.Webhook]{Noun: "webhook", Argument: "one webhook id", ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: webhookRows}
+	list := cli.Listing[client.Webhook]{
+		Role: cli.RoleTenantAdmin, Plural: "webhooks", From: (*client.Client).Webhooks,
+		Heads:  []string{"webhook", "status", "events", "url"},
+		Layout: cli.Layout{Optional: []string{"events"}},
+		Row: func(t *cli.Table, v client.Webhook) {
+			t.Row(v.ID, v.Status, strings.ReplaceAll(strings.Join(v.Events, ","), "agentos.run.", ""), v.URL)
+		},
+	}
+	return cli.Group(
+		&cobra.Command{
+			Use: "webhooks", Short: "Manage webhooks and inspect their deliveries",
+			Example: "  agentos webhooks put whk_crm --url https://crm.example.com/hook\n  agentos webhooks deliveries whk_crm",
+		},
+		list.Command(a, &cobra.Command{Use: "list", Short: "List webhooks", Example: "  agentos webhooks list"}),
+		hooks.Get(a, &cobra.Command{Use: "get WEBHOOK", Short: "Show one webhook", Example: "  agentos webhooks get whk_crm"}, (*client.Client).GetWebhook),
+		webhooksPutCommand(a, &hooks),
+		hooks.Delete(a, &cobra.Command{Use: "delete WEBHOOK", Short: "Delete a webhook", Example: "  agentos webhooks delete whk_crm"}, (*client.Client).DeleteWebhook),
+		deliveriesCommand(a), redeliverCommand(a),
+	)
+}
+
+func webhooksPutCommand(a *cli.App, hooks *cli.Resource[client.Webhook]) *cobra.Command {
+	var w client.Webhook
+	var labels []string
+	cmd := &cobra.Command{
+		Use: "put WEBHOOK --url URL", Short: "Create a webhook, or replace it",
+		Long: `Create a webhook, or replace the one with this id, which keeps its secret and is resumed if it was
+paused.
+
+The signing secret is printed once, when the webhook is created. Requests are signed according to Standard Webhooks
+(standardwebhooks.com), which has libraries to verify them.`,
+		Example: `  agentos webhooks put whk_crm --url https://crm.example.com/hook
+  agentos webhooks put whk_ops --url https://ops.example.com/hook --event failed --event waiting --agent agt_desk`,
+		PreRunE: cli.RequireFlags("url"),
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&w.URL, "url", "", "URL that receives the events")
+	flags.StringArrayVar(&w.Events, "event", nil, "send only these events: completed, failed, canceled or waiting; may be repeated")
+	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "send only events of this agent's runs; may be repeated")
+	flags.StringArrayVar(&labels, "label", nil, "send only events of runs with this label, KEY=VALUE; may be repeated")
+	return hooks.Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (_ *client.Webhook, err error) {
+		if w.Labels, err = labelFlags(labels); err != nil {
+			return nil, err
+		}
+		for i, kind := range w.Events {
+			w.Events[i] = "agentos.run." + strings.TrimPrefix(kind, "agentos.run.")
+		}
+		return c.PutWebhook(ctx, id, w)
+	})
+}
+
+func webhookRows(t *cli.Table, v *client.Webhook) {
+	t.Row("webhook", v.ID)
+	t.Row("url", v.URL)
+	t.Row("events", v.Events)
+	if v.AgentIDs != nil {
+		t.Row("agents", v.AgentIDs)
+	}
+	for key, value := range v.Labels {
+		t.Row("label", key+"="+value)
+	}
+	t.Row("status", v.Status)
+	if v.PausedBecause != "" {
+		t.Row("because", v.PausedBecause)
+	}
+	if v.Secret != "" {
+		t.Row("secret", v.Secret)
+	}
+}
+
+func deliveriesCommand(a *cli.App) *cobra.Command {
+	var webhookID string
+	list := cli.Listing[client.Delivery]{
+		Role: cli.RoleTenantAdmin, Plural: "deliveries", From: func(c *client.Client) *client.List[client.Delivery] { return c.Deliveries(webhookID) },
+		Heads:  []string{"delivery", "event", "run", "status", "attempts", "last answer", "next"},
+		Layout: cli.Layout{Optional: []string{"attempts"}, Below: []string{"run", "last answer"}},
+		Row: func(t *cli.Table, v client.Delivery) {
+			last := "-"
+			if n := len(v.Attempts); n > 0 {
+				last = cmp.Or(v.Attempts[n-1].Error, fmt.Sprint(v.Attempts[n-1].StatusCode))
+			}
+			t.Row(v.ID, strings.TrimPrefix(v.Type, "agentos.run."), v.Data.RunID, v.Status, len(v.Attempts), last, v.NextAt)
+		},
+	}
+	return list.Command(a, &cobra.Command{
+		Use: "deliveries WEBHOOK", Short: "List a webhook's recent deliveries, newest first", Example: "  agentos webhooks deliveries whk_crm",
+		Args: cli.ExactArgs(1, "one webhook id"), PreRun: func(_ *cobra.Command, args []string) { webhookID = args[0] },
+	})
+}
+
+func redeliverCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "redeliver WEBHOOK DELIVERY", Short: "Redeliver an event to a webhook", Example: "  agentos webhooks redeliver whk_crm evt_01J...",
+		Args: cli.ExactArgs(2, "a webhook id and the id of one of its deliveries"),
+		RunE: a.Connected(cli.RoleTenantAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			if _, err := c.Redeliver(cmd.Context(), args[0], args[1]); err != nil {
+				return err
+			}
+			return a.PrintDone("sent again", args[1])
+		}),
+	}
+}

@@ -1,0 +1,124 @@
+package tenants
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/peer/trust"
+)
+
+func keysCommand(a *cli.App) *cobra.Command {
+	list := cli.Listing[client.Key]{
+		Role: cli.RolePlatformAdmin, Plural: "keys", From: func(c *client.Client) *client.List[client.Key] { return c.Keys(keysTenant(a)) },
+		Heads:  []string{"key", "principal", "roles", "scopes", "created", "expires"},
+		Layout: cli.Layout{Optional: []string{"scopes", "created", "expires"}},
+		Row: func(t *cli.Table, k client.Key) {
+			t.Row(k.ID, k.PrincipalID, k.Roles, len(k.Scopes), k.CreatedAt, k.ExpiresAt)
+		},
+	}
+	revoke := func(c *client.Client, ctx context.Context, keyID string) error {
+		return c.RevokeKey(ctx, keysTenant(a), keyID)
+	}
+	return cli.Group(
+		&cobra.Command{
+			Use: "keys", Short: "Issue, list, rotate and revoke API keys",
+			Long:    `Issue, list, rotate and revoke the API keys of a tenant (--tenant). A key's secret is shown once, when it is issued.`,
+			Example: "  agentos keys issue --principal svc_ci --out ci.key\n  agentos keys list --tenant tnt_demo",
+		},
+		keysIssueCommand(a),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List the keys of a tenant", Example: "  agentos keys list --tenant tnt_demo"}),
+		keysRotateCommand(a),
+		a.ActionCommand(&cobra.Command{Use: "revoke KEY", Short: "Revoke a key at once", Example: "  agentos keys revoke key_01J..."}, cli.RolePlatformAdmin, "one key id", "revoked", revoke),
+	)
+}
+
+// keysTenant returns the tenant whose keys the command is about.
+func keysTenant(a *cli.App) string {
+	return cmp.Or(a.Tenant, node.DefaultTenantID)
+}
+
+func keysIssueCommand(a *cli.App) *cobra.Command {
+	var k client.KeyCreate
+	var out string
+	var expires time.Duration
+	cmd := &cobra.Command{
+		Use:   "issue --principal PRINCIPAL",
+		Short: "Issue a key",
+		Example: `  agentos keys issue --principal svc_ci --role tenant_service --expires 720h --out ci.key
+  agentos keys issue --principal usr_ann --type user --role tenant_user --tenant tnt_mine`,
+		Args:    cli.NoArgs,
+		PreRunE: cli.RequireFlags("principal"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if expires != 0 {
+				k.ExpiresAt = new(trust.Expiry(time.Now(), expires))
+			}
+			file, err := cli.OpenNewOut(out)
+			if err != nil {
+				return err
+			}
+			return newSecret(a, file, func(c *cli.Conn) (*client.Key, error) { return c.IssueKey(cmd.Context(), keysTenant(a), k) })
+		},
+	}
+	cmd.Flags().StringVar(&k.PrincipalID, "principal", "", "principal that owns the key, such as svc_ci or usr_ann")
+	cmd.Flags().StringVar(&k.PrincipalType, "type", "", "user or service; service when left out")
+	cmd.Flags().StringArrayVar(&k.Roles, "role", nil, "tenant_user, tenant_service, tenant_worker, tenant_admin or platform_admin; may be repeated")
+	cmd.Flags().StringArrayVar(&k.Scopes, "scope", nil, "narrow the role to these scopes; may be repeated")
+	cmd.Flags().DurationVar(&expires, "expires", 0, "how long it is valid; unlimited when left out")
+	cmd.Flags().StringVar(&out, "out", "", "write the secret to this new file (mode 0600) instead of printing it")
+	return cmd
+}
+
+// newSecret makes a call that returns a key, and outputs the key's secret once: to the file that --out names, or to standard
+// output.
+func newSecret(a *cli.App, file *cli.OutFile, make func(*cli.Conn) (*client.Key, error)) error {
+	defer file.Discard()
+	return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+		k, err := make(c)
+		if err != nil {
+			return err
+		}
+		if k.Secret == "" { // a replayed response doesn't contain it
+			return fmt.Errorf("the key %s was made, but the response with its secret was lost; rotate it again", k.ID)
+		}
+		unwritten := c.SaveKey(file, k)
+		return errors.Join(unwritten, a.PrintResponse(c, func(t *cli.Table) {
+			t.Row("key", k.ID)
+			t.Row("tenant", k.TenantID)
+			t.Row("principal", k.PrincipalID)
+			t.Row("scopes", k.Scopes)
+			t.Row("expires", k.ExpiresAt)
+			t.Row("secret", k.Secret)
+		}))
+	})
+}
+
+func keysRotateCommand(a *cli.App) *cobra.Command {
+	var out string
+	var overlap time.Duration
+	cmd := &cobra.Command{
+		Use:     "rotate KEY",
+		Short:   "Replace the secret of a key; the old one stays valid for the overlap",
+		Example: "  agentos keys rotate key_01J... --overlap 1h --out new.key",
+		Args:    cli.ExactArgs(1, "one key id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			file, err := cli.OpenOut(out)
+			if err != nil {
+				return err
+			}
+			return newSecret(a, file, func(c *cli.Conn) (*client.Key, error) {
+				return c.RotateKey(cmd.Context(), keysTenant(a), args[0], overlap)
+			})
+		},
+	}
+	cmd.Flags().DurationVar(&overlap, "overlap", 0, "how long the old secret stays valid")
+	cmd.Flags().StringVar(&out, "out", "", "write the secret to this file (mode 0600) instead of printing it")
+	return cmd
+}

@@ -1,0 +1,142 @@
+package tenants
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+// exportFiles are the files of an export, by what a node calls their lines, in the order in which they are listed.
+var exportFiles = [...]struct{ member, file string }{
+	{"tenant", "tenant.jsonl"},
+	{"agent", "agents.jsonl"},
+	{"agent_revision", "agent-revisions.jsonl"},
+	{"tool", "tools.jsonl"},
+	{"run", "runs.jsonl"},
+	{"event", "events.jsonl"},
+	{"call", "calls.jsonl"},
+	{"conversation", "conversations.jsonl"},
+	{"memory", "memory.jsonl"},
+	{"file", "files.jsonl"},
+	{"file_content", "file-contents.jsonl"},
+	{"response", "responses.jsonl"},
+	{"response_content", "response-contents.jsonl"},
+	{"schedule", "schedules.jsonl"},
+	{"webhook", "webhooks.jsonl"},
+	{"delivery", "deliveries.jsonl"},
+	{"ruleset", "rulesets.jsonl"},
+	{"route", "routes.jsonl"},
+	{"offer", "offers.jsonl"},
+	{"key", "keys.jsonl"},
+	{"usage", "usage.jsonl"},
+	{"sale", "sales.jsonl"},
+	{"audit_retention", "audit-retention.jsonl"},
+	{"audit_record", "audit.jsonl"},
+	{"audit_head", "audit-head.jsonl"},
+	{"unreadable", "unreadable.jsonl"},
+}
+
+func tenantsExportCommand(a *cli.App) *cobra.Command {
+	var dir string
+	cmd := &cobra.Command{
+		Use: "export TENANT --out DIR", Short: "Export a tenant's data to files",
+		Long: `Copy everything that deleting the tenant would destroy, except for secrets, into a new directory: one
+file for each kind of record, one JSON object per line. The directory appears only when it is complete. "agentos audit
+verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,
+		Example: "  agentos tenants export tnt_mine --out tnt_mine.export",
+		Args:    cli.ExactArgs(1, "one tenant id"),
+		PreRunE: cli.RequireFlags("out"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if info, err := os.Stat(dir); err == nil && info.IsDir() && os.IsPathSeparator(dir[len(dir)-1]) {
+				dir = filepath.Join(dir, args[0])
+			}
+			dir = filepath.Clean(dir) // without a slash at the end, which would make it its own parent
+			if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
+				return cli.UsageError("%s exists already; choose a new directory", dir)
+			}
+			part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
+			if err != nil {
+				return err
+			}
+			defer os.RemoveAll(part)
+			var lines map[string]int
+			err = a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+				lines, err = writeExport(part, func(w io.Writer) error { return c.ExportTenant(cmd.Context(), args[0], w) })
+				return err
+			})
+			if err == nil {
+				err = os.Rename(part, dir)
+			}
+			if err != nil {
+				return err
+			}
+			if n := lines["unreadable"]; n > 0 {
+				a.Say("warning: the export lacks unreadable records (%d); unreadable.jsonl names them", n)
+			}
+			return a.PrintResult(map[string]any{"directory": dir, "lines": lines}, func(t *cli.Table) {
+				for _, f := range exportFiles {
+					t.Row(filepath.Join(dir, f.file), lines[f.member])
+				}
+			}, "file", "lines")
+		},
+	}
+	cmd.Flags().StringVar(&dir, "out", "", "directory to create; an existing DIR/ with a trailing slash gets a subdirectory named after the tenant")
+	return cmd
+}
+
+// writeExport writes the lines that a node sends to one file for each kind, and returns how many there were.
+func writeExport(dir string, send func(io.Writer) error) (lines map[string]int, err error) {
+	files := make(map[string]*bufio.Writer, len(exportFiles))
+	for _, f := range exportFiles {
+		file, err := os.OpenFile(filepath.Join(dir, f.file), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		files[f.member] = bufio.NewWriter(file)
+	}
+	from, to := io.Pipe()
+	go func() { to.CloseWithError(send(to)) }()
+	defer from.Close()
+	lines = make(map[string]int)
+	for in := json.NewDecoder(from); ; {
+		var line map[string]json.RawMessage
+		if err := in.Decode(&line); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if failed := line["error"]; failed != nil {
+			var why struct {
+				Message string `json:"message"`
+			}
+			_ = json.Unmarshal(failed, &why)
+			return nil, fmt.Errorf("the export is not complete, and nothing is kept of it: %s", cli.Escape(why.Message))
+		}
+		for member, value := range line {
+			if out := files[member]; out != nil { // a later release may send more
+				lines[member]++
+				if _, err := fmt.Fprintf(out, "%s\n", value); err != nil {
+					return nil, err
+				}
+			}
+		}
+	}
+	if lines["audit_head"] == 0 {
+		return nil, errors.New("the export broke off before its end; try again")
+	}
+	for _, out := range files {
+		if err := out.Flush(); err != nil {
+			return nil, err
+		}
+	}
+	return lines, nil
+}
