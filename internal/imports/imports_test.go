@@ -119,6 +119,8 @@ func TestDirection_refuses(t *testing.T) {
 		{"cmd/agentos/internal/fleet", "cmd/agentos", false, true},
 		{"cmd/agentos/internal/fleet", "cmd/agentos/internal/production", false, true},
 		{"cmd/agentos/internal/fleet", "cmd/agentos/internal/production", true, false},
+		{"cmd/agentos/internal/runs", "cmd/agentos/internal/cli", false, false},
+		{"cmd/agentos/internal/cli", "cmd/agentos/internal/runs", false, true},
 		{"cmd/agentos", "cmd/agentos/internal/unlisted", false, true},
 		{"tests/onenode", "api/client", true, true},
 		{"tests/onenode", "tests/harness", true, false},

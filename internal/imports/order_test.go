@@ -22,6 +22,9 @@ var orders = []order{
 	}},
 }
 
+// maxLines limits the source of a package in an order, so that none becomes the place for everything.
+const maxLines = 5500
+
 // index returns the position of the package in dir, or -1 if it isn't listed.
 func (o order) index(dir string) int {
 	return slices.IndexFunc(o.packages, func(p string) bool { return path.Join(o.root, p) == dir })
@@ -56,6 +59,8 @@ func (o order) check(lines map[string]int) (problems []string) {
 		case !within(dir, o.root):
 		case o.index(dir) < 0:
 			problems = append(problems, fmt.Sprintf("%s is missing from the order of %s", dir, o.root))
+		case lines[dir] > maxLines:
+			problems = append(problems, fmt.Sprintf("%s has %d source lines, more than %d: split it", dir, lines[dir], maxLines))
 		}
 	}
 	for _, p := range o.packages {
@@ -66,7 +71,7 @@ func (o order) check(lines map[string]int) (problems []string) {
 	return problems
 }
 
-// A package that no order lists would escape its rules.
+// TestOrders checks the size of ordered packages, and that none escapes its order by not being listed.
 func TestOrders(t *testing.T) {
 	lines := map[string]int{}
 	for _, f := range parse(t) {
@@ -88,7 +93,8 @@ func TestOrders_refuses(t *testing.T) {
 		lines    map[string]int
 		problems int
 	}{
-		"as listed":             {map[string]int{"a": 1, "a/b": 1, "ab": 1}, 0},
+		"as listed":             {map[string]int{"a": 1, "a/b": maxLines, "ab": maxLines + 1}, 0},
+		"too many lines":        {map[string]int{"a": 1, "a/b": maxLines + 1}, 1},
 		"an unlisted package":   {map[string]int{"a": 1, "a/b": 1, "a/b/c": 1}, 1},
 		"a package that's gone": {map[string]int{"a": 1}, 1},
 	} {
