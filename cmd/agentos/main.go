@@ -1,6 +1,6 @@
-// Command agentos runs AgentOS nodes and sends requests to them. main only parses arguments and exits. The daemon is
-// package node, a deployment of several nodes is package fleet, and all requests to a running node go through
-// package api/client.
+// Command agentos runs AgentOS nodes and sends requests to them. Package main holds only the linker's
+// variables and the list of command groups, which share internal/cli. The daemon is package node, a
+// deployment of several nodes is internal/fleet, and all requests to a running node go through api/client.
 //
 // Standard output carries data; messages go to standard error. The exit codes are listed in docs/cli.md.
 package main

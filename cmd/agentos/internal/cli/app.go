@@ -14,7 +14,7 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
-// App is one invocation of the command line.
+// App is one invocation of the command line, with its standard streams and its environment.
 type App struct {
 	In        io.Reader
 	Out, Err  io.Writer
@@ -28,15 +28,14 @@ type App struct {
 	// Commands returns the commands below the root, except for those of this package.
 	Commands func(*App) []*cobra.Command
 
-	Output   string // table or json
-	StateDir string
-	Org      string
-	as       string
-	Tenant   string
-	apiURL   string
-	keyFile  string
-	caFile   string
-	context  contextChoice
+	// These are the values of --output, --state-dir, --org and --tenant. Commands only read them.
+	Output, StateDir, Org, Tenant string
+
+	as      string
+	apiURL  string
+	keyFile string
+	caFile  string
+	context contextChoice
 	// calledContext is the name of the context with which a node was called, if any.
 	calledContext string
 	pinged        string // see ExpectPeer
@@ -70,6 +69,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	return code
 }
 
+// Root returns the root command with all commands below it, and binds its flags to a.
 func (a *App) Root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "agentos",
@@ -177,6 +177,7 @@ func refuseStrangers(cmd *cobra.Command) {
 	}
 }
 
+// Getenv returns an environment variable, or fallback if it is unset or empty.
 func (a *App) Getenv(name, fallback string) string {
 	if v, ok := a.LookupEnv(name); ok && v != "" {
 		return v

@@ -79,6 +79,7 @@ func (c *Conn) open(o client.Options) error {
 	return nil
 }
 
+// Close closes the connections to the node.
 func (c *Conn) Close() { c.base.Close() }
 
 // With returns a client whose calls have further settings, such as a precondition. They act in c's

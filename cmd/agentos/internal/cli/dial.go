@@ -17,7 +17,7 @@ import (
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// Roles for which a deployment stores keys.
+// These are the roles for which a deployment stores keys.
 const (
 	RoleUser          = "tenant_user"
 	RoleTenantAdmin   = "tenant_admin"

@@ -22,7 +22,7 @@ import (
 	"github.com/nexixai/agentos/node"
 )
 
-// Exit codes. docs/cli.md documents them, and a test keeps the two consistent.
+// These are the exit codes. docs/cli.md documents them, and a test keeps the two consistent.
 const (
 	ExitOK          = 0
 	ExitFailed      = 1

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // ExactArgs rejects any other number of arguments, with our own messages instead of cobra's.
@@ -36,6 +37,7 @@ func MaxArgs(n int, what string) cobra.PositionalArgs {
 	}
 }
 
+// NoArgs rejects any argument.
 func NoArgs(cmd *cobra.Command, args []string) error { return ExactArgs(0, "")(cmd, args) }
 
 // RequireFlags refuses a command without a value for each of the flags.
@@ -75,7 +77,7 @@ func ParseTimeFlag(name, value string, into *time.Time) error {
 type secondsFlag time.Duration
 
 // SecondsFlag sets d to its default value, and returns it as a flag.
-func SecondsFlag(d *time.Duration, value time.Duration) *secondsFlag {
+func SecondsFlag(d *time.Duration, value time.Duration) pflag.Value {
 	*d = value
 	return (*secondsFlag)(d)
 }

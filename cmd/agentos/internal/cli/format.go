@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/negotiation"
 )
 
+// YesNo returns "yes" or "no". A reason that isn't "" follows the "no".
 func YesNo(is bool, why string) string {
 	switch {
 	case is:
@@ -64,6 +65,7 @@ func ParseDollars(text string) (amount float64, ok bool) {
 	return amount, err == nil && strings.Trim(text, "0123456789.") == ""
 }
 
+// FormatDollars formats an amount with all its digits, as ParseDollars reads it.
 func FormatDollars(amount float64) string { return strconv.FormatFloat(amount, 'f', -1, 64) }
 
 // FormatPrice describes the price in terms in words.

@@ -30,7 +30,7 @@ func (a *App) ReadFile(name string) ([]byte, error) {
 // maxText is more than a node accepts in any body, in bytes.
 const maxText = 64 << 20
 
-// ReadRequestFile is readFile for input that has to fit in a request: a device without an end must not fill the memory first.
+// ReadRequestFile is ReadFile for input that has to fit in a request: a device without an end must not fill the memory first.
 func (a *App) ReadRequestFile(name string) ([]byte, error) {
 	raw, err := a.ReadAtMost(name, maxText+1)
 	if len(raw) > maxText {
@@ -81,7 +81,7 @@ func (a *App) ReadTextFlag(cmd *cobra.Command, value string) (string, error) {
 }
 
 // ReadObject reads a JSON or YAML object from file, the value of --file, into v. It may be wrapped in a member called noun, as
-// --output json prints it. Unlike a node, which has to accept what newer clients send, readObject rejects a member that v doesn't
+// --output json prints it. Unlike a node, which has to accept what newer clients send, ReadObject rejects a member that v doesn't
 // have: in a file written by hand, that's a typo.
 func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 	if file == "" {

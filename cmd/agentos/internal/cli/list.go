@@ -19,6 +19,7 @@ type Paging struct {
 	cursor string
 }
 
+// AddFlags adds --limit, --all and --cursor.
 func (p *Paging) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&p.limit, "limit", client.DefaultLimit, "how many to show, 1 to 500")
 	cmd.Flags().BoolVar(&p.all, "all", false, "fetch all pages")
@@ -42,12 +43,12 @@ type Listing[T any] struct {
 	Layout Layout
 	// Terminal, if set, is the table for people, on a terminal.
 	Terminal *View[T]
-	// Hide, if set, says which items a table only contains with --all, and hidden what they are.
+	// Hide, if set, says which items a table only contains with --all, and Hidden what they are.
 	Hide   func(*T) bool
 	Hidden string
 	// Members receives the other members of the response by name; the values are pointers.
 	Members map[string]any
-	// OptionalMembers is like beside, for members that earlier releases lack.
+	// OptionalMembers is like Members, for members that earlier releases lack.
 	OptionalMembers map[string]any
 	// Amend, if set, changes the items before they are printed as a table.
 	Amend func([]T) []T

@@ -49,7 +49,7 @@ func OpenOut(name string) (*OutFile, error) {
 	return &OutFile{File: f, name: name, replaces: replaces}, nil
 }
 
-// OpenNewOut is openOut for a new secret: it refuses to replace a file, which may contain another secret.
+// OpenNewOut is OpenOut for a new secret: it refuses to replace a file, which may contain another secret.
 func OpenNewOut(name string) (*OutFile, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
 		return nil, Fail(ExitConflict, fmt.Errorf("%s exists already and may hold a key", name), "choose a file that does not exist yet with --out")

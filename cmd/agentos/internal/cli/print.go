@@ -130,7 +130,7 @@ func Escape(s string) string {
 	return b.String()
 }
 
-// EscapeLines is plain for text that keeps its line breaks and tabs.
+// EscapeLines is Escape for text that keeps its line breaks and tabs.
 func EscapeLines(s string) string {
 	parts := strings.Split(s, "\n")
 	for i, p := range parts {

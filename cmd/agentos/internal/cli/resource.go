@@ -17,7 +17,7 @@ type Resource[T any] struct {
 	Argument            string // what the commands' argument is, such as "one agent id"
 	ReadRole, WriteRole string // the roles whose keys read and change it
 	Rows                func(*Table, *T)
-	// Printer, if set, replaces print for an object whose output is more than one table.
+	// Printer, if set, replaces Rows for an object whose output is more than one table.
 	Printer func(context.Context, *Conn, *T) error
 }
 

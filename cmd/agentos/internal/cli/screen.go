@@ -75,7 +75,7 @@ func Truncate(s string, most int) string {
 // MinWidth is the least number of columns that text is fitted to.
 const MinWidth = 20
 
-// unbroken is a space at which fold doesn't break a line.
+// unbroken is a space at which Wrap doesn't break a line.
 const unbroken = "\u00a0"
 
 // advice matches the clauses that begin with a command, which people copy.
@@ -139,9 +139,9 @@ func breakable(s string, most int) int {
 	return end
 }
 
-// WrapLines is fold for a text of which so many lines are enough.
+// WrapLines is Wrap for a text of which so many lines are enough.
 func WrapLines(s string, most, lines int) (folded []string) {
-	s = strings.ReplaceAll(s, unbroken, " ") // as fold writes it
+	s = strings.ReplaceAll(s, unbroken, " ") // as Wrap writes it
 	for range lines - 1 {
 		line := Wrap(s, most)[0]
 		if TextWidth(line) > most || len(line) == len(s) {

@@ -14,7 +14,7 @@ const Gap = "  "
 
 // Table collects rows and writes them in columns.
 //
-// On a terminal, it fits the screen: columns without any content are left out, and narrow says which others give way. Everywhere else it
+// On a terminal, it fits the screen: columns without any content are left out, and Layout says which others give way. Everywhere else it
 // is read by programs, which get every column, whole and in the same order.
 type Table struct {
 	w      io.Writer

@@ -215,7 +215,7 @@ var errNoLeader = errors.New("the cluster has no leader")
 // worthSaying is how much disk the runs of an organisation take at least before status speaks of it.
 const worthSaying = 100 << 20
 
-// SayRunStorage is sayRunStorage for the runs of one cluster, with the flags that name it.
+// SayRunStorage says how much disk a cluster's runs take, and how to limit that. flags select the cluster.
 func SayRunStorage(a *cli.App, runs string, s *client.RunStorage, flags string) {
 	if s.Bytes < worthSaying {
 		return
