@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"strings"
+
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // KindA2A is the kind of tools that are outside agents of the Agent2Agent protocol.
@@ -30,7 +32,7 @@ func (c *Card) summary() string {
 		text += " Skills: " + strings.Join(c.Skills, " | ")
 	}
 	text = strings.Join(strings.Fields(text), " ") // tables show it on one line
-	return strings.ToValidUTF8(text[:min(len(text), maxDescription)], "")
+	return truncate.Text(text, maxDescription)
 }
 
 // pinCard stores an outside agent's present card in t. A description that came from the former card follows.

@@ -6,9 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/tenancy/audit"
 	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/truncate"
+	"github.com/nexixai/agentos/tenancy/audit"
 )
 
 // finish responds with the error, if there is one, and reports the request to the log, the audit and the metrics.
@@ -71,8 +73,7 @@ func (c *call) hiddenReason(f *fault.Error) string {
 	if c.peer == nil || f.Err == nil || f.Code != fault.Unauthorized && f.Code != fault.LoopDetected {
 		return ""
 	}
-	why := f.Err.Error()
-	return strings.ToValidUTF8(why[:min(len(why), maxReason)], "")
+	return truncate.Text(f.Err.Error(), maxReason)
 }
 
 // refused records refusals in the audit: those that concern identity, rights and limits, but not malformed requests.

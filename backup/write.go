@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
@@ -165,7 +166,7 @@ func (t *Targets) reason(v *Target, err error) string {
 			text = strings.ReplaceAll(text, secret, "…")
 		}
 	}
-	return strings.ToValidUTF8(text[:min(len(text), maxReason)], "")
+	return truncate.Text(text, maxReason)
 }
 
 // expire deletes the backups of this target that need not be kept: never the one that was begun now, and no other file.

@@ -2,7 +2,8 @@ package model
 
 import (
 	"errors"
-	"unicode/utf8"
+
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // errClipped ends a stream whose answer has reached its bound.
@@ -54,10 +55,7 @@ func (c *clip) tokens(text string) int64 { return c.count(&Message{Content: text
 func (c *clip) cut(text string, most int64) string {
 	for n := c.tokens(text); n > most && text != ""; n = c.tokens(text) {
 		end := min(int(float64(len(text))*float64(max(most, 0))/float64(n)), len(text)-1)
-		for end > 0 && !utf8.RuneStart(text[end]) {
-			end--
-		}
-		text = text[:end]
+		text = truncate.Text(text, end)
 	}
 	return text
 }

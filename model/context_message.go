@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // BlockedNote replaces a message that policy has blocked.
@@ -123,11 +123,7 @@ type cutKey struct {
 func cutText(cache *memo.Memo, text string, limit int, note string) string {
 	return memo.Text(cache, cutKey{limit, note}, text, func() string {
 		note := "\n" + sizeNote(note, len(text))
-		end := min(max(limit-len(note), 0), len(text))
-		for end > 0 && end < len(text) && !utf8.RuneStart(text[end]) {
-			end--
-		}
-		return text[:end] + note
+		return truncate.Text(text, max(limit-len(note), 0)) + note
 	})
 }
 

@@ -2,10 +2,10 @@ package trace
 
 import (
 	"encoding/json"
-	"strings"
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // maxText limits a text in an attribute. Many collectors cut or refuse longer ones.
@@ -41,11 +41,11 @@ func messages(role, text string, calls ...payload.ToolCall) string {
 	return fit(func(limit int) []byte {
 		m := message{Role: role, Parts: []part{}}
 		if text != "" {
-			m.Parts = append(m.Parts, part{Type: "text", Content: clip(text, limit)})
+			m.Parts = append(m.Parts, part{Type: "text", Content: truncate.WithEllipsis(text, limit)})
 		}
 		for _, c := range calls {
 			m.Parts = append(m.Parts, part{
-				Type: "tool_call", ID: clip(c.CallID, limit), Name: clip(string(c.Name), limit),
+				Type: "tool_call", ID: truncate.WithEllipsis(c.CallID, limit), Name: truncate.WithEllipsis(string(c.Name), limit),
 				Arguments: clipJSON(c.Arguments, limit),
 			})
 		}
@@ -74,12 +74,5 @@ func clipJSON(raw json.RawMessage, limit int) json.RawMessage {
 	if len(raw) <= limit {
 		return raw
 	}
-	return payload.AppendString(nil, clip(string(raw), limit))
-}
-
-func clip(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
+	return payload.AppendString(nil, truncate.WithEllipsis(string(raw), limit))
 }

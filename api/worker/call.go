@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // unknown is the code of an error after which a call may have had its effect.
@@ -120,5 +120,5 @@ func cut(s string) string {
 	if s == "" {
 		return "The call failed."
 	}
-	return strings.ToValidUTF8(s[:min(len(s), maxMessage)], "")
+	return truncate.Text(s, maxMessage)
 }

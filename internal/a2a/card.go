@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // MaxCard limits an agent card, in bytes.
@@ -152,11 +153,11 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 		return nil, err
 	}
 	c := &Card{
-		Name: cut(w.Name, maxName), Description: cut(w.Description, maxText), Version: cut(w.Version, maxName),
+		Name: truncate.Text(w.Name, maxName), Description: truncate.Text(w.Description, maxText), Version: truncate.Text(w.Version, maxName),
 		URL: chosen.URL, Binding: chosen.ProtocolBinding, ProtocolVersion: chosen.ProtocolVersion, Tenant: chosen.Tenant,
 	}
 	for _, skill := range w.Skills[:min(len(w.Skills), maxSkills)] {
-		c.Skills = append(c.Skills, cut(strings.TrimSuffix(skill.Name+": "+skill.Description, ": "), maxSkill))
+		c.Skills = append(c.Skills, truncate.Text(strings.TrimSuffix(skill.Name+": "+skill.Description, ": "), maxSkill))
 	}
 	return c, nil
 }
@@ -226,6 +227,3 @@ func hostPort(u *url.URL) string {
 
 // pathSegment reports whether the SDK may put s into the path of a REST request, which it doesn't escape.
 func pathSegment(s string) bool { return s != "." && s != ".." && !strings.ContainsAny(s, "/?#%") }
-
-// cut returns at most limit bytes of text, as valid UTF-8.
-func cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(len(text), limit)], "") }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // maxFailure limits the text of a failure that a tool reports, in bytes.
@@ -120,10 +121,7 @@ func (r *callResult) failure() string {
 	if text == "" {
 		return "The tool failed without saying why."
 	}
-	if len(text) > maxFailure {
-		text = strings.ToValidUTF8(text[:maxFailure], "") + "…"
-	}
-	return text
+	return truncate.WithEllipsis(text, maxFailure)
 }
 
 // collect adds the canonical forms of v and of its members, down to depth. Servers repeat

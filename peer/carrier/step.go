@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/peer/trust"
 )
 
@@ -122,8 +123,5 @@ func Printable(s string) string {
 		}
 		return c
 	}, s)
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "") + "…"
-	}
-	return s
+	return truncate.WithEllipsis(s, most)
 }

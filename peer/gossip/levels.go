@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/internal/zaplog"
 )
 
@@ -52,9 +53,7 @@ func (w *levels) Write(b []byte) (int, error) {
 	if !first {
 		return len(b), nil
 	}
-	if len(text) > maxDetail {
-		text = strings.ToValidUTF8(text[:maxDetail], "") + "…"
-	}
+	text = truncate.WithEllipsis(text, maxDetail)
 	fields := []zap.Field{zap.String("detail", text)}
 	if left > 0 {
 		fields = append(fields, zap.Int("left_out", left))

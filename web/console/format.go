@@ -16,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // functions are those of the templates, beside the parts in parts.html.
@@ -111,16 +112,7 @@ func short(id string) string {
 const maxClip = 4 << 10
 
 // clip cuts a long text.
-func clip(text string) string {
-	if len(text) <= maxClip {
-		return text
-	}
-	end := maxClip
-	for end > 0 && !utf8.RuneStart(text[end]) {
-		end--
-	}
-	return text[:end] + "…"
-}
+func clip(text string) string { return truncate.WithEllipsis(text, maxClip) }
 
 // line returns the beginning of a text as a single line.
 func line(text string) string {

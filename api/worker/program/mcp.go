@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -20,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // Options configures an MCP server. Either Command or URL is required.
@@ -288,7 +288,7 @@ func sameHost(req *http.Request, via []*http.Request) error {
 func offersOf(tools []mcp.Tool) (offers []client.ToolOffer, left []string) {
 	offers, size := []client.ToolOffer{}, 0
 	for _, t := range tools {
-		o := client.ToolOffer{Name: t.Name, Description: strings.ToValidUTF8(t.Description[:min(len(t.Description), maxText)], ""), InputSchema: t.InputSchema}
+		o := client.ToolOffer{Name: t.Name, Description: truncate.Text(t.Description, maxText), InputSchema: t.InputSchema}
 		raw, err := json.Marshal(o)
 		if err != nil || t.Name == "" || len(t.Name) > maxName || len(t.InputSchema) > maxSchema || len(offers) == maxTools || size+len(raw) > maxOffers {
 			left = append(left, t.Name)

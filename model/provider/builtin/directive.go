@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -182,9 +183,7 @@ func parse(line string) (t turn, known bool, err error) {
 }
 
 func misread(line, wants string, args ...any) error {
-	if len(line) > 80 {
-		line = strings.ToValidUTF8(line[:80], "") + "…"
-	}
+	line = truncate.WithEllipsis(line, 80)
 	return fault.Invalid("messages", "The builtin model can't read the directive %q: after its name comes %s.", line, fmt.Sprintf(wants, args...))
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -60,7 +61,8 @@ type Failure struct {
 func (c *Client) Error(f Failure) error {
 	f = f.reclassified()
 	if f.Reason != "" {
-		f.Reason = clip(c.withoutSecrets(f.Reason))
+		reason := strings.ToValidUTF8(strings.TrimSpace(c.withoutSecrets(f.Reason)), "")
+		f.Reason = truncate.WithEllipsis(reason, 500)
 		f.Cause = fmt.Errorf("%w: %s", orUnknown(f.Cause), f.Reason)
 	}
 	name := c.o.Name
@@ -126,15 +128,6 @@ func after(reason string) string {
 		return ""
 	}
 	return " (" + reason + ")"
-}
-
-func clip(s string) string {
-	const most = 500
-	s = strings.ToValidUTF8(strings.TrimSpace(s), "")
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "") + "…"
-	}
-	return s
 }
 
 // Odd returns the error for a server that sends what it shouldn't, such as "an answer without a choice". It says nothing about the
