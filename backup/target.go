@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // The bounds of a target.
@@ -227,7 +228,7 @@ func (t *Target) due() time.Time {
 		return time.Time{}
 	}
 	if f := t.LastFailure; f != nil {
-		return f.Time.Add(min(time.Minute<<min(f.Attempts-1, 6), time.Hour, t.every()))
+		return f.Time.Add(retry.Backoff(time.Minute, min(time.Hour, t.every()), f.Attempts-1))
 	}
 	if r := t.RequestedAt; r != nil && r.After(t.LastBackup.Time) && r.Before(soon) {
 		return *r

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -214,7 +215,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 // pause returns how long to wait before the next attempt: exponential backoff with jitter, and at least as long as the backend
 // asked for. Half of the time that is left is kept for further attempts.
 func (s *State) pause(now time.Time, floor time.Duration) time.Duration {
-	base := min(firstPause<<min(s.failures, 16), max(maxPause, min(now.Sub(s.step.since)/10, longPause)))
+	base := retry.Backoff(firstPause, max(maxPause, min(now.Sub(s.step.since)/10, longPause)), s.failures)
 	pause := max(base/2+time.Duration(s.plan.Source.Jitter()*float64(base)), floor)
 	if half := s.plan.Deadline.Sub(now) / 2; pause > half && half > max(floor, lastPause) {
 		pause = half

@@ -168,7 +168,7 @@ func floorOf(err error) time.Duration {
 // pause waits before the next attempt: the floor plus exponential backoff with jitter. It returns false at once if that is too
 // long to wait, and when ctx ends.
 func pause(ctx context.Context, try int, floor time.Duration) bool {
-	step := min(firstPause<<min(try, 16), maxPause)
+	step := retry.Backoff(firstPause, maxPause, try)
 	wait := floor + step/2 + rand.N(step/2)
 	if end, ok := ctx.Deadline(); floor > maxFloor || ok && time.Until(end) < wait {
 		return false

@@ -36,7 +36,7 @@ const (
 
 // pause waits before the next attempt, at least as long as err asks for.
 func pause(ctx context.Context, tries int, err error) {
-	wait := retry.Jitter(min(firstPause<<min(tries, 10), maxPause))
+	wait := retry.Jitter(retry.Backoff(firstPause, maxPause, tries))
 	if coded, ok := errors.AsType[*client.Error](err); ok {
 		wait = max(wait, min(coded.RetryAfter, maxPause))
 	}

@@ -22,7 +22,7 @@ const (
 // Do calls op until it succeeds. After each failure, stop decides: if it returns nil, op is called again after a pause, and otherwise Do
 // returns what stop returned. If ctx ends during a pause, Do returns the last error of op.
 func Do(ctx context.Context, op func() error, stop func(error) error) error {
-	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+	for try := 0; ; try++ {
 		err := op()
 		if err == nil {
 			return nil
@@ -30,10 +30,18 @@ func Do(ctx context.Context, op func() error, stop func(error) error) error {
 		if final := stop(err); final != nil {
 			return final
 		}
-		if !Wait(ctx, nil, Jitter(pause)) {
+		if !Wait(ctx, nil, Jitter(Backoff(firstPause, maxPause, try))) {
 			return err
 		}
 	}
+}
+
+// Backoff returns first, doubled n times, but at most limit. n must not be negative.
+func Backoff(first, limit time.Duration, n int) time.Duration {
+	if first > limit>>n { // also where the product would overflow
+		return limit
+	}
+	return first << n
 }
 
 // Transient reports whether an operation that failed with err may succeed if it is repeated as it is.

@@ -53,6 +53,15 @@ func TestDo(t *testing.T) {
 	})
 }
 
+// The pause doubles up to its limit, and stays there however often an operation fails.
+func TestBackoff(t *testing.T) {
+	for n, want := range map[int]time.Duration{0: 1, 1: 2, 4: 16, 5: 30, 40: 30, 64: 30, 1000: 30} {
+		if got := retry.Backoff(time.Second, 30*time.Second, n); got != want*time.Second {
+			t.Errorf("after %d doublings: %v, want %v", n, got, want*time.Second)
+		}
+	}
+}
+
 func TestWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -137,7 +137,7 @@ func (p *poller) pause(idle bool) time.Duration {
 		wait = idleEvery - rand.N(idleEvery/10)
 	}
 	if p.failures > 0 {
-		wait = min(wait<<min(p.failures-1, 10), longestWait)
+		wait = retry.Backoff(wait, longestWait, p.failures-1)
 		wait = wait*3/4 + rand.N(wait/4+1)
 	}
 	used := p.d.used(p.r)

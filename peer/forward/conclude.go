@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -52,7 +53,7 @@ func (r *relay) conclude() error {
 			changed = nil            // it answers, but with an error: no change of the peers to wait for
 			report = r.f.reportAlone // in case the error was caused by another run in the same call
 		}
-		if err := r.idle(changed, min(firstPause<<min(tries, 12), concludePause)); err != nil {
+		if err := r.idle(changed, retry.Backoff(firstPause, concludePause, tries)); err != nil {
 			return err
 		}
 	}

@@ -190,15 +190,10 @@ func (r *relay) idle(changed <-chan struct{}, d time.Duration) error {
 	return nil
 }
 
-// backoff returns a pause that grows with the number of failed attempts, up to most.
-func (r *relay) backoff(most time.Duration) time.Duration {
-	return min(firstPause<<min(r.tries, 10), most)
-}
-
 // again returns the pause before asking a peer that may have the run, up to most. It is short if the route tolerates little silence, so that
 // no peer is considered lost without having been asked.
 func (r *relay) again(most time.Duration) time.Duration {
-	pause := r.backoff(most)
+	pause := retry.Backoff(firstPause, most, r.tries)
 	if after := r.tolerance(); after > 0 {
 		pause = min(pause, after/4)
 	}

@@ -104,7 +104,7 @@ func (r *relay) recordRefusal(why run.Refusal) error {
 	if !decides(why.Code) {
 		most = longPause // a temporary problem, such as an election
 	}
-	if err := r.idle(nil, r.backoff(most)); err != nil {
+	if err := r.idle(nil, retry.Backoff(firstPause, most, r.tries)); err != nil {
 		return err
 	}
 	return r.load()

@@ -38,9 +38,7 @@ func (p *Pool) seek(ctx context.Context) {
 			p.log.Debug("gossip reached nobody", zap.Strings("addresses", missing), zap.Error(err), zap.Duration("next_try", wait))
 		}
 		timer.Reset(wait)
-		if wait *= 2; wait > seekMax {
-			wait = seekMax
-		}
+		wait = min(2*wait, seekMax)
 	}
 }
 

@@ -226,7 +226,7 @@ func (f *failure) lasts() bool { return f.count > 0 && time.Since(f.since) >= la
 // fail counts a failure and returns the backoff. The first failure is logged as a warning, and
 // one that lasts as an error, once an hour, unless it only says that something is unavailable.
 func (t *Task) fail(f *failure, err error, message string, fields ...zap.Field) time.Duration {
-	backoff := min(firstBackoff<<min(f.count, 20), t.o.MaxBackoff)
+	backoff := retry.Backoff(firstBackoff, t.o.MaxBackoff, f.count)
 	if f.count++; f.count == 1 {
 		f.since = time.Now()
 	}

@@ -64,13 +64,13 @@ func (n *commitNotifier) run(id raft.ServerID, w *notifyWorker) {
 		case <-n.ctx.Done():
 			return
 		}
-		for wait := notifyRetry; ; wait = min(2*wait, notifyRetryMax) {
+		for try := 0; ; try++ {
 			index := w.index.Load()
 			to := raft.Server{ID: id, Address: w.address.Load().(raft.ServerAddress)}
 			if n.s.emptyAppend(to, n.term, &raft.AppendEntriesRequest{PrevLogEntry: index, PrevLogTerm: n.term, LeaderCommitIndex: index}) {
 				break
 			}
-			if !retry.Wait(n.ctx, nil, wait) {
+			if !retry.Wait(n.ctx, nil, retry.Backoff(notifyRetry, notifyRetryMax, try)) {
 				return
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -54,7 +55,7 @@ func (s *Store) propose(ctx context.Context, cmd storage.Command, readBarrier bo
 		}
 		select {
 		case <-changed:
-		case <-time.After(backoff(try)):
+		case <-time.After(retry.Backoff(10*time.Millisecond, 250*time.Millisecond, try)):
 		case <-timeout:
 			return outcome{}, errQuorum(nil)
 		case <-s.stop:
@@ -123,10 +124,6 @@ func (s *Store) quorumHasRoom() bool {
 		}
 	}
 	return balance > 0
-}
-
-func backoff(try int) time.Duration {
-	return min(10*time.Millisecond<<min(try, 6), 250*time.Millisecond)
 }
 
 // ended maps the error of a caller's context to the error to return: an expired deadline means that no leader responded in
