@@ -1,7 +1,5 @@
 // Package model is Stack B: governed access to models. Its Gateway runs the stages of a call in order: policy, budget,
 // route, provider, policy, meter, settle. Its subpackages are the stages and the providers.
-//
-// Packages in this tree may import internal/…, storage, negotiation and tenancy.
 package model
 
 import (

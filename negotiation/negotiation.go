@@ -4,8 +4,6 @@
 // Version skew is handled as follows. What one side does not know is absent, never an error. A newer minor version is
 // accepted, because minor versions only add. A newer major version is refused, with a reason. Neither side can be
 // negotiated below its own minimum.
-//
-// It imports no other package of this module.
 package negotiation
 
 import (

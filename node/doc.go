@@ -5,6 +5,4 @@
 // All settings are defined in one table (Settings), from which flags, environment variables, YAML keys, their
 // documentation and their validation are generated. The subpackage fleet runs nodes as processes, and nodetest runs
 // clusters inside a test.
-//
-// It may import every package except web and cmd.
 package node

@@ -6,6 +6,4 @@
 // sending a command twice is harmless. One writer per cluster evaluates commands one after another. Each sees the
 // effects of those before it, and the bytes they wrote are replicated. A command that is refused or panics leaves no
 // effects.
-//
-// It imports only internal/….
 package storage

@@ -3,6 +3,4 @@
 //
 // Every function that reads or writes a tenant's data takes the tenant as an argument, and treats the data of other
 // tenants as nonexistent. DESIGN.md gives the reasons for the design.
-//
-// Packages in this tree may import internal/…, storage and negotiation.
 package tenancy

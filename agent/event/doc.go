@@ -7,6 +7,4 @@
 // The Hub connects the store with readers. For each run that is being followed, it keeps a short log of ready SSE
 // frames, fed by the store's watch. A Cursor is a position in that log. A cursor that has fallen behind the log reads
 // from the store, so a slow reader loses nothing and does not slow down the writer.
-//
-// It imports agent, agent/payload, storage and internal/….
 package event

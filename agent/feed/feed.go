@@ -3,8 +3,6 @@
 // The command that ends a run, or has it wait, also stores one small entry for every receiver, so none is lost, whoever dies. The leader delivers
 // them in batches and deletes what has arrived. An entry is its own position: there is no order between runs to agree on, and a cluster without
 // receivers stores nothing. Whoever leads next begins with what is left, so a receiver may be told twice and has to recognise it.
-//
-// It imports storage and internal/….
 package feed
 
 import (

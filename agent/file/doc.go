@@ -5,6 +5,4 @@
 // when its time is over. A file goes a certain time after its last use, but never while an unfinished run names it.
 //
 // A file that comes with another organisation's run is reserved first, and deleted when that run and its children have ended.
-//
-// It imports model, tenancy and its subpackages, and storage.
 package file

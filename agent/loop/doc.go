@@ -8,6 +8,4 @@
 //
 // The journal comes from package agent/run, and new events are written back to it: each effect once before it starts,
 // and again when its outcome is known. The package notifies nobody directly; readers follow the journal.
-//
-// It imports agent, agent/event, agent/payload, agent/queue, agent/run, agent/tool, model, tenancy and internal/….
 package loop

@@ -10,6 +10,4 @@
 //
 // Keys: tenant/{tenant}/memory/{namespace}/{key} holds a value, tenant/{tenant}/memory_vectors/{namespace}/{key} its
 // embedding, tenant/{tenant}/memory_connected/{namespace}/{key} that of a connected model, tenant/{tenant}/quota/memory_bytes the bytes in use.
-//
-// It imports tenancy, storage and internal/….
 package memory

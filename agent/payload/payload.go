@@ -3,8 +3,6 @@
 // other organisations, by the same types: a member without omitempty has to be there.
 //
 // Journals are permanent and are shared with other organisations, so members may only be added, with omitempty.
-//
-// It imports model, negotiation, storage and internal/….
 package payload
 
 import (

@@ -10,5 +10,5 @@
 // the worker when to stop. SessionExpirer is the leader's side: it ends the sessions of nodes that no longer respond.
 //
 // The package does not know what a run is. Package run decides when a run is queued, leased or reclaimed, within the
-// same command. It imports agent/internal/field, storage and internal/….
+// same command.
 package queue

@@ -4,6 +4,4 @@
 // follow from the journal too, so a run that several workers had, or that was delivered twice, has each span once. The trace context that came with
 // the request connects a run to its caller, to the runs that it called, and to those at other organisations. Package feed says which runs are to be
 // delivered; nothing waits for the collector.
-//
-// It imports agent/run, agent/feed, agent/event, agent/payload and internal/….
 package trace

@@ -7,7 +7,4 @@
 //
 // Versions 1.0 and 0.3 of the protocol have the same model. They differ in the names of methods and states and in how events are wrapped, which
 // is in version.go alone.
-//
-// It imports agent, agent/run, api, api/client, api/runwatch, internal/approval,
-// internal/fault, internal/id, internal/sse, internal/strictjson and tenancy.
 package a2a

@@ -1,7 +1,7 @@
 // Package client is the Go client for a node's HTTP API. The command line and package node/fleet use it for all their
 // requests to nodes, and so can any other Go program.
 //
-// It imports internal/fault, internal/id, internal/retry and internal/sse, and no other package of this module.
+// It depends on no package of the server, so programs that use it stay small.
 //
 // # Types
 //

@@ -4,9 +4,6 @@
 //
 // Like api/a2a it is a client of the API: it acts by the calls of /v1 with the caller's credential,
 // so rights, quotas and audit are theirs. It stores nothing.
-//
-// It imports api, api/client, api/runwatch, internal/fault, internal/id, internal/mcp/server,
-// internal/rawjson and internal/strictjson.
 package mcp
 
 import (

@@ -1,7 +1,5 @@
 // Package runwatch follows a run for the protocols that the node translates into calls of /v1:
 // Agent2Agent and MCP.
-//
-// It imports api/client.
 package runwatch
 
 import (

@@ -2,7 +2,7 @@
 // behind any firewall. It fetches the calls of a queue, has a function make them, and sends the results until a node has acknowledged
 // them. The tools are defined at the cluster, with the kind worker and the name of the queue.
 //
-// It imports api/client, internal/id and internal/retry, and no other package of this module.
+// It reaches nodes only through api/client.
 //
 // # What may happen to a call
 //

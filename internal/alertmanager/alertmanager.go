@@ -1,7 +1,5 @@
 // Package alertmanager sends a test alert through an Alertmanager and finds out whether the notification has left it. Alertmanager reports a mail
 // server that it can't use in its log only; its counters say that there was a failure, and its configuration what to look at.
-//
-// It imports no other package of this module.
 package alertmanager
 
 import (

@@ -1,8 +1,6 @@
 // Package approval recognises request members that concern an approval and would be ignored.
 // Unknown members are normally harmless. These are not: a call would be made with arguments that
 // its approver has replaced, or without the approval that somebody has asked for.
-//
-// It imports internal/fault and internal/id.
 package approval
 
 import (

@@ -2,6 +2,4 @@
 // descriptors that its store needs. Inbound covers accepted connections, Outbound those of HTTP
 // clients. Both divide their capacity between owners, such as tenants: an owner gets at most three
 // quarters of what the others leave.
-//
-// It imports no other package of this module.
 package connlimit

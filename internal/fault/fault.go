@@ -2,7 +2,7 @@
 //
 // An error gets its Code where it occurs. The callers above wrap it with what they were doing and leave the Code
 // unchanged. Package api maps the Code to an HTTP status in one place, and api/client maps it back, so a caller on
-// another machine gets the same error value. It imports no other package of this module.
+// another machine gets the same error value.
 package fault
 
 import (

@@ -1,7 +1,5 @@
 // Package id generates and checks the identifiers of the API: a prefix that names the kind of object, followed by a
 // ULID.
-//
-// It imports no other package of this module.
 package id
 
 import (

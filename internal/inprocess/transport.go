@@ -1,7 +1,5 @@
 // Package inprocess makes HTTP requests to a handler of the same process, without a connection. What acts for somebody by the calls of the API, such
 // as the console, thereby has exactly the rights and limits of whoever it acts for.
-//
-// It imports internal/fault.
 package inprocess
 
 import (

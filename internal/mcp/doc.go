@@ -14,6 +14,5 @@
 //
 // A Pool keeps one session for each run and server.
 //
-// Errors are of type fault.Error, with the codes that kinds of tools use. The package imports
-// internal/connlimit, internal/fault, internal/rawjson, internal/safehttp and internal/sending.
+// Errors are of type fault.Error, with the codes that kinds of tools use.
 package mcp

@@ -4,8 +4,6 @@
 // A result is found by the text's content and by a key that holds everything else it depends on,
 // such as a ruleset. Nothing needs to be invalidated: a changed text or key misses, and Sweep drops
 // what is no longer used. Texts are referenced, not copied.
-//
-// It imports no other package of this module.
 package memo
 
 import (

@@ -2,7 +2,7 @@
 // libraries that report through go-metrics.
 //
 // Packages receive their metrics through their Options; the admin listener serves Handler. A label never contains a
-// value that a stranger can choose freely. It imports no other package of this module.
+// value that a stranger can choose freely.
 package metric
 
 import (

@@ -1,5 +1,4 @@
-// Package netscope tells from where an address can be dialled, without using the network. It imports
-// no other package of this module.
+// Package netscope tells from where an address can be dialled, without using the network.
 package netscope
 
 import (

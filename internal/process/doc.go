@@ -2,5 +2,5 @@
 // mistaken for it.
 //
 // Whoever starts a background process saves its Identity. Another program that wants to stop the process later sends
-// the signal through that Identity, and cannot hit an unrelated process. It imports internal/retry.
+// the signal through that Identity, and cannot hit an unrelated process.
 package process

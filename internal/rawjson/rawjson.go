@@ -1,8 +1,6 @@
 // Package rawjson works on JSON text where a round trip through Go values would change it: it keeps
 // the order of an object's members, and doesn't escape HTML characters. Its tokens are for code
 // that reads or edits JSON in place.
-//
-// It imports internal/strictjson.
 package rawjson
 
 import (

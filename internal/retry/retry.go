@@ -1,7 +1,5 @@
 // Package retry repeats operations that fail only for a moment, such as those of a store that has no leader,
 // and has the waits and wake-ups of background loops.
-//
-// It imports internal/fault.
 package retry
 
 import (

@@ -4,8 +4,6 @@
 //	PATH, file:PATH    a file
 //	credential:NAME    a file in $CREDENTIALS_DIRECTORY, where systemd puts credentials
 //	command:COMMAND    what a shell command prints
-//
-// It imports internal/textfile.
 package secret
 
 import (

@@ -1,5 +1,5 @@
 // Package sending tells whether a failed HTTP request can have reached its server. What was never sent had no effect and cost
-// nothing. It imports no other package of this module.
+// nothing.
 package sending
 
 import (

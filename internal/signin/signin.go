@@ -1,6 +1,6 @@
 // Package signin signs people in with an OpenID provider, by a browser or by another device, and renews what they got.
 //
-// It judges no token: whoever gets it does. It imports no other package of this module.
+// It judges no token: whoever gets it does.
 package signin
 
 import (

@@ -4,6 +4,4 @@
 // Every reader of the API's event streams uses it. It differs from a browser in one respect: an id belongs only to its
 // own frame and is not carried over to later ones, because the API distinguishes stored events from transient ones by
 // whether the frame has an id.
-//
-// It imports no other package of this module.
 package sse

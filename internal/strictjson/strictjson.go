@@ -9,8 +9,6 @@
 // The text is scanned once before anything is decoded, so a body of a hundred thousand brackets costs no more than its
 // first sixty-five. The scan follows the Go type of the target. A name that differs from a field's name only by case is
 // hidden from encoding/json. In maps and in raw JSON, where names are data, nothing is changed.
-//
-// It imports internal/fault.
 package strictjson
 
 import (

@@ -1,7 +1,7 @@
 // Package zaplog builds the node's logger: JSON or console lines on one writer, a level that can be changed at run
 // time, and a final check of every field so that no secret is logged.
 //
-// It imports no other package of this module. All other packages receive a *zap.Logger and never build one.
+// All other packages receive a *zap.Logger and never build one.
 package zaplog
 
 import (

@@ -4,6 +4,4 @@
 // Connect asks the server before it stores anything.
 // Every node builds a provider from each record as soon as the record reaches its copy of the store, and passes them on to the
 // gateway (model.Options.Connected).
-//
-// It imports model, its providers, tenancy, storage and internal/….
 package backend

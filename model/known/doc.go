@@ -3,6 +3,4 @@
 //
 // models.json is made from three lists that are published under the MIT licence. SOURCE.md names them,
 // and says how to replace it.
-//
-// It imports model and model/meter.
 package known

@@ -4,6 +4,4 @@
 //
 // Tokenizer vocabularies are large, so each is loaded only when a model needs it. The operator's price list is kept in
 // the store (Prices) and takes effect as soon as it is written.
-//
-// It imports model, tenancy, storage and internal/….
 package meter

@@ -13,6 +13,4 @@
 // history with the real values, so the table from placeholders to values is rebuilt for each call and never stored. That
 // makes placeholders the same on every member and after any trimming, and confines restoring to the values of one request.
 // Numbered placeholders would change when history is trimmed; encrypted ones could be restored in any conversation.
-//
-// It imports model, feature, tenancy, storage and internal/….
 package policy

@@ -23,5 +23,5 @@
 // Nothing outlives the test: nodes are stopped first, then the network. The effects of a killed process or a lost disk
 // are tested with the built binary (tests/cluster).
 //
-// It is for tests only, and imports node, api/client and what tests need.
+// It is for tests only.
 package nodetest

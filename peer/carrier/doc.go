@@ -2,6 +2,4 @@
 // HTTP CONNECT through a proxy, and a WebSocket through an ingress that terminates TLS. Proxy and
 // ingress see only ciphertext. A failed attempt returns an *Error, which lists the steps of the path
 // and says how to fix the one that failed.
-//
-// It imports peer/trust and internal/….
 package carrier

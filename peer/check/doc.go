@@ -4,7 +4,4 @@
 //
 // Everything that a peer says is untrusted. It is bounded, made printable, and never becomes part of
 // a remedy unless it is a valid identifier.
-//
-// It imports agent/event, agent/run, negotiation, peer/carrier, peer/forward, peer/link,
-// peer/placement, peer/registry, peer/trust, tenancy and internal/….
 package check

@@ -1,8 +1,6 @@
 // Package cluster manages the members of a cluster and their connections. One TLS port serves the store's log, commands
 // to the leader, requests between members, and the joining of new nodes. Each has its own protocol, selected by ALPN
 // before any data is read. See DESIGN.md.
-//
-// It imports peer/gossip, peer/instance, peer/listener, peer/registry, peer/trust, storage, storage/replica, tenancy and internal/….
 package cluster
 
 import (

@@ -3,6 +3,4 @@
 //
 // Answers are written to the store when they change, so every node of the cluster knows them, also after a restart.
 // Whether an address responds, and how busy the peer is, each node finds out for itself. DESIGN.md explains the reasons.
-//
-// It imports peer/carrier, peer/instance, peer/link, peer/registry, peer/trust, negotiation, storage and internal/….
 package directory

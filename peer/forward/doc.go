@@ -6,6 +6,5 @@
 // runs that peers forward, cancels them on request, learns how they ended at the origin, and lets only the peer that
 // sent a run see it. See DESIGN.md.
 //
-// It imports agent/…, storage, tenancy, peer/carrier, peer/registry, peer/trust and internal/…. Package link transports the requests,
-// behind the interface Wire.
+// Package link transports the requests, behind the interface Wire.
 package forward

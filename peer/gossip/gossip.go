@@ -2,7 +2,7 @@
 // and a few hundred bytes of metadata from each. It does not interpret the metadata, and nothing it reports is trusted
 // without proof.
 //
-// It imports internal/…, and is the only package that imports hashicorp/memberlist.
+// It is the only package that imports hashicorp/memberlist.
 package gossip
 
 import (

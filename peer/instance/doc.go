@@ -4,8 +4,6 @@
 //
 // An instance id is no credential. It is compared only after mutual TLS has proved the identity, and
 // can only make an authenticated caller be refused.
-//
-// It imports internal/….
 package instance
 
 const (

@@ -1,6 +1,4 @@
 // Package link provides the connections between organisations: the federation listener, which accepts nodes of other
 // organisations, and the persistent connections to theirs. Both use TLS 1.3 with certificates on both sides, and each
 // certificate is verified only against the CA of its own peering.
-//
-// It imports peer/carrier, peer/instance, peer/listener, peer/registry, peer/trust, peer/tunnel, tenancy and internal/….
 package link

@@ -1,8 +1,6 @@
 // Package listener accepts TLS connections at a port that anybody can reach. It limits how many handshakes are pending and
 // how long each may take, checks who has called, and hands the connections over by their protocol. RateLimit limits the
 // calls of those that have no certificate.
-//
-// It imports internal/….
 package listener
 
 import (

@@ -5,6 +5,4 @@
 // sends its own details, with a proof that only a holder of the invitation can compute. The inviter checks the proof in
 // the same command that records the peering. An invitation therefore serves one cluster, whichever of its nodes are
 // asked.
-//
-// It imports peer/carrier, peer/listener, peer/registry, peer/trust, tenancy, storage and internal/….
 package pairing

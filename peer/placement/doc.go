@@ -2,6 +2,5 @@
 // kept in the replicated store and cached in memory. Decide is the pure decision function, and returns a reason for
 // every target it considered. A Placer calls Decide with the information that this node has.
 //
-// It imports agent, agent/run (whose interface Placer it implements), tenancy, storage, negotiation, peer/registry and
-// internal/…. Information about peers and agreements is supplied through interfaces.
+// It implements run.Placer. Information about peers and agreements is supplied through interfaces.
 package placement

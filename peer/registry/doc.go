@@ -2,6 +2,4 @@
 // new members join, the peerings with other organisations, and what their nodes last reported. This information is
 // authoritative within the cluster, unlike gossip. MemberCache and PeeringCache are in-memory copies, updated by the store's
 // watch.
-//
-// It imports negotiation, storage, tenancy, peer/trust and internal/….
 package registry

@@ -1,6 +1,5 @@
 // Package trust proves identities: the organisation's certificate authority, SPIFFE identities, the tokens with which
 // nodes join, the encryption (sealing) of stored secrets, and the TLS settings of the listeners between nodes.
 //
-// It imports tenancy, for the names in a forward token, and internal/…. It never uses gossip: trust is based only on
-// certificates and grants.
+// It never uses gossip: trust is based only on certificates and grants.
 package trust

@@ -5,6 +5,4 @@
 //
 // A member that holds no tunnel of a peering borrows a stream from one that does, in one hop over
 // the cluster listener. Nothing is stored. See ../DESIGN.md.
-//
-// It imports peer/carrier, peer/registry, peer/trust and internal/….
 package tunnel

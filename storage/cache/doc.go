@@ -5,6 +5,4 @@
 // current in one of two ways. Small data that rarely changes is read again after each change. For large data, an Apply
 // function applies the changes. Changes that arrive during a read are buffered, and applied to the result according to
 // their index. A lookup takes one atomic load and never waits for the store.
-//
-// It imports storage and internal/….
 package cache

@@ -1,7 +1,5 @@
 // Package jsonkv reads and writes records that are stored as JSON under one key. Its errors name
 // the key, so it is not for keys that contain a secret.
-//
-// It imports storage.
 package jsonkv
 
 import (

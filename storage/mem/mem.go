@@ -1,7 +1,5 @@
 // Package mem is the in-memory store engine: one node, nothing on disk, the same guarantees. The tests of higher layers
 // use it.
-//
-// It imports storage and internal/….
 package mem
 
 import (

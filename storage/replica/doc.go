@@ -6,5 +6,5 @@
 // readers that wait for them, and the leader answers its callers. DESIGN.md describes crash recovery and rejected
 // alternatives.
 //
-// It imports storage and internal/…, and is the only package that imports raft and pebble.
+// It is the only package that imports raft and pebble.
 package replica

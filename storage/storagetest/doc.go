@@ -1,5 +1,5 @@
 // Package storagetest is the conformance suite that every engine of storage.Store has to pass, so that a package tested
 // on one engine works on the other.
 //
-// It imports storage and internal/…, and is imported only by tests.
+// It is for tests only.
 package storagetest

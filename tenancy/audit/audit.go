@@ -3,8 +3,6 @@
 // A command that changes something appends its record in its own transaction, so the chain is complete. Refusals change
 // nothing, and are written in groups through Denials, and policy decisions through Passes. List and Verify read the
 // chain. Verify needs no store and also works on a file.
-//
-// It imports tenancy, storage and internal/….
 package audit
 
 import (

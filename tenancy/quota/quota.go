@@ -5,8 +5,6 @@
 // Its data is stored under tenant/{tenant_id}/quota/ (slots and rates), …/budget/ (spent and reserved amounts),
 // …/reservation/ (the reservation of each call) and …/usage/ (usage records). DESIGN.md of package tenancy gives the
 // reasons for the design.
-//
-// It imports tenancy, storage and internal/….
 package quota
 
 import (

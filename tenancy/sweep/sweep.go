@@ -1,8 +1,6 @@
 // Package sweep is the leader's background task that removes what has expired: stored results of commands, idempotency
 // records, replaced secrets, and reservations that nobody settled. It sleeps until the first of them expires, or until
 // a record with an earlier expiry is written. It does not poll.
-//
-// It imports tenancy and its subpackages, and storage.
 package sweep
 
 import (

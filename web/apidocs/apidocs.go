@@ -3,8 +3,6 @@
 //
 // The Swagger UI files in files/ are unmodified, and compressed where that makes them much smaller. fetch.sh names
 // their version and downloads them again.
-//
-// It imports no other package of this module.
 package apidocs
 
 import (

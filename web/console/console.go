@@ -4,8 +4,7 @@
 // do exactly what a request with that key can, with the same limits and the same records in the audit log. DESIGN.md describes how a
 // page is built.
 //
-// It imports api/client, internal/fault, internal/id, internal/inprocess, internal/rawjson, internal/signin
-// and internal/strictjson, and no other package of this module.
+// It reaches the node only through api/client.
 package console
 
 import (

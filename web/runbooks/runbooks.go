@@ -1,7 +1,5 @@
 // Package runbooks renders the runbooks as pages: one for each alert, and a list of them. Whoever gets the mail of an alert opens its page at any
 // node, also one without internet access.
-//
-// It imports no other package of this module.
 package runbooks
 
 import (

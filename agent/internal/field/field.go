@@ -1,8 +1,6 @@
 // Package field encodes the small records that Stack A's commands rewrite often: fields in a fixed order, as varints
 // and length-prefixed strings. A reader gets zero for a field that an older writer did not write, and ignores fields
 // that a newer writer added. New fields may therefore be added only at the end.
-//
-// It imports no other package of this module.
 package field
 
 import (

@@ -1,6 +1,4 @@
 // Package tooltest is the conformance suite that every kind of tool has to pass, whatever it calls.
-//
-// It imports agent, agent/tool, tenancy and internal/….
 package tooltest
 
 import (

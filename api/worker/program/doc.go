@@ -1,5 +1,3 @@
 // Package program makes the calls of a tool worker (package api/worker) with other people's programs: with one that is started for each
 // call, or with a server that speaks the Model Context Protocol and has a session for each run.
-//
-// It imports api/client, api/worker, internal/mcp, internal/fault and internal/retry, and no other package of this module.
 package program

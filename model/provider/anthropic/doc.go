@@ -3,6 +3,4 @@
 //
 // Thinking blocks are kept with the answer (model.Message.Vendor) and returned unchanged. If the service doesn't take them, because the
 // conversation has been changed since or belongs to another model, the call is repeated without them.
-//
-// It imports model, its provider packages, and internal/….
 package anthropic

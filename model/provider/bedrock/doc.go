@@ -2,6 +2,4 @@
 //
 // The key is an API key of Bedrock, or the credentials of an AWS user as ID:SECRET or ID:SECRET:TOKEN, with which every request is
 // signed. Reasoning is kept with its signature and returned unchanged, as package anthropic does it.
-//
-// It imports model, its provider packages, and internal/….
 package bedrock

@@ -17,6 +17,4 @@
 // scenario is noticed.
 //
 // hash-embed-1 computes vectors from hashed words and character n-grams.
-//
-// It imports model, model/meter and internal/….
 package builtin

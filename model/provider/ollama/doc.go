@@ -4,6 +4,4 @@
 // So every request that may need more asks for it (num_ctx), up to what the model can have, and one that is too long is refused. A
 // model's own num_ctx is never lowered, and a context that the server finds too small is doubled. A
 // larger context takes more memory, and a change of it loads the model anew; therefore contexts grow in steps, and shrink after minutes.
-//
-// It imports model, its provider packages, and internal/….
 package ollama

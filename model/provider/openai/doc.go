@@ -5,6 +5,4 @@
 // usual members of a message is kept whole and returned to it (state.go). If it refuses a parameter by name, the call is repeated without
 // it or under its other name, and the form that succeeded is remembered for the same tenant and parameter values (form.go). Models that need
 // the Responses API are called through package responses (responses.go).
-//
-// It imports model, other packages under model/provider, and internal/….
 package openai

@@ -7,6 +7,4 @@
 //
 // An adapter says what a refusal means (Failure); this package puts that into words, so that a failure reads the same whichever backend
 // it comes from, and removes what a server quotes of the key and of the extra headers.
-//
-// It imports model and internal/….
 package transport

@@ -5,5 +5,5 @@
 // It also keeps the blocks that a vendor wants back unchanged, such as signed reasoning, together with their places among the text and
 // the tool calls of an answer.
 //
-// It is pure: it does no I/O and knows no service. It imports model.
+// It is pure: it does no I/O and knows no service.
 package turns
