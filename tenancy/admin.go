@@ -241,13 +241,11 @@ func (d *Directory) ListTenants(ctx context.Context, r storage.Read, cursor stri
 
 // ListKeys returns one page of a tenant's keys: see Records.List. The result contains nothing about the secrets.
 func (d *Directory) ListKeys(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) (list []Key, next string, index uint64, err error) {
-	keys, next, index, err := d.keys.List(ctx, r, tenantID, cursor, limit)
-	list = make([]Key, len(keys))
-	for i := range keys {
-		list[i] = keys[i].Key
-		list[i].complete()
+	shown := func(k *keyRecord) *Key {
+		k.complete()
+		return &k.Key
 	}
-	return list, next, index, err
+	return NewView(&d.keys, shown).List(ctx, r, tenantID, cursor, limit)
 }
 
 // Bootstrap creates the platform's first admin in one step: its home tenant, unless that exists, and a platform admin's key, of

@@ -278,21 +278,32 @@ func (r *Records[T]) Readable(key string, raw []byte) (v T, ok bool) {
 	return *shared, true
 }
 
-// GetPart is Records.Get for records that have more than others see of them: part returns what they do.
-func GetPart[T, P any](ctx context.Context, r *Records[T], read storage.Read, tenantID, recordID string, part func(*T) *P) (*P, uint64, error) {
-	v, index, err := r.Get(ctx, read, tenantID, recordID)
+// View supplies Get and List to a service whose records of type T hold more than clients see: a P.
+type View[T, P any] struct {
+	records *Records[T]
+	part    func(*T) *P
+}
+
+// NewView returns a View that shows what part returns for each record.
+func NewView[T, P any](records *Records[T], part func(*T) *P) View[T, P] {
+	return View[T, P]{records: records, part: part}
+}
+
+// Get returns one of the tenant's records, or fault.NotFound.
+func (v View[T, P]) Get(ctx context.Context, read storage.Read, tenantID, recordID string) (*P, uint64, error) {
+	record, index, err := v.records.Get(ctx, read, tenantID, recordID)
 	if err != nil {
 		return nil, index, err
 	}
-	return part(v), index, nil
+	return v.part(record), index, nil
 }
 
-// ListParts is Records.List for records that have more than others see of them: part returns what they do.
-func ListParts[T, P any](ctx context.Context, r *Records[T], read storage.Read, tenantID, cursor string, limit int, part func(*T) *P) (list []P, next string, index uint64, err error) {
-	all, next, index, err := r.List(ctx, read, tenantID, cursor, limit)
+// List returns one page of the tenant's records: see Records.List.
+func (v View[T, P]) List(ctx context.Context, read storage.Read, tenantID, cursor string, limit int) (list []P, next string, index uint64, err error) {
+	all, next, index, err := v.records.List(ctx, read, tenantID, cursor, limit)
 	list = make([]P, len(all))
 	for i := range all {
-		list[i] = *part(&all[i])
+		list[i] = *v.part(&all[i])
 	}
 	return list, next, index, err
 }

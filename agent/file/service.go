@@ -26,11 +26,12 @@ type Options struct {
 
 // Service stores and reads files of all tenants. It is safe for concurrent use, and checks no scopes.
 type Service struct {
-	store   storage.Store
-	c       *Commands
-	records tenancy.Records[stored]
-	log     *zap.Logger
-	writing chan struct{} // has an entry for each piece on its way to the store
+	tenancy.View[stored, File] // lists the oldest file first
+	store                      storage.Store
+	c                          *Commands
+	records                    tenancy.Records[stored]
+	log                        *zap.Logger
+	writing                    chan struct{} // has an entry for each piece on its way to the store
 }
 
 // maxWriting is how many pieces this node sends to the store at a time. The store takes one after another anyway, and other commands wait for
@@ -42,19 +43,10 @@ func New(o Options) *Service {
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
-	return &Service{
-		store: o.Store, c: o.Commands, log: o.Logger, writing: make(chan struct{}, maxWriting), records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger},
-	}
-}
-
-// Get returns one file, or fault.NotFound.
-func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*File, uint64, error) {
-	return tenancy.GetPart(ctx, &s.records, r, tenantID, fileID, shown)
-}
-
-// List returns one page of a tenant's files, the oldest first: see tenancy.Records.List.
-func (s *Service) List(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) (list []File, next string, index uint64, err error) {
-	return tenancy.ListParts(ctx, &s.records, r, tenantID, cursor, limit, shown)
+	s := &Service{store: o.Store, c: o.Commands, log: o.Logger, writing: make(chan struct{}, maxWriting)}
+	s.records = tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
+	s.View = tenancy.NewView(&s.records, shown)
+	return s
 }
 
 // shown returns what others see of a record.

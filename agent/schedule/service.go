@@ -41,6 +41,7 @@ type Options struct {
 // Service manages the schedules of all tenants, and creates their runs while this node leads. It is safe for concurrent use, and checks no
 // scopes but those that runs need.
 type Service struct {
+	tenancy.View[stored, Schedule]
 	o        Options
 	records  tenancy.Records[stored]
 	task     *leader.Task
@@ -53,6 +54,7 @@ func New(o Options) *Service {
 		o.Logger = zap.NewNop()
 	}
 	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
+	s.View = tenancy.NewView(&s.records, shown)
 	s.task = leader.Start(leader.Options{Store: o.Store, Name: "schedules", Queue: dueIndex(), Pass: s.pass, Logger: o.Logger})
 	s.rewinder = leader.Start(leader.Options{Store: o.Store, Name: "schedule_rewind", Pass: s.rewind, Logger: o.Logger})
 	return s
@@ -62,16 +64,6 @@ func New(o Options) *Service {
 func (s *Service) Close() {
 	s.task.Close()
 	s.rewinder.Close()
-}
-
-// Get returns one schedule, or fault.NotFound.
-func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, scheduleID string) (*Schedule, uint64, error) {
-	return tenancy.GetPart(ctx, &s.records, r, tenantID, scheduleID, shown)
-}
-
-// List returns one page of a tenant's schedules: see tenancy.Records.List.
-func (s *Service) List(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) (list []Schedule, next string, index uint64, err error) {
-	return tenancy.ListParts(ctx, &s.records, r, tenantID, cursor, limit, shown)
 }
 
 // shown returns what others see of a record.

@@ -45,6 +45,7 @@ type Options struct {
 // Service manages the webhooks of all tenants, and sends their deliveries while this node leads. It is safe for concurrent use, and checks no
 // scopes.
 type Service struct {
+	tenancy.View[stored, Webhook]
 	o       Options
 	records tenancy.Records[stored]
 	task    *leader.Task
@@ -58,6 +59,7 @@ func New(o Options) *Service {
 		o.Logger = zap.NewNop()
 	}
 	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
+	s.View = tenancy.NewView(&s.records, shown)
 	s.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "webhooks", Queue: dueIndex(), Lane: lane, Pass: s.pass, Logger: o.Logger,
 	})
@@ -68,16 +70,6 @@ func New(o Options) *Service {
 func (s *Service) Close() { s.task.Close() }
 
 func purpose(tenantID, webhookID string) string { return "webhook/" + tenantID + "/" + webhookID }
-
-// Get returns one webhook, or fault.NotFound.
-func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, webhookID string) (*Webhook, uint64, error) {
-	return tenancy.GetPart(ctx, &s.records, r, tenantID, webhookID, shown)
-}
-
-// List returns one page of a tenant's webhooks: see tenancy.Records.List.
-func (s *Service) List(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) (list []Webhook, next string, index uint64, err error) {
-	return tenancy.ListParts(ctx, &s.records, r, tenantID, cursor, limit, shown)
-}
 
 // shown returns what others see of a record.
 func shown(f *stored) *Webhook {

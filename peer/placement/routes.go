@@ -24,6 +24,7 @@ type RoutesOptions struct {
 
 // Routes manages the routes of all tenants in the store, with a copy in memory. It is safe for concurrent use.
 type Routes struct {
+	tenancy.View[Route, Route]
 	store    storage.Store
 	commands *Commands
 	records  tenancy.Records[Route]
@@ -37,6 +38,7 @@ func NewRoutes(o RoutesOptions) *Routes {
 		o.Logger = zap.NewNop()
 	}
 	r := &Routes{store: o.Store, commands: o.Commands, records: tenancy.Records[Route]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
+	r.View = tenancy.NewView(&r.records, tenancy.Whole[Route])
 	r.memory = r.follow()
 	r.named.Store(&named{})
 	r.memory.Subscribe(func() {
@@ -107,16 +109,6 @@ func (r *Routes) decode(key string, raw []byte) *Route {
 		return nil
 	}
 	return route
-}
-
-// Get returns one route, or fault.NotFound.
-func (r *Routes) Get(ctx context.Context, read storage.Read, tenantID, routeID string) (*Route, uint64, error) {
-	return r.records.Get(ctx, read, tenantID, routeID)
-}
-
-// List returns one page of a tenant's routes: see tenancy.Records.List.
-func (r *Routes) List(ctx context.Context, read storage.Read, tenantID, cursor string, limit int) (list []Route, next string, index uint64, err error) {
-	return r.records.List(ctx, read, tenantID, cursor, limit)
 }
 
 // Put creates a route or replaces the one with the same id; created says which. An invalid route is refused with
