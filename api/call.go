@@ -54,17 +54,17 @@ type call struct {
 	keepsUnknown bool
 	// scanned is the body that scanBody has read, until passThrough has used it.
 	scanned *strictjson.Object
-	// editions are the preconditions of the change: see tenancy.By.
-	editions string
-	status   int
-	path     string // without StackBPrefix, so that both paths of a route count as the same
-	key      string // the Idempotency-Key header
-	held     int64  // bytes reserved by hold
-	medium   mediumBody
-	reading  bool // the client has been told to send its body, if it asked
-	broken   bool // the body can't be read any further
-	start    time.Time
-	took     time.Duration // for streams: the time until the response began
+	// etags are the preconditions of the change: see tenancy.By.
+	etags   string
+	status  int
+	path    string // without StackBPrefix, so that both paths of a route count as the same
+	key     string // the Idempotency-Key header
+	held    int64  // bytes reserved by hold
+	medium  mediumBody
+	reading bool // the client has been told to send its body, if it asked
+	broken  bool // the body can't be read any further
+	start   time.Time
+	took    time.Duration // for streams: the time until the response began
 }
 
 func (c *call) ctx() context.Context { return c.r.Context() }
@@ -163,7 +163,7 @@ func (c *call) page() (read storage.Read, cursor string, limit int, err error) {
 
 // actor returns who requests a change and, for a POST with an idempotency key, the key and the operation that it applies to.
 func (c *call) actor() tenancy.Actor {
-	a := tenancy.Actor{Auth: c.auth, CorrelationID: c.correlationID, Editions: c.editions}
+	a := tenancy.Actor{Auth: c.auth, CorrelationID: c.correlationID, Editions: c.etags}
 	if c.key != "" && c.r.Method == http.MethodPost {
 		a.Idem = &tenancy.Idempotency{Operation: c.r.Method + " " + c.path, Key: c.key}
 	}

@@ -9,11 +9,12 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// maxPrecondition limits the length of the editions that a request may name, in bytes, because they become part of a store command.
+// maxPrecondition limits the length of the ETags that a request may name, in bytes, because they become part of a store command.
 const maxPrecondition = 1 << 10
 
-// preconditions reads the headers by which a change only happens if nobody else has been faster (RFC 9110, section 13). They are evaluated by
-// the command that makes the change. What can't be understood is refused: a change that ignored it would overwrite what the headers protect.
+// preconditions reads the headers that make a change conditional (RFC 9110, section 13). They are
+// evaluated by the command that makes the change. What can't be understood is refused: a change that
+// ignored it would overwrite what the headers protect.
 func (c *call) preconditions() error {
 	match, none := c.r.Header.Values("If-Match"), c.r.Header.Values("If-None-Match")
 	changes := c.r.Method == http.MethodPut || c.r.Method == http.MethodPatch || c.r.Method == http.MethodDelete
@@ -23,32 +24,32 @@ func (c *call) preconditions() error {
 	case len(none) > 0 && (len(match) > 0 || len(none) > 1 || strings.TrimSpace(none[0]) != "*"):
 		return fault.Invalid("If-None-Match", "A change takes If-None-Match only as *, and not together with If-Match.")
 	case len(none) > 0:
-		c.editions = tenancy.NoEdition
+		c.etags = tenancy.NoEdition
 	default:
-		editions, ok := editionsOf(strings.Join(match, ","))
-		if !ok || len(editions) > maxPrecondition {
+		etags, ok := parseIfMatch(strings.Join(match, ","))
+		if !ok || len(etags) > maxPrecondition {
 			return fault.Invalid("If-Match", "If-Match takes the ETag of an earlier answer, or *.")
 		}
-		c.editions = editions
+		c.etags = etags
 	}
 	return c.conditional()
 }
 
-// editionsOf returns the editions that a value of If-Match names, with commas between them. Tags may lack their quotes, and weak ones count as well:
+// parseIfMatch returns the ETags that a value of If-Match names, with commas between them. Tags may lack their quotes, and weak ones count as well:
 // proxies that compress answers make strong ones weak.
-func editionsOf(value string) (string, bool) {
+func parseIfMatch(value string) (string, bool) {
 	if strings.TrimSpace(value) == tenancy.AnyEdition {
 		return tenancy.AnyEdition, true
 	}
-	var editions []string
+	var etags []string
 	for tag := range strings.SplitSeq(value, ",") {
 		tag = strings.Trim(strings.TrimPrefix(strings.TrimSpace(tag), "W/"), `"`)
 		if tag == "" || tag == tenancy.AnyEdition {
 			return "", false
 		}
-		editions = append(editions, tag)
+		etags = append(etags, tag)
 	}
-	return strings.Join(editions, ","), true
+	return strings.Join(etags, ","), true
 }
 
 // conditional returns an error while a member of the cluster would ignore preconditions.

@@ -26,13 +26,13 @@ func (b By) Unchanged(noun string, exists bool, updated time.Time) error {
 		}
 		return exists && (edition == AnyEdition || edition == Edition(updated))
 	}
-	editions := strings.Split(b.Editions, ",")
+	etags := strings.Split(b.Editions, ",")
 	switch {
-	case b.Editions == "" || slices.ContainsFunc(editions, fits):
+	case b.Editions == "" || slices.ContainsFunc(etags, fits):
 		return nil
 	case !exists:
 		return fault.New(fault.Conflict, "Somebody has deleted this %s meanwhile; nothing was changed.", noun).With("field", "If-Match")
-	case slices.Contains(editions, NoEdition):
+	case slices.Contains(etags, NoEdition):
 		return fault.New(fault.Conflict, "There is already a definition of this %s; nothing was changed.", noun).With("field", "If-None-Match")
 	}
 	return fault.New(fault.Conflict, "Somebody else has changed this %s meanwhile; read it again, and make your change anew.", noun).With("field", "If-Match")

@@ -66,12 +66,12 @@ func (t *Table[T]) NotFound() error {
 	return fault.New(fault.NotFound, "There is no such %s; see %s for those there are.", t.name(), t.ListedBy)
 }
 
-// Get returns one of the tenant's records, or of everyones, which every tenant has; or fault.NotFound. The result is shared and must
+// Get returns one of the tenant's records, or of builtins, which every tenant has; or fault.NotFound. The result is shared and must
 // not be modified.
-func (t *Table[T]) Get(r storage.Reader, tenantID, recordID string, everyones ...T) (*T, error) {
-	for i := range everyones {
-		if t.ID(&everyones[i]) == recordID {
-			return &everyones[i], nil
+func (t *Table[T]) Get(r storage.Reader, tenantID, recordID string, builtins ...T) (*T, error) {
+	for i := range builtins {
+		if t.ID(&builtins[i]) == recordID {
+			return &builtins[i], nil
 		}
 	}
 	if !id.Valid(recordID) {
@@ -205,10 +205,10 @@ type Records[T any] struct {
 }
 
 // Get is Table.Get with the consistency that read asks for. The result is the caller's own, except for what it refers to.
-func (r *Records[T]) Get(ctx context.Context, read storage.Read, tenantID, recordID string, everyones ...T) (v *T, index uint64, err error) {
+func (r *Records[T]) Get(ctx context.Context, read storage.Read, tenantID, recordID string, builtins ...T) (v *T, index uint64, err error) {
 	err = storage.Find(ctx, r.Store, read, func(s storage.Snapshot) error {
 		index = s.Index()
-		shared, err := r.Table.Get(s, tenantID, recordID, everyones...)
+		shared, err := r.Table.Get(s, tenantID, recordID, builtins...)
 		if err == nil {
 			v = new(*shared)
 		}
@@ -217,10 +217,10 @@ func (r *Records[T]) Get(ctx context.Context, read storage.Read, tenantID, recor
 	return v, index, err
 }
 
-// List returns one page of the tenant's records and everyones, sorted by id. next is the cursor of the next page, or "" at the end. A
+// List returns one page of the tenant's records and builtins, sorted by id. next is the cursor of the next page, or "" at the end. A
 // record that can't be read is named in the log, and doesn't hide the others. What the records refer to is shared and must not be
 // modified.
-func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, cursor string, limit int, everyones ...T) (list []T, next string, index uint64, err error) {
+func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, cursor string, limit int, builtins ...T) (list []T, next string, index uint64, err error) {
 	t := r.Table
 	if limit, err = PageLimit(limit); err != nil {
 		return nil, "", 0, err
@@ -240,7 +240,7 @@ func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, curs
 		return nil, "", index, err
 	}
 	list = append([]T{}, list...)
-	for _, v := range everyones {
+	for _, v := range builtins {
 		if t.ID(&v) > after {
 			list = append(list, v)
 		}

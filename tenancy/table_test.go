@@ -143,11 +143,11 @@ func TestRecords_List(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	everyones := []note{{ID: "e"}, {ID: "a"}, {ID: "i"}}
+	builtins := []note{{ID: "e"}, {ID: "a"}, {ID: "i"}}
 	for limit := 1; limit < 9; limit++ {
 		var seen []string
 		for cursor := ""; ; {
-			list, next, _, err := n.Records.List(t.Context(), storage.Read{}, "tnt_a", cursor, limit, everyones...)
+			list, next, _, err := n.Records.List(t.Context(), storage.Read{}, "tnt_a", cursor, limit, builtins...)
 			if err != nil || len(list) > limit {
 				t.Fatal(len(list), err)
 			}

@@ -22,8 +22,8 @@ func (s *Service) Describe(ctx context.Context, tenantID, fileID string) (model.
 	return described, checkReadable("file_id", f.Name, f.MediaType)
 }
 
-// usedAgain is how long a file was not used before another use is recorded. Conversations read their files with every call of a model.
-const usedAgain = 24 * time.Hour
+// touchInterval is how long a file was not used before another use is recorded. Conversations read their files with every call of a model.
+const touchInterval = 24 * time.Hour
 
 // Load implements model.Files. It counts as a use of the file.
 func (s *Service) Load(ctx context.Context, tenantID, fileID string) ([]byte, error) {
@@ -36,7 +36,7 @@ func (s *Service) Load(ctx context.Context, tenantID, fileID string) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	if time.Until(f.ExpiresAt) < Kept-usedAgain {
+	if time.Until(f.ExpiresAt) < Kept-touchInterval {
 		if _, _, err := s.c.touch.Do(ctx, s.store, "", dropArgs{tenantID, fileID}); err != nil {
 			s.log.Info("recording a file's last use failed", zap.String("tenant_id", tenantID), zap.String("file_id", fileID), zap.Error(err))
 		}

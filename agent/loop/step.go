@@ -251,7 +251,7 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 	next, unanswered := s.startable(), s.find(func(c *toolCall) bool { return c.answer == nil }) != nil
 	spent := s.step.id == "" && s.plan.MaxSteps > 0 && s.steps >= s.plan.MaxSteps
 	switch {
-	case s.patient(now):
+	case s.mayWait(now):
 		s.next = Park
 		return s.appendAction(Action{Park: true, Pause: s.waitUntil.Sub(now)}), true
 	case now.Before(s.waitUntil):

@@ -223,8 +223,8 @@ func (s *State) pause(now time.Time, floor time.Duration) time.Duration {
 	return pause.Round(time.Millisecond)
 }
 
-// patient reports whether the run waits so long for its model that it is to give up its worker. There is always something to journal then.
-func (s *State) patient(now time.Time) bool {
+// mayWait reports whether the run waits so long for its model that it is to give up its worker. There is always something to journal then.
+func (s *State) mayWait(now time.Time) bool {
 	return s.plan.CanPark && s.waits == run.ForModel && s.waitUntil.Sub(now) >= parkedFrom && len(s.facts) > 0
 }
 

@@ -55,7 +55,8 @@ type TransportOptions struct {
 	// Key returns the KeyHash of a member according to the member list, or "" if it has none. A node
 	// with that key is authenticated by it, whatever the dates and the CA of its certificate. Optional.
 	Key func(stackID string) string
-	// Server returns the server id of a member according to the member list, or "" if it isn't listed there. nil knows nobody.
+	// Server returns the server id of a member according to the member list, or "" if it isn't
+	// listed there. If it is nil, no member is known.
 	Server func(stackID string) string
 	// RetiredCAs returns the CAs of the organisation that are no longer trusted, in PEM; nil means that there are none.
 	RetiredCAs func() []byte
