@@ -154,9 +154,6 @@ var joinRoutes = []Route{
 	{Method: "POST", Template: cluster.InitPath, Open: true, MaxBody: cluster.MaxJoinBody, serve: (*call).initCluster},
 }
 
-// JoinRoutes returns the routes that JoinHandler serves.
-func (s *Server) JoinRoutes() []Route { return joinRoutes }
-
 // JoinHandler serves the join requests of new nodes, which need no certificate.
 func (s *Server) JoinHandler() http.Handler { return s.handler(s.joining) }
 

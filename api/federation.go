@@ -91,9 +91,6 @@ var federationRoutes = []Route{
 	peerNode("/v1/federation/peer/capabilities", (*call).peerCapabilities),
 }
 
-// FederationRoutes returns the routes that FederationHandler serves.
-func (s *Server) FederationRoutes() []Route { return federationRoutes }
-
 // FederationHandler serves the federation listener. It relies on TLS having verified every certificate that a client presents.
 func (s *Server) FederationHandler() http.Handler { return s.handler(s.federation) }
 

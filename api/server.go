@@ -244,9 +244,6 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// Routes returns all routes of the API: the operations in its documents.
-func (s *Server) Routes() []Route { return s.routes }
-
 // Handler serves the public listener.
 func (s *Server) Handler() http.Handler {
 	return browserPages(s.o.AllowedOrigins, s.handler(s.public))

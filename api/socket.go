@@ -12,9 +12,6 @@ var socketRoutes = []Route{
 	{Method: "POST", Template: "/v1/admin:recover", Open: true, serve: (*call).recoverAdmin},
 }
 
-// SocketRoutes returns the routes that only SocketHandler serves.
-func (s *Server) SocketRoutes() []Route { return socketRoutes }
-
 // SocketHandler serves the socket in the node's data directory: what needs no credential elsewhere, the state of the cluster, and the
 // recovery of an administrator's key.
 func (s *Server) SocketHandler() http.Handler { return s.handler(s.socket) }

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/nexixai/agentos/api"
-	"github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -27,7 +26,7 @@ const extra = `"policy_outcome":{"decision":"allowed","reasons":[],"redactions":
 
 func MustChat(tb testing.TB, fields string) api.Exchange {
 	tb.Helper()
-	c, err := openai.DecodeChat([]byte(`{"model":"tier:fast","messages":[{"role":"user","content":"x"}]` + fields + `}`))
+	c, err := decodeChat([]byte(`{"model":"tier:fast","messages":[{"role":"user","content":"x"}]` + fields + `}`))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -92,7 +91,7 @@ func TestEmbed_Whole(t *testing.T) {
 	}
 	packed := base64.StdEncoding.EncodeToString([]byte{0, 0, 0x80, 0x3f, 0, 0, 0, 0xbf})
 	for format, vector := range map[string]string{"float": "[1,-0.5]", "base64": `"` + packed + `"`} {
-		e, err := openai.DecodeEmbed([]byte(`{"model":"m","input":"x","encoding_format":"`+format+`"}`), nil)
+		e, err := decodeEmbed([]byte(`{"model":"m","input":"x","encoding_format":"`+format+`"}`), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -37,12 +37,7 @@ func (c *Chat) Ignored() []string { return c.ignored }
 // Streams reports whether the answer is to be streamed.
 func (c *Chat) Streams() bool { return c.stream }
 
-// DecodeChat reads the body of POST /v1/chat/completions.
-func DecodeChat(body []byte) (*Chat, error) {
-	return ReadChat(strictjson.Read(body))
-}
-
-// ReadChat is DecodeChat for a body that has already been scanned.
+// ReadChat reads the body of POST /v1/chat/completions.
 func ReadChat(o *strictjson.Object) (*Chat, error) {
 	c := &Chat{model: modelName(o)}
 	c.req.ModelRef = c.model

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -17,7 +18,7 @@ func ptr[T any](v T) *T { return &v }
 
 func TestDecodeChat(t *testing.T) {
 	t.Parallel()
-	got, err := openai.DecodeChat([]byte(`{"model":"tier:fast","messages":[
+	got, err := decodeChat([]byte(`{"model":"tier:fast","messages":[
 		{"role":"developer","content":"be kind"},
 		{"role":"user","content":[{"type":"text","text":"a"},{"type":"text","text":"b"}],"name":"bob"},
 		{"role":"assistant","content":null,"refusal":null,"annotations":[],"audio":null,"function_call":null,"tool_calls":[{"index":0,"id":"1","type":"function","function":{"name":"f","arguments":"{\"x\":1}"}},
@@ -55,7 +56,7 @@ func TestDecodeChat(t *testing.T) {
 // Fields that the format doesn't have are ignored, at every depth, and so is a name that differs from a field's only by case.
 func TestDecodeChat_IgnoresUnknown(t *testing.T) {
 	t.Parallel()
-	got, err := openai.DecodeChat([]byte(`{"model":"m","MODEL":"x","Temperature":9,"novel":{"a":[1]},"stream":true,"stream_options":{"novel":1},
+	got, err := decodeChat([]byte(`{"model":"m","MODEL":"x","Temperature":9,"novel":{"a":[1]},"stream":true,"stream_options":{"novel":1},
 		"messages":[{"role":"user","novel":1,"content":[{"type":"text","text":"a","cache_control":{"type":"ephemeral"}}]},
 			{"role":"assistant","novel":1,"content":"b","tool_calls":[{"id":"1","novel":1,"type":"function","function":{"name":"f","arguments":"{}","novel":1}}]}],
 		"tools":[{"type":"function","novel":1,"function":{"name":"f","novel":1}}],"tool_choice":{"type":"function","novel":1,"function":{"name":"f","novel":1}}}`))
@@ -65,7 +66,7 @@ func TestDecodeChat_IgnoresUnknown(t *testing.T) {
 	if r := got.Request(); r.ModelRef != "m" || r.Temperature != nil || r.Messages[0].Content != "a" || r.ToolChoice != "f" {
 		t.Errorf("decoded %+v", r)
 	}
-	if e, err := openai.DecodeEmbed([]byte(`{"model":"m","input":"x","truncate":true,"INPUT":7}`), nil); err != nil || e.Request().Texts[0] != "x" {
+	if e, err := decodeEmbed([]byte(`{"model":"m","input":"x","truncate":true,"INPUT":7}`), nil); err != nil || e.Request().Texts[0] != "x" {
 		t.Errorf("embeddings: %v", err)
 	}
 }
@@ -135,7 +136,7 @@ func TestDecodeChat_Refuses(t *testing.T) {
 		`{` + base + `,"tool_choice":{"type":"function","function":{"name":"f"}}}`: "tool_choice.function.name",
 		`{` + base + `,"tool_choice":{"type":"allowed_tools"}}`:                    "tool_choice.type",
 	} {
-		_, err := openai.DecodeChat([]byte(body))
+		_, err := decodeChat([]byte(body))
 		if e := fault.Of(err); e == nil || e.Code != fault.InvalidRequest || e.Details["field"] != field {
 			t.Errorf("%s\n gave %v; want the field %q", body, err, field)
 		}
@@ -163,7 +164,7 @@ func TestDecodeEmbed(t *testing.T) {
 		`{"model":"known","input":[[104,105],[33]]}`:                                 {ModelRef: "known", Texts: []string{"hi", "!"}},
 		`{"model":"m","input":"","dimensions":64,"request_id":"r","dimension":null}`: {ModelRef: "m", Texts: []string{""}, Dimensions: 64, RequestID: "r"},
 	} {
-		got, err := openai.DecodeEmbed([]byte(body), vocabulary)
+		got, err := decodeEmbed([]byte(body), vocabulary)
 		if err != nil {
 			t.Errorf("%s: %v", body, err)
 			continue
@@ -179,7 +180,7 @@ func TestDecodeEmbed(t *testing.T) {
 		`{"model":"m","input":"x","dimensions":0}`:                                       "dimensions",
 		`{"model":"m","input":[` + strings.Repeat(`"x",`, model.MaxEmbedTexts) + `"x"]}`: "input",
 	} {
-		if _, err := openai.DecodeEmbed([]byte(body), vocabulary); !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != field {
+		if _, err := decodeEmbed([]byte(body), vocabulary); !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] != field {
 			t.Errorf("%.80s: %v, field %v", body, err, fault.Of(err).Details["field"])
 		}
 	}
@@ -194,7 +195,7 @@ func FuzzDecodeChat(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c, err := openai.DecodeChat(body)
+		c, err := decodeChat(body)
 		if err != nil {
 			if !fault.Is(err, fault.InvalidRequest) || fault.Of(err).Details["field"] == "" {
 				t.Fatalf("%q: %v", body, err)
@@ -205,4 +206,10 @@ func FuzzDecodeChat(f *testing.F) {
 			t.Fatalf("%q: %v", body, err)
 		}
 	})
+}
+
+func decodeChat(body []byte) (*openai.Chat, error) { return openai.ReadChat(strictjson.Read(body)) }
+
+func decodeEmbed(body []byte, v openai.Vocabulary) (*openai.Embed, error) {
+	return openai.ReadEmbed(strictjson.Read(body), v)
 }

@@ -26,13 +26,8 @@ func (e *Embed) Ignored() []string { return e.ignored }
 // Vocabulary returns the text that tokens stand for at a model, or an error if it doesn't know the model's vocabulary or a token.
 type Vocabulary func(modelRef string, tokens []uint) (string, error)
 
-// DecodeEmbed reads the body of POST /v1/embeddings. Some clients send tokens in the place of texts. They are turned back into text, so that
-// policy applies to them and any model can embed them; v may be nil.
-func DecodeEmbed(body []byte, v Vocabulary) (*Embed, error) {
-	return ReadEmbed(strictjson.Read(body), v)
-}
-
-// ReadEmbed is DecodeEmbed for a body that has already been scanned.
+// ReadEmbed reads the body of POST /v1/embeddings. Some clients send tokens in the place of texts.
+// They are turned back into text, so that policy applies to them and any model can embed them; v may be nil.
 func ReadEmbed(o *strictjson.Object, v Vocabulary) (*Embed, error) {
 	e := &Embed{}
 	e.req.ModelRef = modelName(o)

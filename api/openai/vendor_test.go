@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	provider "github.com/nexixai/agentos/model/provider/openai"
@@ -28,7 +27,7 @@ func ask(t *testing.T, p *provider.Provider, name string, streamed bool, message
 	if err != nil {
 		t.Fatal(err)
 	}
-	chat, err := openai.DecodeChat(body)
+	chat, err := decodeChat(body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +166,7 @@ func TestVendor_Carried(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		chat, err := openai.DecodeChat(body)
+		chat, err := decodeChat(body)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,7 +185,7 @@ func TestVendor_Carried(t *testing.T) {
 func TestVendor_Odd(t *testing.T) {
 	t.Parallel()
 	for _, signature := range []string{"agentos:", "agentos:%%", "agentos:e30", "CtwB"} {
-		chat, err := openai.DecodeChat([]byte(`{"model":"m","messages":[{"role":"assistant","tool_calls":[{"id":"1","function":{"name":"f","arguments":"{\"a"},
+		chat, err := decodeChat([]byte(`{"model":"m","messages":[{"role":"assistant","tool_calls":[{"id":"1","function":{"name":"f","arguments":"{\"a"},
 			"extra_content":{"google":{"thought_signature":"` + signature + `"}}}]}]}`))
 		if err != nil {
 			t.Fatal(err)
@@ -196,7 +195,7 @@ func TestVendor_Odd(t *testing.T) {
 			t.Errorf("%s: %+v %s", signature, m, m.ToolCalls[0].Arguments)
 		}
 	}
-	if _, err := openai.DecodeChat([]byte(`{"model":"m","messages":[{"role":"assistant","reasoning_content":7}]}`)); fault.Of(err).Details["field"] != "messages[0].reasoning_content" {
+	if _, err := decodeChat([]byte(`{"model":"m","messages":[{"role":"assistant","reasoning_content":7}]}`)); fault.Of(err).Details["field"] != "messages[0].reasoning_content" {
 		t.Error(err)
 	}
 }
