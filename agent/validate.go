@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
+	_ "time/tzdata" // for machines without zone files, such as the container image
 	"unicode"
 	"unicode/utf8"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // Limits on definitions and run options.
@@ -256,4 +259,61 @@ func isObject(raw json.RawMessage) bool {
 
 func badID(field string) error {
 	return fault.Invalid(field, "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+}
+
+// MaxTokens is the highest value of a run's max_tokens.
+const MaxTokens = 1_000_000_000_000
+
+// ValidateLimits checks max_tokens and max_cost_usd, which may be nil, in the object at path.
+func ValidateLimits(path string, maxTokens *int64, maxCostUSD *float64) error {
+	if maxTokens != nil && (*maxTokens < 0 || *maxTokens > MaxTokens) {
+		return fault.Invalid(path+".max_tokens", "A limit must be 0 to %d tokens.", int64(MaxTokens))
+	}
+	if maxCostUSD != nil {
+		return quota.ValidateUSD(path+".max_cost_usd", *maxCostUSD)
+	}
+	return nil
+}
+
+// limited reports whether a, which is valid, limits the tokens or the cost of its runs.
+func (a *Agent) limited() bool {
+	d, _ := ParseRunDefaults(a.RunDefaults)
+	return d.MaxTokens != nil || d.MaxCostUSD != nil
+}
+
+// maxTemperature is the highest temperature that any vendor accepts.
+const maxTemperature = 2
+
+// validateParameters checks what an agent sets for its model calls.
+func (a *Agent) validateParameters() error {
+	efforts := []string{"", "none", "minimal", "low", "medium", "high", "xhigh", "max"}
+	switch {
+	case a.Temperature != nil && !(*a.Temperature >= 0 && *a.Temperature <= maxTemperature):
+		return fault.Invalid("agent.temperature", "A temperature is a number from 0 to %d.", maxTemperature)
+	case !slices.Contains(efforts, a.ReasoningEffort):
+		return fault.Invalid("agent.reasoning_effort",
+			"A reasoning effort must be none, minimal, low, medium, high, xhigh or max.")
+	}
+	_, err := a.Location()
+	return err
+}
+
+// hasParameters reports whether the agent sets anything for its model calls.
+func (a *Agent) hasParameters() bool {
+	return a.Temperature != nil || a.ReasoningEffort != "" || a.Timezone != ""
+}
+
+// Location returns the agent's time zone, or nil if its model isn't told the date.
+func (a *Agent) Location() (*time.Location, error) {
+	if a.Timezone == "" {
+		return nil, nil
+	}
+	// A zone's name begins with a capital. Other files among a machine's zones, such as "localtime",
+	// differ between members, as "Local" does.
+	if first := a.Timezone[0]; first >= 'A' && first <= 'Z' && a.Timezone != "Local" {
+		if zone, err := time.LoadLocation(a.Timezone); err == nil {
+			return zone, nil
+		}
+	}
+	return nil, fault.Invalid("agent.timezone", "%.100q is no time zone; name one such as Europe/Berlin, or UTC.", a.Timezone)
 }

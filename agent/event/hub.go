@@ -289,3 +289,10 @@ func (h *Hub) follow(ctx context.Context, r storage.Read, c *Cursor) (*Cursor, e
 }
 
 func errNoRun() error { return fault.New(fault.NotFound, "There is no such run.") }
+
+// Expect makes the hub buffer the deltas of a run that is about to be created, so that its first
+// cursor doesn't miss the beginning of an answer. release must be called once.
+func (h *Hub) Expect(tenantID, runID string) (release func()) {
+	t := h.subscribe(JournalPrefix(tenantID, runID))
+	return func() { h.unsubscribe(t) }
+}

@@ -233,3 +233,14 @@ func (k *Server) ask(ctx context.Context, t *agent.Tool, c *ServerConfig) ([]mcp
 	defer session.Close()
 	return session.Tools(ctx)
 }
+
+// client returns the HTTP client for the server that t is, or that offers t.
+func (k *Server) client(t *agent.Tool, c *ServerConfig) (Doer, error) {
+	switch {
+	case c.OAuth == nil:
+		return k.o.Client, nil
+	case k.o.OAuth == nil:
+		return nil, fault.Invalid("tool.config.oauth", "This node does not support OAuth for tools.")
+	}
+	return k.o.OAuth(t)
+}
