@@ -2,6 +2,7 @@ package a2a
 
 import (
 	"encoding/json"
+	"strconv"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -155,4 +156,13 @@ type artifactUpdate struct {
 	// Append adds the parts to those that the artifact has; otherwise they replace them.
 	Append    bool `json:"append,omitempty"`
 	LastChunk bool `json:"lastChunk,omitempty"`
+}
+
+// frame returns an event of a stream. An event with a sequence lets the client resume after it.
+func frame(sequence uint64, data []byte) []byte {
+	b := make([]byte, 0, len(data)+32)
+	if sequence > 0 {
+		b = append(strconv.AppendUint(append(b, "id: "...), sequence, 10), '\n')
+	}
+	return append(append(append(b, "data: "...), data...), "\n\n"...)
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -158,4 +159,9 @@ func (c *Client) With(call Call) *Client {
 	other := *c
 	other.call, other.own = call, false
 	return &other
+}
+
+// ttlSeconds returns a lifetime in whole seconds. Only 0 becomes 0, which asks for the default.
+func ttlSeconds(ttl time.Duration) int64 {
+	return cmp.Or(int64(ttl/time.Second), int64(cmp.Compare(ttl, 0)))
 }
