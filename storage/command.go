@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"runtime/debug"
+	"strconv"
 	"sync"
 	"time"
 
@@ -216,4 +217,50 @@ func SweepAnswers(tx Tx, limit int) (int, error) {
 		tx.Delete(answerKeys + ids[i])
 	}
 	return len(keys), nil
+}
+
+// Attempt calls do, which is a part of a command's evaluation and writes to tx. If do fails or panics, its writes are undone, and
+// the command can go on with the rest. With it, a command that handles many items is not held up by a single one that can't be
+// read. tx must be the transaction that the evaluation function received.
+func Attempt(tx Tx, do func() error) (err error) {
+	g, ok := tx.(*Group)
+	if !ok {
+		return do()
+	}
+	if g.failure != nil {
+		return g.failure
+	}
+	before := mark{undo: len(g.undo), bytes: g.bytes}
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("storage: a part of a command panicked: %v\n%s", p, debug.Stack())
+		}
+		if g.failure != nil { // a refused write is the cause of whatever went wrong after it
+			err = g.failure
+		}
+		if err != nil {
+			g.rollback(before)
+		}
+	}()
+	return do()
+}
+
+// AnswerKeys is the prefix of the keys that record when saved responses expire. Each key consists of AnswerKeys, the Unix time
+// in seconds as twelve digits, a slash and the command's ID. The duty that calls SweepAnswers watches this prefix.
+const AnswerKeys = answerOrder
+
+// NextAnswer returns when SweepAnswers will next have something to remove. ok is false if no responses are saved.
+func NextAnswer(r Reader) (t time.Time, ok bool, err error) {
+	err = r.Scan(Prefix(answerOrder), func(key string, _ []byte) bool {
+		if len(key) < len(answerOrder)+12 {
+			return true
+		}
+		s, err := strconv.ParseInt(key[len(answerOrder):len(answerOrder)+12], 10, 64)
+		if err != nil {
+			return true
+		}
+		t, ok = time.Unix(s+1, 0).UTC(), true
+		return false
+	})
+	return t, ok, err
 }
