@@ -202,3 +202,12 @@ func wanted(t reflect.Type) string {
 
 // whole is the field that an error names if it concerns the whole text.
 const whole = "body"
+
+// VisitIgnored calls visit with the path and the value of every member of b that Decode would
+// ignore for v, which is not modified. Members inside of an ignored one are not visited.
+func VisitIgnored(b []byte, v any, visit func(path string, raw []byte)) error {
+	s := scanners.Get().(*scanner)
+	defer s.release()
+	s.b, s.ignored = b, visit
+	return s.scan(shapeOf(reflect.TypeOf(v).Elem()))
+}

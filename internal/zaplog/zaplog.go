@@ -10,6 +10,7 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -177,3 +178,12 @@ func scrub(s string) string {
 	}
 	return s
 }
+
+// utc is a logger clock in UTC.
+type utc struct{}
+
+// Now implements zapcore.Clock.
+func (utc) Now() time.Time { return time.Now().UTC() }
+
+// NewTicker implements zapcore.Clock.
+func (utc) NewTicker(d time.Duration) *time.Ticker { return time.NewTicker(d) }
