@@ -118,3 +118,96 @@ func (l *listing) modelsNamed(ref string) (ids []string, named bool) {
 	}
 	return ids, named
 }
+
+// defaultTag ends the name of a model, at Ollama and similar servers, that is also known without it.
+const defaultTag = ":latest"
+
+// Named reports whether name refers to the model at its backend: it is the full name,
+// or the name without the tag ":latest".
+func (m *Info) Named(name string) bool { return sameName(m.Model, name) }
+
+// HasID is Named for a name with the backend, "backend/model".
+func (m *Info) HasID(id string) bool { return sameName(m.ID, id) }
+
+func sameName(full, name string) bool {
+	return full == name || strings.TrimSuffix(full, defaultTag) == name
+}
+
+// Tiers are the names of the tiers, from the cheapest to the best.
+func Tiers() []string { return []string{"fast", "balanced", "premium"} }
+
+// serveTiers sets which tiers each model serves: those for which the operator names it and, of the others, those that it declares. If no
+// model of a connected backend declares a tier, the backend's first one for each operation serves it.
+func (l *listing) serveTiers() {
+	connected := make(map[string]bool)
+	if l.from != nil {
+		for _, b := range l.from.Backends {
+			connected[b.Provider.Name()] = true
+		}
+	}
+	for i := range l.backends {
+		b := &l.backends[i]
+		b.Models = slices.Clone(b.Models)
+		for _, tier := range Tiers() {
+			if named, set := l.tiers[tier]; set {
+				for j := range b.Models {
+					b.Models[j].serve(tier, slices.ContainsFunc(named, b.Models[j].HasID))
+				}
+			} else if connected[b.Name] {
+				firstServes(b.Models, tier, OpChat)
+				firstServes(b.Models, tier, OpEmbed)
+			}
+		}
+	}
+}
+
+// firstServes makes the first model with a capability serve a tier, unless another one declares it.
+func firstServes(models []Info, tier, capability string) {
+	able := func(m Info) bool { return slices.Contains(m.Capabilities, capability) }
+	if slices.ContainsFunc(models, func(m Info) bool { return able(m) && slices.Contains(m.Tiers, tier) }) {
+		return
+	}
+	if i := slices.IndexFunc(models, able); i >= 0 {
+		models[i].serve(tier, true)
+	}
+}
+
+// serve sets whether m serves a tier. It doesn't modify the list that m may share with others.
+func (m *Info) serve(tier string, yes bool) {
+	if yes == slices.Contains(m.Tiers, tier) {
+		return
+	}
+	if yes {
+		m.Tiers = append(slices.Clip(m.Tiers), tier)
+		return
+	}
+	m.Tiers = slices.DeleteFunc(slices.Clone(m.Tiers), func(t string) bool { return t == tier })
+}
+
+// Connected are the backends that an operator has connected to a running node. It is never modified: a change makes a new one.
+type Connected struct {
+	// Backends are in the order in which they were connected, which is the order in which they serve a tier that isn't in Tiers.
+	Backends []ConnectedBackend
+	// Tiers lists the models that serve a tier ("backend/model"), in the order in which they are tried, as far as the operator has
+	// decided it.
+	Tiers map[string][]string
+	// Canaries are those of the tiers that have one.
+	Canaries map[string]*Canary
+}
+
+// ConnectedBackend is a connected backend.
+type ConnectedBackend struct {
+	// Provider calls the backend. As long as it is the same value, what is known about its models is kept.
+	Provider Provider
+	// Complete returns the models that a provider has listed together with what the operator and public lists know about them. It gets
+	// nil as long as the provider has listed none. Its first models of each capability serve the tiers for which nothing else is
+	// decided. A nil function changes nothing.
+	Complete func([]Info) []Info
+}
+
+func (c ConnectedBackend) complete(models []Info) []Info {
+	if c.Complete == nil {
+		return models
+	}
+	return c.Complete(models)
+}

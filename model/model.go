@@ -239,3 +239,37 @@ type Attempt struct {
 	Model   string `json:"model"`
 	Code    string `json:"code"`
 }
+
+// CacheTTL is how long a vendor keeps a prefix of a request in its prompt cache.
+type CacheTTL string
+
+// The lifetimes that vendors offer. The empty one stands for no cache mark.
+const (
+	CacheShort CacheTTL = "5m"
+	CacheLong  CacheTTL = "1h"
+)
+
+// CacheMark asks a vendor to cache a request up to a point in a message. Backends without explicit
+// prompt caching ignore it.
+type CacheMark struct {
+	TTL CacheTTL
+	// Before is the beginning of the text that follows the mark; "" puts the mark at the end of the
+	// message. It finds the place again if policy has changed the text, and is never sent.
+	Before string
+	// Offset is where that text began in Content, in bytes.
+	Offset int
+}
+
+type tenantKey struct{}
+
+// WithTenant returns a context for a provider call that is made for the given tenant.
+func WithTenant(ctx context.Context, tenantID string) context.Context {
+	return context.WithValue(ctx, tenantKey{}, tenantID)
+}
+
+// TenantOf returns the tenant for which the gateway calls a provider, or "" if there is none.
+// A provider that keeps state between calls uses it to keep tenants apart.
+func TenantOf(ctx context.Context) string {
+	tenantID, _ := ctx.Value(tenantKey{}).(string)
+	return tenantID
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
@@ -167,4 +168,86 @@ func (a *answer) judge() error {
 		return a.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's answer was malformed: " + a.stop})
 	}
 	return nil
+}
+
+// maxTokens is more than any model can have in one call.
+const maxTokens = 1 << 40
+
+// usage counts cached tokens beside the others.
+type usage struct {
+	Input      int64 `json:"inputTokens"`
+	Output     int64 `json:"outputTokens"`
+	CacheRead  int64 `json:"cacheReadInputTokens"`
+	CacheWrite int64 `json:"cacheWriteInputTokens"`
+	Writes     []struct {
+		TTL    model.CacheTTL `json:"ttl"`
+		Tokens int64          `json:"inputTokens"`
+	} `json:"cacheDetails"`
+}
+
+// model returns the usage as the gateway counts it: cached tokens are part of the input.
+func (u *usage) model() *model.Usage {
+	if u == nil {
+		return nil
+	}
+	count := func(n int64) int64 { return min(max(n, 0), maxTokens) }
+	m := &model.Usage{CachedInputTokens: count(u.CacheRead), CacheWriteTokens: count(u.CacheWrite), OutputTokens: count(u.Output)}
+	for _, w := range u.Writes {
+		if w.TTL == model.CacheLong {
+			m.LongCacheWriteTokens = min(count(w.Tokens), m.CacheWriteTokens)
+		}
+	}
+	m.InputTokens = count(u.Input) + m.CachedInputTokens + m.CacheWriteTokens
+	m.TotalTokens = m.InputTokens + m.OutputTokens
+	return m
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (u *usage) UnmarshalJSON(raw []byte) error {
+	type plain usage
+	turns.DecodeUsage(raw, (*plain)(u))
+	return nil
+}
+
+// Scan implements transport.Scannable, for the events that continue a block.
+func (e *event) Scan(s *transport.Scanner) {
+	*e = event{}
+	for name := range s.Members() {
+		switch string(name) {
+		case "contentBlockIndex":
+			e.Index = s.Int()
+		case "delta":
+			e.scanDelta(s)
+		case "p": // padding
+			s.Skip(name)
+		default:
+			s.Fail()
+		}
+	}
+}
+
+func (e *event) scanDelta(s *transport.Scanner) {
+	for name := range s.Members() {
+		switch {
+		case string(name) == "text":
+			e.Delta.Text = s.Text()
+		case string(name) == "toolUse" && !s.Null():
+			e.Delta.ToolUse = &toolDelta{Input: scanOnly(s, "input")}
+		case string(name) == "reasoningContent" && !s.Null():
+			e.Delta.Reasoning = &reasoningDelta{Text: scanOnly(s, "text")}
+		default:
+			s.Fail()
+		}
+	}
+}
+
+// scanOnly reads an object whose only member is a string with the given name.
+func scanOnly(s *transport.Scanner, only string) (text string) {
+	for name := range s.Members() {
+		if string(name) != only {
+			s.Fail()
+		}
+		text = s.Text()
+	}
+	return text
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/jsonbody"
+	"github.com/nexixai/agentos/model"
 )
 
 // dialect is how a service differs from the format that all share. Its zero fields are what most servers do.
@@ -201,4 +203,19 @@ func digest(id string, length int) string {
 		b[i] = letters[int(sum[i])%len(letters)]
 	}
 	return string(b)
+}
+
+// ownModel matches OpenAI's hosted models, also behind a proxy or as a deployment's name.
+var ownModel = regexp.MustCompile(`(^|[-/:])gpt-[4-9]|^(openai/|ft:)?o\d`)
+
+// withFinalFormat has the service enforce req.FinalFormat if the model can still call tools then.
+// Other servers refuse the combination, or apply the schema to every answer.
+func (d *dialect) withFinalFormat(name string, req *model.ChatRequest) *model.ChatRequest {
+	if len(req.FinalFormat) == 0 || !ownModel.MatchString(name) ||
+		!slices.Contains([]string{Compatible, "openai", "azure", "openrouter"}, d.name) {
+		return req
+	}
+	enforced := *req
+	enforced.ResponseFormat = req.FinalFormat
+	return &enforced
 }
