@@ -5,7 +5,9 @@ package cluster
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"sync"
@@ -18,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/listener"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/storage/replica"
 )
 
 // Protocol is the protocol of a connection, negotiated by ALPN (RFC 7301).
@@ -211,4 +214,74 @@ func (d Dial) dial(ctx context.Context, addr string, conf *tls.Config) (*tls.Con
 		return nil, fmt.Errorf("cluster: TCP %s: %w", addr, err)
 	}
 	return t, nil
+}
+
+func admitAll(trust.ID, *x509.Certificate) error { return nil }
+
+// acceptListedKeys makes conf authenticate a node by the key that the member list has for it, and
+// leaves the decision to admit. The handshake proves that the node has the private key. So no clock
+// and no missed replacement of the CA can separate members. All other nodes are verified as before.
+func (t *Transport) acceptListedKeys(conf *tls.Config, admit trust.Admit) *tls.Config {
+	verify := conf.VerifyConnection
+	conf.VerifyConnection = func(cs tls.ConnectionState) error {
+		if len(cs.PeerCertificates) > 0 {
+			if who, ok := t.listedKey(cs.PeerCertificates[0]); ok {
+				return admit(who, cs.PeerCertificates[0])
+			}
+		}
+		return verify(cs)
+	}
+	return conf
+}
+
+// listedKey returns the node that a certificate names, and whether the member list has its key.
+func (t *Transport) listedKey(leaf *x509.Certificate) (trust.ID, bool) {
+	who, err := trust.IDOf(leaf)
+	pub, ok := leaf.PublicKey.(*ecdsa.PublicKey)
+	if err != nil || !ok || t.o.Key == nil || who.Role != trust.Node || who.TrustDomain != t.o.Credentials.ID().TrustDomain {
+		return who, false
+	}
+	key, err := KeyHash(pub)
+	return who, err == nil && key == t.o.Key(who.Name)
+}
+
+// Stream transports the store's log between the members of a cluster. It implements the stream layer of the store's engine, which
+// thereby remains in control of pre-vote and its own timeouts.
+type Stream struct {
+	net.Listener
+	transport *Transport
+}
+
+// Stream returns the Stream of the transport. Closing it does not close the transport.
+func (t *Transport) Stream() *Stream { return &Stream{Listener: t.Listener(Raft), transport: t} }
+
+var _ replica.ServerDialer = (*Stream)(nil)
+
+// Addr returns the address that other members dial.
+func (s *Stream) Addr() net.Addr { return address(s.transport.Addr()) }
+
+type address string
+
+func (address) Network() string  { return "tcp" }
+func (a address) String() string { return string(a) }
+
+// Dial opens a log connection to whichever member answers at address.
+func (s *Stream) Dial(address string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return s.transport.Dial(ctx, address, "", Raft)
+}
+
+// DialServer implements replica.ServerDialer. A member whose data directory was lost has come back as another server; it must not
+// answer for the one that it was, whose votes it doesn't know.
+func (s *Stream) DialServer(id, address string, timeout time.Duration) (net.Conn, error) {
+	stackID := StackOf(id)
+	if known := s.transport.o.Server; known != nil {
+		if now := known(stackID); now != "" && now != id {
+			return nil, fault.New(fault.Conflict, "The server %s is gone: %s has taken its place.", id, now)
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return s.transport.Dial(ctx, address, stackID, Raft)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -296,4 +297,44 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 		return err
 	})
 	return list, err
+}
+
+// Titles returns the sorted names of the agents that have a listed offer, for this organisation's card.
+func (s *Seller) Titles(ctx context.Context) (titles []string, err error) {
+	err = s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		offers, err := registry.ListOffers(r, "")
+		for _, o := range offers {
+			if !o.Listed {
+				continue
+			}
+			tenant, noTenant := tenancy.GetTenant(r, o.TenantID)
+			a, noAgent := s.commands.agents.Agent(r, o.TenantID, o.AgentID)
+			if noTenant == nil && tenant.Status == tenancy.Active && noAgent == nil && a.Status != agent.Inactive {
+				titles = append(titles, cmp.Or(a.Name, a.ID))
+			}
+		}
+		return err
+	})
+	slices.Sort(titles)
+	return slices.Compact(titles), err
+}
+
+// checkRoom refuses new terms, or a new limit of the grant, under which every run would fail.
+func (r *Request) checkRoom(o *registry.Offer, g *registry.Grant, a *agent.Agent) error {
+	if r.Terms == nil && r.MaxRunCostUSD == nil {
+		return nil
+	}
+	terms := cmp.Or(r.Terms, &o.Terms)
+	price, tokens := bill.Price{Terms: *terms, Limit: terms.Cap}, int64(1)
+	if most := g.MaxRunCost(); most != nil {
+		price.Limit = min(price.Limit, negotiation.Amount(quota.NUSD(*most)))
+	}
+	if a.OnlyTool != "" { // it asks no model
+		tokens = 0
+	}
+	if !price.Charge(tokens, tokens, true).Capped {
+		return nil
+	}
+	return fault.Invalid("offer.terms", "No run fits: the agent costs %s, and a run may cost at most %v. Raise --cap or --max-run-cost.",
+		terms.Price(), price.Limit)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -61,4 +62,13 @@ func ParseJoinToken(s string) (JoinToken, error) {
 func (t JoinToken) Hash() string {
 	sum := sha256.Sum256(t.secret[:])
 	return hex.EncodeToString(sum[:])
+}
+
+// Expiry returns the end of a lifetime that begins now, rounded down to a second. A positive
+// lifetime keeps at least one second, so that it hasn't ended by the time it is committed.
+func Expiry(now time.Time, lifetime time.Duration) time.Time {
+	if lifetime > 0 {
+		lifetime = max(lifetime, 2*time.Second)
+	}
+	return now.Add(lifetime).UTC().Truncate(time.Second)
 }
