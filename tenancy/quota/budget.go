@@ -330,3 +330,80 @@ func NUSD(usd float64) int64 {
 
 // USD converts nano-dollars to dollars; printed, the result has at most nine decimals.
 func USD(nusd int64) float64 { return float64(nusd) / 1e9 }
+
+// notice records in the tenant's audit log that a call has taken a budget beyond its limit. That is possible if an answer is longer than
+// what was reserved for it, so all other calls are spared the look at the tenant. s is the window after the call.
+func (s *spend) notice(tx storage.Tx, tenantID string, h *held, u *Usage) error {
+	tokens := u.budgetTokens()
+	if tokens <= h.Tokens && u.CostNUSD <= h.CostNUSD {
+		return nil
+	}
+	t, err := tenancy.GetTenant(tx, tenantID)
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	b := t.Quotas.Models.TokenBudget
+	if b == nil || windowAt(b.Window, h.made).name != h.window {
+		return nil
+	}
+	details := map[string]any{"window": h.window, "resets_at": windowAt(h.window, h.made).end.Format(time.RFC3339), "model": u.Model}
+	switch {
+	case b.MaxTokens != nil && s.tokens > *b.MaxTokens && s.tokens-tokens <= *b.MaxTokens:
+		details["unit"], details["limit"], details["spent"] = "tokens", *b.MaxTokens, s.tokens
+	case b.MaxCostUSD != nil && s.cost > NUSD(*b.MaxCostUSD) && s.cost-u.CostNUSD <= NUSD(*b.MaxCostUSD):
+		details["unit"], details["limit"], details["spent"] = "usd", *b.MaxCostUSD, USD(s.cost)
+	default:
+		return nil
+	}
+	_, err = tenancy.AppendAudit(tx, tenancy.AuditRecord{
+		TenantID: tenantID, Principal: u.PrincipalID, Action: "budget.exceeded", Resource: "tenant/" + tenantID, Outcome: "ok", Details: details,
+	})
+	return err
+}
+
+// window is one calendar window, in UTC.
+type window struct {
+	name       string // minute, hour, day or month
+	start, end time.Time
+}
+
+// windowAt returns the window of the given kind that contains t. An unknown kind is treated as day.
+func windowAt(name string, t time.Time) window {
+	t = t.UTC()
+	y, mo, d := t.Date()
+	w := window{name: name}
+	switch name {
+	case "minute":
+		w.start = time.Date(y, mo, d, t.Hour(), t.Minute(), 0, 0, time.UTC)
+		w.end = w.start.Add(time.Minute)
+	case "hour":
+		w.start = time.Date(y, mo, d, t.Hour(), 0, 0, 0, time.UTC)
+		w.end = w.start.Add(time.Hour)
+	case "month":
+		w.start = time.Date(y, mo, 1, 0, 0, 0, 0, time.UTC)
+		w.end = w.start.AddDate(0, 1, 0)
+	default:
+		w.name = "day"
+		w.start = time.Date(y, mo, d, 0, 0, 0, 0, time.UTC)
+		w.end = w.start.AddDate(0, 0, 1)
+	}
+	return w
+}
+
+// label returns the window's name among those of its kind; labels sort by time.
+func (w window) label() string {
+	var b [20]byte
+	layout := "2006-01-02"
+	switch w.name {
+	case "minute":
+		layout = "2006-01-02T15:04"
+	case "hour":
+		layout = "2006-01-02T15"
+	case "month":
+		layout = "2006-01"
+	}
+	return string(w.start.AppendFormat(b[:0], layout))
+}
