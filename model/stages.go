@@ -2,8 +2,13 @@ package model
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -195,3 +200,80 @@ type unobserved struct{}
 func (unobserved) Governed(PolicyOutcome) {}
 
 func (unobserved) Charged(string, string, int64) {}
+
+// ReasonMarkedCall is among the reasons of a policy outcome if the arguments of a tool call in the
+// answer contain a redaction mark, or a placeholder that wasn't restored.
+const ReasonMarkedCall = "tool_call_redacted"
+
+// Restored is a value that policy has put into an answer in place of its placeholder. When the
+// answer is sent to a model again, the value is replaced even where no detector would find it.
+type Restored struct {
+	Placeholder string `json:"placeholder"`
+	Value       string `json:"value"`
+}
+
+// ReversibleRules is implemented by rules that belong to one call. Request and Texts replace values
+// by placeholders and remember them; Answer and Stream of the same value restore them. The result
+// of Request therefore can't be reused with the rules of another call.
+type ReversibleRules interface {
+	Rules
+	// Reversible only marks the type.
+	Reversible()
+}
+
+// logMarkedCall tells the operator that a tool got a redaction mark instead of a value. Most chat
+// clients show nothing of a policy outcome to their users.
+func (c *chatCall) logMarkedCall(o PolicyOutcome) {
+	if !slices.Contains(o.Reasons, ReasonMarkedCall) {
+		return
+	}
+	c.g.log.Warn("a tool call contains a redaction mark instead of a value",
+		zap.String("tenant_id", c.caller.Tenant.ID), zap.String("principal_id", c.caller.Auth.Principal.ID),
+		zap.String("policy_id", c.caller.policyID()), zap.String("run_id", c.caller.RunID),
+		zap.String("request_id", c.req.RequestID))
+}
+
+// Scope says what a backend's failure is about, and thereby which other calls are likely to fail as well.
+type Scope int
+
+const (
+	// ScopeUnset means that the provider said nothing; ScopeOf then decides by the error's code.
+	ScopeUnset Scope = iota
+	// ScopeRequest means that only this request fails: it is invalid, too long, or was filtered.
+	ScopeRequest
+	// ScopeModel means that calls of the same model fail: it is overloaded, limited, loading or unknown.
+	ScopeModel
+	// ScopeBackend means that every call to the backend fails: nobody can be reached, or key or credit aren't accepted.
+	ScopeBackend
+)
+
+// scoped is an error with its scope.
+type scoped struct {
+	error
+	scope Scope
+}
+
+func (e *scoped) Unwrap() error { return e.error }
+
+// WithScope attaches a scope to a provider's error. It returns nil if err is nil.
+func WithScope(err error, s Scope) error {
+	if err == nil {
+		return nil
+	}
+	return &scoped{err, s}
+}
+
+// ScopeOf returns the scope of a provider's error. Without one, an error that can't be retried concerns the request, one that says that
+// the backend is unavailable concerns the backend, and any other concerns the model.
+func ScopeOf(err error) Scope {
+	var e *scoped
+	switch {
+	case errors.As(err, &e) && e.scope != ScopeUnset:
+		return e.scope
+	case !fault.CodeOf(err).Retryable():
+		return ScopeRequest
+	case fault.Is(err, fault.Unavailable):
+		return ScopeBackend
+	}
+	return ScopeModel
+}

@@ -2,7 +2,11 @@ package quota
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
+	"time"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -56,3 +60,133 @@ func LimitGrant(tx storage.Tx, tenantID, peeringID, peerTenantID string, limit i
 	}
 	return err
 }
+
+// The values of details.reason in errors that a limit on a run or a grant's budget causes. Their
+// figures are the caller's own, so another organisation may see them.
+const (
+	ReasonRunLimit    = "run_limit"
+	ReasonGrantBudget = "grant_budget"
+)
+
+// RunsPerBudget is the part of a grant's budget that one run may cost if nothing else says so.
+const RunsPerBudget = 100
+
+// windowNames are the kinds of budget windows.
+var windowNames = [...]string{"minute", "hour", "day", "month"}
+
+// GrantBudget limits what the runs of a peer's tenant may cost per calendar window, in UTC.
+type GrantBudget struct {
+	MaxCostUSD float64 `json:"max_cost_usd"`
+	Window     string  `json:"window"` // minute, hour, day or month
+}
+
+// ValidWindow reports whether name is a kind of budget window.
+func ValidWindow(name string) bool { return slices.Contains(windowNames[:], name) }
+
+// GrantSpend is what a peer's runs have spent and reserved under one grant. It tracks the current
+// window of every kind, so that a budget can change its kind of window without starting at zero.
+type GrantSpend struct {
+	key             string
+	at              time.Time // the windows are those that contain it
+	spent, reserved [len(windowNames)]int64
+}
+
+// ReadGrantSpend reads the spending of the grant under which peerTenantID acts as tenantID.
+func ReadGrantSpend(r storage.Reader, tenantID, peeringID, peerTenantID string, now time.Time) (*GrantSpend, error) {
+	s := &GrantSpend{key: tenancy.TenantKey(tenantID, "quota", "grant-budget", peeringID, peerTenantID)}
+	var atMS int64
+	numbers := []*int64{&atMS}
+	for i := range windowNames {
+		numbers = append(numbers, &s.spent[i], &s.reserved[i])
+	}
+	if _, err := readNumbers(r, s.key, numbers...); err != nil {
+		return nil, err
+	}
+	s.at = time.UnixMilli(max(atMS, now.UnixMilli())) // a clock that steps back reopens no window
+	for i := range windowNames {
+		if !s.covers(i, time.UnixMilli(atMS)) {
+			s.spent[i], s.reserved[i] = 0, 0
+		}
+	}
+	return s, nil
+}
+
+// covers reports whether t is in the current window of the i-th kind.
+func (s *GrantSpend) covers(i int, t time.Time) bool {
+	return !t.Before(windowAt(windowNames[i], s.at).start)
+}
+
+func (s *GrantSpend) save(tx storage.Tx) {
+	numbers := []int64{s.at.UnixMilli()}
+	for i := range windowNames {
+		numbers = append(numbers, s.spent[i], s.reserved[i])
+	}
+	writeNumbers(tx, s.key, numbers...)
+}
+
+// Status returns the state of b in its current window.
+func (s *GrantSpend) Status(b GrantBudget) Budget {
+	w := windowAt(b.Window, s.at)
+	i := slices.Index(windowNames[:], w.name)
+	return Budget{
+		Level: "grant", Unit: "usd", Window: w.name, ResetsAt: w.end,
+		Limit: b.MaxCostUSD, Spent: USD(s.spent[i]), Reserved: USD(s.reserved[i]),
+	}
+}
+
+// Check returns nil if b has room for a run that may cost nusd. The error is fault.RateLimited if
+// only the reservations of unfinished runs are in the way, and fault.QuotaExceeded otherwise. It is
+// for the peer, so it names the budget but not what was spent, which may be the host's own cost.
+func (s *GrantSpend) Check(b GrantBudget, nusd int64) error {
+	w := windowAt(b.Window, s.at)
+	i := slices.Index(windowNames[:], w.name)
+	left, resets := NUSD(b.MaxCostUSD)-s.spent[i], w.end.Format(time.RFC3339)
+	var refusal *fault.Error
+	switch {
+	case left <= 0 || nusd > left:
+		refusal = fault.New(fault.QuotaExceeded,
+			"The grant's budget of %s USD per %s has no room for a run that may cost %s USD; it is reset at %s.",
+			FormatUSD(NUSD(b.MaxCostUSD)), w.name, FormatUSD(nusd), resets).After(max(w.end.Sub(s.at), time.Second))
+	case nusd > left-s.reserved[i]:
+		refusal = fault.New(fault.RateLimited,
+			"The rest of the grant's budget of %s USD per %s is reserved for runs that have not ended.",
+			FormatUSD(NUSD(b.MaxCostUSD)), w.name).After(time.Second)
+	default:
+		return nil
+	}
+	return refusal.With("reason", ReasonGrantBudget).With("limit", b.MaxCostUSD).With("window", w.name).With("resets_at", resets)
+}
+
+// Reserve reserves nusd, and returns the time that Settle needs.
+func (s *GrantSpend) Reserve(tx storage.Tx, nusd int64) time.Time {
+	for i := range windowNames {
+		s.reserved[i] = add(s.reserved[i], nusd)
+	}
+	s.save(tx)
+	return s.at
+}
+
+// Settle replaces a reservation by what was spent, in the windows in which it was made. A negative
+// spent corrects an earlier settlement.
+func (s *GrantSpend) Settle(tx storage.Tx, made time.Time, reserved, spent int64) {
+	for i := range windowNames {
+		if s.covers(i, made) {
+			s.reserved[i], s.spent[i] = max(s.reserved[i]-reserved, 0), max(add(s.spent[i], max(spent, 0))+min(spent, 0), 0)
+		}
+	}
+	s.save(tx)
+}
+
+// MaxUSD is the largest amount that a limit on runs or a grant's budget may have.
+const MaxUSD = 1_000_000
+
+// ValidateUSD refuses an amount that is negative or above MaxUSD.
+func ValidateUSD(field string, usd float64) error {
+	if !(usd >= 0 && usd <= MaxUSD) {
+		return fault.Invalid(field, "An amount must be 0 to %d USD.", MaxUSD)
+	}
+	return nil
+}
+
+// FormatUSD formats nano-dollars as dollars, without an exponent.
+func FormatUSD(nusd int64) string { return strconv.FormatFloat(USD(nusd), 'f', -1, 64) }

@@ -1,8 +1,14 @@
 package responses
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/json"
+	"strings"
 
+	"github.com/nexixai/agentos/internal/jsonbody"
+	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/provider/turns"
@@ -50,4 +56,224 @@ func (a Adapter) Chat(
 		b.finish = "length" // llama.cpp reports such an answer as completed
 	}
 	return b.response(), err
+}
+
+// The types of items.
+const (
+	messageType   = "message"
+	reasoningType = "reasoning"
+	callType      = "function_call"
+	resultType    = "function_call_output"
+)
+
+type request struct {
+	Model             string           `json:"model"`
+	Input             []inputItem      `json:"input"`
+	Store             bool             `json:"store"`
+	Include           []string         `json:"include,omitempty"`
+	Tools             []tool           `json:"tools,omitempty"`
+	ToolChoice        any              `json:"tool_choice,omitempty"` // a string or a namedChoice
+	ParallelToolCalls *bool            `json:"parallel_tool_calls,omitempty"`
+	Temperature       *float64         `json:"temperature,omitempty"`
+	TopP              *float64         `json:"top_p,omitempty"`
+	MaxOutputTokens   *int64           `json:"max_output_tokens,omitempty"`
+	Reasoning         reasoningOptions `json:"reasoning,omitzero"`
+	Text              textOptions      `json:"text,omitzero"`
+	Stream            bool             `json:"stream,omitempty"`
+
+	memo *memo.Memo
+}
+
+// inputItem is a message, a reasoning item, a function call or the output of one.
+type inputItem struct {
+	Type      string           `json:"type"`
+	ID        string           `json:"id,omitempty"`
+	Role      string           `json:"role,omitempty"`
+	Status    string           `json:"status,omitempty"`
+	Phase     string           `json:"phase,omitempty"`
+	Content   any              `json:"content,omitempty"` // a string or a list of parts
+	Summary   []part           `json:"summary,omitzero"`  // required in a reasoning item, even if empty
+	Encrypted string           `json:"encrypted_content,omitempty"`
+	CallID    string           `json:"call_id,omitempty"`
+	Name      string           `json:"name,omitempty"`
+	Arguments jsonbody.Encoded `json:"arguments,omitempty"`
+	Output    *string          `json:"output,omitempty"`
+}
+
+// part is a text, an image or a file in the content of an input item.
+type part struct {
+	Type        string     `json:"type"`
+	Text        string     `json:"text,omitempty"`
+	Annotations []struct{} `json:"annotations,omitzero"` // required in output_text
+	ImageURL    *dataURL   `json:"image_url,omitempty"`
+	Detail      string     `json:"detail,omitempty"`
+	Filename    string     `json:"filename,omitempty"`
+	FileData    *dataURL   `json:"file_data,omitempty"`
+}
+
+// dataURL is a file that is encoded as a data URL.
+type dataURL model.File
+
+// MarshalText implements encoding.TextMarshaler.
+func (f *dataURL) MarshalText() ([]byte, error) {
+	return base64.StdEncoding.AppendEncode([]byte("data:"+f.MediaType+";base64,"), f.Data), nil
+}
+
+type tool struct {
+	Type        string          `json:"type"`
+	Name        string          `json:"name"`
+	Description string          `json:"description,omitempty"`
+	Parameters  json.RawMessage `json:"parameters"`
+	// Strict is always sent: by default the API makes optional properties required.
+	Strict bool `json:"strict"`
+}
+
+type namedChoice struct {
+	Type string `json:"type"`
+	Name string `json:"name"`
+}
+
+type reasoningOptions struct {
+	Effort string `json:"effort"`
+}
+
+type textOptions struct {
+	Format *format `json:"format"`
+}
+
+type format struct {
+	Type        string          `json:"type"`
+	Name        string          `json:"name,omitempty"`
+	Description string          `json:"description,omitempty"`
+	Schema      json.RawMessage `json:"schema,omitempty"`
+	Strict      *bool           `json:"strict,omitempty"`
+}
+
+func (a Adapter) encode(name string, req *model.ChatRequest, names *turns.Names) *request {
+	body := &request{
+		Model: name, Temperature: req.Temperature, TopP: req.TopP, MaxOutputTokens: req.MaxOutputTokens,
+		Reasoning: reasoningOptions{req.ReasoningEffort}, Text: textOptions{formatOf(req.ResponseFormat)},
+		memo: req.Memo,
+	}
+	if !a.NoInclude {
+		body.Include = []string{"reasoning.encrypted_content"}
+	}
+	system, list := turns.Arrange(req, dialect)
+	if len(system) > 0 { // not as instructions, where the json_object format doesn't look for the word "JSON"
+		text := part{Type: "input_text", Text: strings.Join(system, "\n\n")}
+		body.Input = append(body.Input, inputItem{Type: messageType, Role: "system", Content: []part{text}})
+	}
+	for _, t := range list {
+		if t.Assistant {
+			body.addAssistant(t.Parts, names, a.NoReasoning)
+		} else {
+			body.addUser(t.Parts)
+		}
+	}
+	body.addTools(req, names)
+	return body
+}
+
+// addUser adds the results of tool calls, and then what the user says as one message.
+func (r *request) addUser(parts []turns.Part) {
+	var content []part
+	for _, p := range parts {
+		switch {
+		case p.Result != nil:
+			r.Input = append(r.Input, inputItem{Type: resultType, CallID: p.Result.ID, Output: &p.Result.Text})
+		case p.File != nil:
+			content = append(content, filePart(p.File))
+		default:
+			content = append(content, part{Type: "input_text", Text: p.Text})
+		}
+	}
+	if len(content) > 0 {
+		r.Input = append(r.Input, inputItem{Type: messageType, Role: "user", Content: content})
+	}
+}
+
+func filePart(f *model.File) part {
+	if f.Input() == model.InputFile {
+		return part{Type: "input_file", Filename: cmp.Or(f.Name, "document.pdf"), FileData: (*dataURL)(f)}
+	}
+	return part{Type: "input_image", ImageURL: (*dataURL)(f), Detail: "auto"}
+}
+
+// addAssistant adds the items of an earlier answer. The API refuses reasoning without the item that
+// it led to, and that item's id without the reasoning, so either both are sent or neither is.
+func (r *request) addAssistant(parts []turns.Part, names *turns.Names, noReasoning bool) {
+	var reasoning []inputItem // waiting for their item
+	var label keptItem        // of the next text or call
+	reasoned := false
+	for _, p := range parts {
+		if p.Own != nil {
+			if kept := readKept(r.memo, p.Own); kept.Type != reasoningType {
+				label = kept
+			} else if kept.replayable() && !noReasoning {
+				reasoning, label = append(reasoning, kept.reasoning()), keptItem{}
+			}
+			continue
+		}
+		item := r.assistantItem(p, names)
+		if label.Type == item.Type {
+			item.Phase = label.Phase
+			if reasoned = reasoned || len(reasoning) > 0; reasoned {
+				item.ID = label.ID
+			}
+			r.Input = append(r.Input, reasoning...)
+		}
+		if item.ID != "" && item.Type == messageType { // with an id, it needs the full form of an output message
+			item.Status, item.Content = "completed", []part{{Type: "output_text", Text: p.Text, Annotations: []struct{}{}}}
+		}
+		r.Input, reasoning, label = append(r.Input, item), nil, keptItem{}
+	}
+}
+
+func (r *request) assistantItem(p turns.Part, names *turns.Names) inputItem {
+	if c := p.Call; c != nil {
+		arguments := jsonbody.QuoteBytes(r.memo, c.Arguments)
+		return inputItem{Type: callType, CallID: c.ID, Name: names.Sent(c.Name), Arguments: arguments}
+	}
+	return inputItem{Type: messageType, Role: "assistant", Content: p.Text}
+}
+
+func (r *request) addTools(req *model.ChatRequest, names *turns.Names) {
+	if len(req.Tools) == 0 {
+		return
+	}
+	for _, t := range req.Tools {
+		r.Tools = append(r.Tools, tool{
+			Type: "function", Name: names.Sent(t.Name), Description: t.Description,
+			Parameters: t.InputSchema, Strict: t.Strict,
+		})
+	}
+	r.ParallelToolCalls = req.ParallelToolCalls
+	switch req.ToolChoice {
+	case "":
+	case "auto", "none", "required":
+		r.ToolChoice = req.ToolChoice
+	default:
+		r.ToolChoice = namedChoice{"function", names.Sent(req.ToolChoice)}
+	}
+}
+
+// formatOf translates the response_format of Chat Completions, which nests the schema's members.
+func formatOf(responseFormat json.RawMessage) *format {
+	var asked struct {
+		Type   string `json:"type"`
+		Schema format `json:"json_schema"`
+	}
+	if len(responseFormat) == 0 {
+		return nil
+	}
+	_ = json.Unmarshal(responseFormat, &asked) // the server refuses what is missing then
+	switch asked.Type {
+	case "":
+		return nil
+	case "json_schema":
+		f := asked.Schema
+		f.Type, f.Name, f.Strict = asked.Type, cmp.Or(f.Name, "answer"), cmp.Or(f.Strict, new(false))
+		return &f
+	}
+	return &format{Type: asked.Type}
 }
