@@ -119,7 +119,7 @@ func (x *exchange) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
 	for _, call := range m.ToolCalls {
 		content = append(content, toolUseBlock{"tool_use", call.ID, call.Name, turns.Arguments(call.Arguments)})
 	}
-	return encode(message{
+	return rawjson.MustMarshal(message{
 		ID: a.ID, Type: "message", Role: "assistant", Model: r.Route.Backend + "/" + r.Route.Model,
 		Content: content, stop: stopOf(r), Usage: usageOf(r.Usage), extras: extrasOf(r, a),
 	})
@@ -133,13 +133,4 @@ func stateBlock(r *model.ChatResult) (block redactedBlock, needed bool) {
 	}
 	block = redactedBlock{"redacted_thinking", signatureOf(r)}
 	return block, block.Data != ownPrefix
-}
-
-// encode returns v as JSON on one line. All values passed to it can be encoded.
-func encode(v any) []byte {
-	raw, err := rawjson.Marshal(v)
-	if err != nil {
-		panic("anthropic: " + err.Error())
-	}
-	return raw
 }

@@ -145,7 +145,7 @@ func (x *exchange) decodeInput(block *strictjson.Object, kind string, d *draft) 
 
 func (x *exchange) decodeResult(o *strictjson.Object) model.Message {
 	d := paragraphs("tool")
-	d.ToolCallID = required(o, "tool_use_id")
+	d.ToolCallID = o.RequiredText("tool_use_id")
 	if o.Kind("content") == '"' {
 		d.addText(o.Text("content"))
 	}
@@ -179,13 +179,13 @@ func (x *exchange) decodeAssistant(o *strictjson.Object) {
 			thoughts.noteText(len(text))
 		case "tool_use":
 			d.ToolCalls = append(d.ToolCalls, model.ToolCall{
-				ID: required(block, "id"), Name: required(block, "name"), Arguments: rawObject(block, "input"),
+				ID: block.RequiredText("id"), Name: block.RequiredText("name"), Arguments: rawObject(block, "input"),
 			})
 			thoughts.noteCall()
 		case "thinking":
 			thoughts.addThinking(block.Text("thinking"), block.Text("signature"))
 		case "redacted_thinking":
-			thoughts.addRedacted(required(block, "data"))
+			thoughts.addRedacted(block.RequiredText("data"))
 		default:
 			refuseBlock(block, kind, "text, tool_use, thinking or redacted_thinking")
 		}

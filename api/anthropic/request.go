@@ -97,15 +97,6 @@ func (x *exchange) ignore(o *strictjson.Object, name string) {
 	}
 }
 
-// required returns a string member that must not be empty.
-func required(o *strictjson.Object, member string) string {
-	text := o.Text(member)
-	if text == "" {
-		o.Fail(member, "%s is missing.", o.Name(member))
-	}
-	return text
-}
-
 // rawObject returns a member that must be a JSON object, undecoded.
 func rawObject(o *strictjson.Object, member string) json.RawMessage {
 	raw, ok := o.Take(member)

@@ -65,7 +65,7 @@ func (*exchange) Failed(f api.Failure, a api.AnswerInfo) []byte {
 
 func appendEvent(events []byte, name string, data any) []byte {
 	events = append(append(events, "event: "...), name...)
-	events = append(append(events, "\ndata: "...), encode(data)...)
+	events = append(append(events, "\ndata: "...), rawjson.MustMarshal(data)...)
 	return append(events, "\n\n"...)
 }
 
@@ -109,7 +109,7 @@ func (w *blockWriter) start(kind string, block any) {
 	}
 	w.stop()
 	w.open = kind
-	w.event("content_block_start", `,"content_block":`, string(encode(block)))
+	w.event("content_block_start", `,"content_block":`, string(rawjson.MustMarshal(block)))
 }
 
 func (w *blockWriter) delta(kind, member, value string) {

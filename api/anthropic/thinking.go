@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/openai"
 	"github.com/nexixai/agentos/model/provider/turns"
@@ -27,7 +28,7 @@ func signatureOf(r *model.ChatResult) string {
 	if r.Message.Vendor == nil || slices.ContainsFunc(r.PolicyOutcome.Redactions, inOutput) {
 		return ownPrefix
 	}
-	return ownPrefix + base64.RawURLEncoding.EncodeToString(encode(r.Message.Vendor))
+	return ownPrefix + base64.RawURLEncoding.EncodeToString(rawjson.MustMarshal(r.Message.Vendor))
 }
 
 // thoughts collects the thinking blocks of an assistant message.
@@ -49,13 +50,13 @@ func (t *thoughts) noteCall() { t.native = append(t.native, turns.Block{Call: tr
 func (t *thoughts) addThinking(text, signature string) {
 	t.texts = append(t.texts, text)
 	if signature != "" && !t.readOwn(signature) {
-		t.native = append(t.native, turns.Block{Own: encode(thinkingBlock{"thinking", text, signature})})
+		t.native = append(t.native, turns.Block{Own: rawjson.MustMarshal(thinkingBlock{"thinking", text, signature})})
 	}
 }
 
 func (t *thoughts) addRedacted(data string) {
 	if !t.readOwn(data) {
-		t.native = append(t.native, turns.Block{Own: encode(redactedBlock{"redacted_thinking", data})})
+		t.native = append(t.native, turns.Block{Own: rawjson.MustMarshal(redactedBlock{"redacted_thinking", data})})
 	}
 }
 
@@ -81,7 +82,7 @@ func (t *thoughts) result() (reasoning string, state *model.VendorState) {
 	case t.own != nil:
 		return reasoning, t.own
 	case slices.ContainsFunc(t.native, func(b turns.Block) bool { return b.Own != nil }):
-		return reasoning, &model.VendorState{Dialect: nativeDialect, Data: encode(t.native), Quotes: true}
+		return reasoning, &model.VendorState{Dialect: nativeDialect, Data: rawjson.MustMarshal(t.native), Quotes: true}
 	case reasoning != "": // services that want their reasoning back get the text
 		return reasoning, &model.VendorState{Dialect: openai.FromClient, Data: json.RawMessage("{}")}
 	}

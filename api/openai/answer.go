@@ -1,8 +1,6 @@
 package openai
 
 import (
-	"encoding/json"
-
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -97,7 +95,7 @@ type toolCall struct {
 // MarshalJSON implements json.Marshaler.
 func (c toolCall) MarshalJSON() ([]byte, error) {
 	type plain toolCall
-	return c.more.AddTo(encode(plain(c))), nil
+	return c.more.AddTo(rawjson.MustMarshal(plain(c))), nil
 }
 
 type message struct {
@@ -113,7 +111,7 @@ type message struct {
 // MarshalJSON implements json.Marshaler.
 func (m message) MarshalJSON() ([]byte, error) {
 	type plain message
-	return m.more.AddTo(encode(plain(m))), nil
+	return m.more.AddTo(rawjson.MustMarshal(plain(m))), nil
 }
 
 type choice struct {
@@ -128,7 +126,7 @@ func (c *Chat) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
 	more, moreOfCalls := vendorFields(&r.Message, &r.PolicyOutcome)
 	m := message{Role: "assistant", Content: &r.Message.Content, Reasoning: r.Message.Reasoning, more: more}
 	for _, call := range r.Message.ToolCalls {
-		m.ToolCalls = append(m.ToolCalls, toolCall{ID: call.ID, Type: "function", Function: function{call.Name, written(call.Arguments)}, more: moreOfCalls[call.ID]})
+		m.ToolCalls = append(m.ToolCalls, toolCall{ID: call.ID, Type: "function", Function: function{call.Name, rawjson.TextOrRaw(call.Arguments)}, more: moreOfCalls[call.ID]})
 	}
 	if r.Message.Refused {
 		m.Refusal = &r.Message.Content
@@ -136,7 +134,7 @@ func (c *Chat) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
 	if len(m.ToolCalls) > 0 && r.Message.Content == "" {
 		m.Content = nil
 	}
-	return encode(struct {
+	return rawjson.MustMarshal(struct {
 		ID      string   `json:"id"`
 		Object  string   `json:"object"`
 		Created int64    `json:"created"`
@@ -149,15 +147,6 @@ func (c *Chat) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
 		[]choice{{Message: m, FinishReason: finish(r)}},
 		newUsage(r.Usage), newExtras(r.PolicyOutcome, r.Route, r.LatencyMS, a),
 	})
-}
-
-// written returns arguments as the model wrote them. Those that aren't JSON may be in a JSON string.
-func written(arguments json.RawMessage) string {
-	var text string
-	if len(arguments) > 0 && arguments[0] == '"' && json.Unmarshal(arguments, &text) == nil {
-		return text
-	}
-	return string(arguments)
 }
 
 func finish(r *model.ChatResult) string {
@@ -188,7 +177,7 @@ type delta struct {
 // MarshalJSON implements json.Marshaler.
 func (d delta) MarshalJSON() ([]byte, error) {
 	type plain delta
-	return d.more.AddTo(encode(plain(d))), nil
+	return d.more.AddTo(rawjson.MustMarshal(plain(d))), nil
 }
 
 type pieceChoice struct {
@@ -214,9 +203,9 @@ type chunkWithUsage struct {
 func (c *Chat) frame(choices []pieceChoice, u *usage, x extras) []byte {
 	piece := chunk{chunkHead: c.head, Choices: choices, extras: x}
 	if c.includeUsage {
-		return event(encode(chunkWithUsage{piece, u}))
+		return event(rawjson.MustMarshal(chunkWithUsage{piece, u}))
 	}
-	return event(encode(piece))
+	return event(rawjson.MustMarshal(piece))
 }
 
 // First implements api.Exchange: the chunk with the role. The answering model isn't known yet, so the chunks contain the
@@ -251,7 +240,7 @@ func (c *Chat) calls(r *model.ChatResult) []byte {
 	}
 	for i, call := range r.Message.ToolCalls {
 		begin := toolCall{Index: &i, ID: call.ID, Type: "function", Function: function{Name: call.Name}, more: moreOfCalls[call.ID]}
-		rest := toolCall{Index: &i, Function: function{Arguments: written(call.Arguments)}}
+		rest := toolCall{Index: &i, Function: function{Arguments: rawjson.TextOrRaw(call.Arguments)}}
 		b = append(append(b, c.piece(delta{ToolCalls: []toolCall{begin}})...), c.piece(delta{ToolCalls: []toolCall{rest}})...)
 	}
 	return b
@@ -282,21 +271,12 @@ func event(data []byte) []byte {
 	return append(b, "\n\n"...)
 }
 
-// encode returns v as JSON on one line, without the escapes that only HTML needs. All values passed to it can be encoded.
-func encode(v any) []byte {
-	raw, err := rawjson.Marshal(v)
-	if err != nil {
-		panic("openai: " + err.Error())
-	}
-	return raw
-}
-
 // KeepAlive implements api.Exchange with a comment, which every reader of server-sent events skips.
 func (*Chat) KeepAlive() []byte { return []byte(": keep-alive\n\n") }
 
 // Failed implements api.Exchange. The error is the last event: "[DONE]" doesn't follow.
 func (*Chat) Failed(f api.Failure, a api.AnswerInfo) []byte {
-	return event(encode(struct {
+	return event(rawjson.MustMarshal(struct {
 		CorrelationID string      `json:"correlation_id"`
 		Error         api.Failure `json:"error"`
 	}{a.CorrelationID, f}))

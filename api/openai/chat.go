@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 	wire "github.com/nexixai/agentos/model/provider/openai"
@@ -130,7 +131,7 @@ func decodeCall(o *object) (call model.ToolCall) {
 	}
 	call.Arguments = json.RawMessage(cmp.Or(arguments, "{}"))
 	if !json.Valid(call.Arguments) { // the model wrote it so, and the client returns it
-		call.Arguments = encode(arguments)
+		call.Arguments = rawjson.MustMarshal(arguments)
 	}
 	return call
 }

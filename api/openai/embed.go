@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 )
@@ -108,7 +109,7 @@ func (e *Embed) Whole(r *model.EmbedResult, a api.AnswerInfo) []byte {
 	for i, v := range r.Vectors {
 		data[i] = embedding{Object: "embedding", Index: i, Embedding: api.EncodeVector(v, e.format)}
 	}
-	return encode(struct {
+	return rawjson.MustMarshal(struct {
 		Object string      `json:"object"`
 		Data   []embedding `json:"data"`
 		Model  string      `json:"model"`

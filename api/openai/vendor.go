@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	wire "github.com/nexixai/agentos/model/provider/openai"
 )
@@ -58,8 +59,8 @@ func vendorFields(m *model.Message, o *model.PolicyOutcome) (wire.Members, map[s
 
 func carry(v *model.VendorState) json.RawMessage {
 	var c extraContent
-	c.Google.Signature = carried + base64.RawURLEncoding.EncodeToString(encode(v))
-	return encode(c)
+	c.Google.Signature = carried + base64.RawURLEncoding.EncodeToString(rawjson.MustMarshal(v))
+	return rawjson.MustMarshal(c)
 }
 
 // carriedState returns the state that a tool call's members carry, or nil.
@@ -100,6 +101,6 @@ func returned(o *object, m *model.Message, calls map[string]wire.Members) {
 		}
 	}
 	if m.Reasoning != "" || len(s.Message) > 0 || len(s.Calls) > 0 {
-		m.Vendor = &model.VendorState{Dialect: wire.FromClient, Data: encode(s)}
+		m.Vendor = &model.VendorState{Dialect: wire.FromClient, Data: rawjson.MustMarshal(s)}
 	}
 }

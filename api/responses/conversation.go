@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	wire "github.com/nexixai/agentos/model/provider/openai"
 )
@@ -102,7 +103,7 @@ func sealState(v *model.VendorState) string {
 	if v == nil {
 		return statePrefix
 	}
-	return statePrefix + base64.RawURLEncoding.EncodeToString(encode(v))
+	return statePrefix + base64.RawURLEncoding.EncodeToString(rawjson.MustMarshal(v))
 }
 
 // openState returns the state in an encrypted_content, or nil. ok is false if it isn't a node's.

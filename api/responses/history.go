@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/tenancy"
@@ -146,7 +147,7 @@ func encodeMessages(messages []model.Message) [][]byte {
 		for _, f := range m.Files {
 			s.Files = append(s.Files, storedFile{f, f.Data})
 		}
-		lines[i] = append(encode(s), '\n')
+		lines[i] = append(rawjson.MustMarshal(s), '\n')
 	}
 	return lines
 }

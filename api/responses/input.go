@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 )
@@ -117,22 +118,22 @@ func (d *inputDecoder) message(o *object) {
 
 func (d *inputDecoder) toolCall(o *object, kind string) {
 	call := model.ToolCall{
-		ID:   required(o, "call_id"),
-		Name: toolOrigin{namespace: o.Text("namespace"), name: required(o, "name")}.modelName(),
+		ID:   o.RequiredText("call_id"),
+		Name: toolOrigin{namespace: o.Text("namespace"), name: o.RequiredText("name")}.modelName(),
 	}
 	if kind == "custom_tool_call" {
-		call.Arguments = encode(customArguments{Input: new(o.Text("input"))})
+		call.Arguments = rawjson.MustMarshal(customArguments{Input: new(o.Text("input"))})
 	} else if text := cmp.Or(o.Text("arguments"), "{}"); json.Valid([]byte(text)) {
 		call.Arguments = json.RawMessage(text)
 	} else { // the model wrote it so, and the client returns it
-		call.Arguments = encode(text)
+		call.Arguments = rawjson.MustMarshal(text)
 	}
 	turn := d.assistant()
 	turn.calls = append(turn.calls, call)
 }
 
 func (d *inputDecoder) toolOutput(o *object) {
-	m := model.Message{Role: "tool", ToolCallID: required(o, "call_id")}
+	m := model.Message{Role: "tool", ToolCallID: o.RequiredText("call_id")}
 	o.Take("name") // the call has it
 	d.content(o, "output", &m)
 	d.add(m)
@@ -204,7 +205,7 @@ func (d *inputDecoder) file(o *object, image bool) (f model.File) {
 	case o.Kind("file_url") != 0:
 		member = "file_url"
 	}
-	inline, content := file.Inline{Field: o.Name(member), Name: name, Image: image}, required(o, member)
+	inline, content := file.Inline{Field: o.Name(member), Name: name, Image: image}, o.RequiredText(member)
 	var err error
 	switch member {
 	case "file_id":

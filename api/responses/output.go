@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -184,7 +185,7 @@ func (x *exchange) addCall(call *model.ToolCall, status string) {
 		origin = x.tools[i]
 	}
 	prefix, kind, member, events := "fc", "function_call", `,"arguments":`, "response.function_call_arguments."
-	input := written(call.Arguments)
+	input := rawjson.TextOrRaw(call.Arguments)
 	if origin.custom {
 		prefix, kind, member, events = "ctc", "custom_tool_call", `,"input":`, "response.custom_tool_call_input."
 		input = customInput(call.Arguments)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 )
@@ -134,16 +135,16 @@ func (x *exchange) decodeFormat(o *object) {
 	switch kind := o.Text("type"); kind {
 	case "text":
 	case "json_object":
-		x.req.ResponseFormat = encode(chatFormat{Type: kind})
+		x.req.ResponseFormat = rawjson.MustMarshal(chatFormat{Type: kind})
 	case "json_schema":
-		format := schemaFormat{Name: required(o, "name"), Description: o.Text("description")}
+		format := schemaFormat{Name: o.RequiredText("name"), Description: o.Text("description")}
 		if o.Kind("schema") != '{' {
 			o.Fail("schema", "%s is a JSON Schema, an object.", o.Name("schema"))
 			return
 		}
 		format.Schema, _ = o.Take("schema")
 		o.Into("strict", &format.Strict)
-		x.req.ResponseFormat = encode(chatFormat{Type: kind, Schema: &format})
+		x.req.ResponseFormat = rawjson.MustMarshal(chatFormat{Type: kind, Schema: &format})
 	default:
 		o.Fail("type", "%s must be text, json_object or json_schema.", o.Name("type"))
 	}
@@ -160,13 +161,4 @@ func (x *exchange) decodeMetadata(o *object) {
 		o.Fail("metadata", "metadata has at most %d keys of %d characters, with values of %d characters.",
 			maxMetadata, maxMetadataKey, maxMetadataValue)
 	}
-}
-
-// required removes a member that has to be a string and must not be empty.
-func required(o *object, member string) string {
-	text := o.Text(member)
-	if text == "" {
-		o.Fail(member, "%s is missing.", o.Name(member))
-	}
-	return text
 }

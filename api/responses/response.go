@@ -90,7 +90,7 @@ func (x *exchange) appendFinal(b []byte, r *model.ChatResult) []byte {
 	}
 	b = x.appendResponse(b, resultOf(r))
 	b[len(b)-1] = ','
-	return append(b, encode(extras)[1:]...)
+	return append(b, rawjson.MustMarshal(extras)[1:]...)
 }
 
 func (x *exchange) appendResponse(b []byte, s result) []byte {
@@ -135,7 +135,7 @@ func (x *exchange) appendResult(b []byte, s result) []byte {
 	if len(x.metadata) == 0 {
 		return append(b, `,"metadata":{}`...)
 	}
-	return append(append(b, `,"metadata":`...), encode(x.metadata)...)
+	return append(append(b, `,"metadata":`...), rawjson.MustMarshal(x.metadata)...)
 }
 
 // fixedSettings are members that the format requires, and whose only possible values here are these.
@@ -194,7 +194,7 @@ func appendTool(b []byte, origin toolOrigin, t *model.Tool) []byte {
 	case t.InputSchema == nil:
 		b = append(b, "null"...)
 	case bytes.IndexByte(t.InputSchema, '\n') >= 0 || bytes.IndexByte(t.InputSchema, '\r') >= 0:
-		b = append(b, encode(t.InputSchema)...) // an event's data has to be one line
+		b = append(b, rawjson.MustMarshal(t.InputSchema)...) // an event's data has to be one line
 	default:
 		b = append(b, t.InputSchema...)
 	}
@@ -206,7 +206,7 @@ func appendFormat(b []byte, responseFormat json.RawMessage) []byte {
 	if responseFormat == nil || json.Unmarshal(responseFormat, &format) != nil {
 		return append(b, `{"type":"text"}`...)
 	}
-	return append(b, encode(struct {
+	return append(b, rawjson.MustMarshal(struct {
 		Type string `json:"type"`
 		*schemaFormat
 	}{format.Type, format.Schema})...)
@@ -234,14 +234,5 @@ func optional[T any](b []byte, prefix string, v *T, absent string) []byte {
 	if b = append(b, prefix...); v == nil {
 		return append(b, absent...)
 	}
-	return append(b, encode(v)...)
-}
-
-// encode returns v as JSON on one line. All values passed to it can be encoded.
-func encode(v any) []byte {
-	raw, err := rawjson.Marshal(v)
-	if err != nil {
-		panic("responses: " + err.Error())
-	}
-	return raw
+	return append(b, rawjson.MustMarshal(v)...)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -135,7 +136,7 @@ func grammarOf(tool *object) string {
 	switch o.Text("type") {
 	case "text":
 	case "grammar":
-		return "The argument input must match this " + required(o, "syntax") + " grammar:\n" + required(o, "definition")
+		return "The argument input must match this " + o.RequiredText("syntax") + " grammar:\n" + o.RequiredText("definition")
 	default:
 		o.Fail("type", "%s is text or grammar.", o.Name("type"))
 	}
@@ -212,16 +213,7 @@ type customArguments struct {
 func customInput(arguments json.RawMessage) string {
 	var a customArguments
 	if json.Unmarshal(arguments, &a) != nil || a.Input == nil {
-		return written(arguments)
+		return rawjson.TextOrRaw(arguments)
 	}
 	return *a.Input
-}
-
-// written returns arguments as the model wrote them. Those that aren't JSON are in a JSON string.
-func written(arguments json.RawMessage) string {
-	var text string
-	if len(arguments) > 0 && arguments[0] == '"' && json.Unmarshal(arguments, &text) == nil {
-		return text
-	}
-	return string(arguments)
 }

@@ -21,6 +21,24 @@ func Marshal(v any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
 }
 
+// MustMarshal is Marshal for a value that can always be encoded. It panics for any other.
+func MustMarshal(v any) []byte {
+	raw, err := Marshal(v)
+	if err != nil {
+		panic("rawjson: " + err.Error())
+	}
+	return raw
+}
+
+// TextOrRaw returns the text of a JSON string, and anything else as it is.
+func TextOrRaw(raw []byte) string {
+	var text string
+	if len(raw) > 0 && raw[0] == '"' && json.Unmarshal(raw, &text) == nil {
+		return text
+	}
+	return string(raw)
+}
+
 // Quote returns s as a JSON string.
 func Quote(s string) []byte {
 	raw, _ := Marshal(s) // a string can always be encoded

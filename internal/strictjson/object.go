@@ -185,6 +185,15 @@ type Literal struct {
 // minLiteral is the length from which passing a string on is cheaper than encoding it again.
 const minLiteral = 512
 
+// RequiredText is Text for a member that must not be missing or empty.
+func (o *Object) RequiredText(member string) string {
+	text := o.Text(member)
+	if text == "" {
+		o.Fail(member, "%s is missing.", o.Name(member))
+	}
+	return text
+}
+
 // Literals returns the long strings that have been read from any object of the text, so that they can
 // be passed on as they came. It omits those in which half a surrogate pair was replaced.
 func (o *Object) Literals() []Literal { return o.doc.literals }
