@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -126,14 +127,7 @@ func checkAddress(name, addr string) error {
 // loopback reports whether addr is reachable from this machine only.
 func loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	if host == "localhost" {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
+	return err == nil && netscope.IsLoopback(host)
 }
 
 func (o Options) validateURLs() error {

@@ -45,3 +45,6 @@ func Of(address string) Scope {
 	}
 	return Public
 }
+
+// IsLoopback reports whether host is "localhost" or a loopback IP address.
+func IsLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/storage"
@@ -255,7 +256,7 @@ func warningsOf(rec *Record, all []model.Info) (list []string) {
 	if rec.Kind == "openai" && slices.ContainsFunc(all, func(m model.Info) bool { return strings.HasPrefix(m.Model, "claude-") }) {
 		list = append(list, "The models look like those of Anthropic, whose servers speak a format of their own: if a test fails, connect it as kind anthropic.")
 	}
-	if u, err := url.Parse(rec.URL); err == nil && u.Scheme == "http" && (rec.hasKey() || rec.Headers != nil) && !loopback(u.Hostname()) {
+	if u, err := url.Parse(rec.URL); err == nil && u.Scheme == "http" && (rec.hasKey() || rec.Headers != nil) && !netscope.IsLoopback(u.Hostname()) {
 		list = append(list, "The key and all texts are sent without encryption; use https if the server has it.")
 	}
 	return list
@@ -276,9 +277,4 @@ func narrow(r storage.Reader, tenants []string) (list []string, err error) {
 		}
 	}
 	return list, nil
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

@@ -3,7 +3,6 @@ package oidc
 import (
 	"crypto/x509"
 	"fmt"
-	"net"
 	"net/url"
 	"path/filepath"
 	"regexp"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
@@ -138,7 +138,7 @@ func checkURL(field, text string) error {
 		return fault.Invalid(field, "This isn't a URL such as https://login.example.com.")
 	case !safehttp.ValidPort(u):
 		return fault.Invalid(field, "The URL's port is larger than 65535.")
-	case u.Scheme == "http" && !loopback(u.Hostname()):
+	case u.Scheme == "http" && !netscope.IsLoopback(u.Hostname()):
 		return fault.Invalid(field, "The URL has to begin with https://, unless it leads to this machine itself.")
 	case u.User != nil || u.Fragment != "" || u.RawQuery != "":
 		return fault.Invalid(field, "The URL has a user, a query or a part after #; leave that out.")
@@ -152,11 +152,6 @@ func checkKeysURL(field, text string) error {
 		text = address
 	}
 	return checkURL(field, text)
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // authorities returns the CA certificates, or nil for those of the machine.
