@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -199,10 +200,7 @@ func (b *blocks) add(
 		return true, nil
 	}
 	// An answer that was far longer than reserved may have used up the budget.
-	select {
-	case a.early <- struct{}{}:
-	default:
-	}
+	retry.Signal(a.early)
 	return true, a.renewed
 }
 

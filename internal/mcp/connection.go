@@ -12,6 +12,8 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // idsPerConnection is the size of the range of request ids that a call's own connection gets.
@@ -82,12 +84,7 @@ func (c *connection) Write(ctx context.Context, msg jsonrpc.Message) error {
 	shifted := *req
 	if req.Method == "notifications/cancelled" {
 		shifted.Params = c.cancellation(req.Params)
-		defer func() {
-			select {
-			case c.canceled <- struct{}{}:
-			default:
-			}
-		}()
+		defer retry.Signal(c.canceled)
 	}
 	if x := exchangeOf(ctx); x.method == req.Method {
 		x.written.Store(true)
