@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -57,9 +58,7 @@ type Catalog struct {
 
 // New returns a Catalog.
 func New(o Options) *Catalog {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
 		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool, card: o.Card,

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -40,15 +41,9 @@ const (
 
 // normalize fills in defaults and validates a. Errors name the field.
 func (a *Agent) normalize() error {
-	if a.Name == "" {
-		a.Name = a.ID
-	}
-	if a.Status == "" {
-		a.Status = Active
-	}
-	if a.ModelRef == "" {
-		a.ModelRef = DefaultModelRef
-	}
+	a.Name = cmp.Or(a.Name, a.ID)
+	a.Status = cmp.Or(a.Status, Active)
+	a.ModelRef = cmp.Or(a.ModelRef, DefaultModelRef)
 	if a.ToolIDs == nil {
 		a.ToolIDs = []string{}
 	}

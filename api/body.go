@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -132,9 +133,7 @@ type bodyReader struct {
 // openBody returns a reader of the body, which ends at the route's size limit and after the time that a body of that size may take.
 func (c *call) openBody() (*bodyReader, error) {
 	limit := c.route.MaxBody
-	if limit == 0 {
-		limit = defaultBody
-	}
+	limit = cmp.Or(limit, defaultBody)
 	if coding := c.r.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
 		return nil, fault.New(fault.UnsupportedMediaType, "The body's Content-Encoding is %.64q; send it as it is, without one.", coding)
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -184,17 +185,13 @@ type Server struct {
 
 // New returns a Server that uses the services in o.
 func New(o Options) (*Server, error) {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	for _, check := range []*func() error{&o.Behind, &o.Diverged} {
 		if *check == nil {
 			*check = func() error { return nil }
 		}
 	}
-	if o.BodyMemory == 0 {
-		o.BodyMemory = DefaultBodyMemory
-	}
+	o.BodyMemory = cmp.Or(o.BodyMemory, DefaultBodyMemory)
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
@@ -254,9 +251,7 @@ func (s *Server) AdminHandler() http.Handler { return s.handler(s.admin) }
 
 // HTTP returns a server with the timeouts that this API needs: slow request headers time out, long streams don't.
 func HTTP(h http.Handler, log *zap.Logger) *http.Server {
-	if log == nil {
-		log = zap.NewNop()
-	}
+	log = cmp.Or(log, zap.NewNop())
 	std, _ := zap.NewStdLogAt(log, zap.DebugLevel)
 	return &http.Server{
 		Handler: connlimit.Handler(h), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,

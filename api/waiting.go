@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -45,9 +46,7 @@ func (noStore) Status() storage.Status { return storage.Status{} }
 // NewWaiting returns a Server for a node that belongs to no cluster yet. It serves the health checks and the documents, and
 // readiness says what the node waits for. All other requests are refused for the same reason.
 func NewWaiting(o WaitingOptions) (*Server, error) {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Server{
 		o: Options{
 			Store: noStore{}, About: o.About, Logger: o.Logger, BodyMemory: DefaultBodyMemory,

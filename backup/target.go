@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"path/filepath"
@@ -105,15 +106,11 @@ func (t *Target) complete() error {
 	if !id.Valid(t.Name) || len(t.Name) > maxName {
 		return fault.Invalid("name", "The name of a backup target has 1 to %d of the characters A-Z a-z 0-9 . _ -", maxName)
 	}
-	if t.EverySeconds == 0 {
-		t.EverySeconds = daily
-	}
+	t.EverySeconds = cmp.Or(t.EverySeconds, daily)
 	if every := t.EverySeconds; every < int64(minEvery/time.Second) || every > int64(maxEvery/time.Second) {
 		return fault.Invalid("backup_target.every_seconds", "Backups are made every minute at most, and every 31 days at least.")
 	}
-	if t.At == "" {
-		t.At = "00:00"
-	}
+	t.At = cmp.Or(t.At, "00:00")
 	if _, err := time.Parse("15:04", t.At); err != nil {
 		return fault.Invalid("backup_target.at", "at is a time of day in UTC, such as 02:30.")
 	}
@@ -147,9 +144,7 @@ func (t *Target) complete() error {
 
 // complete sets the defaults, and refuses what is missing or too long.
 func (s *S3) complete() error {
-	if s.Region == "" {
-		s.Region = defaultRegion
-	}
+	s.Region = cmp.Or(s.Region, defaultRegion)
 	for _, v := range []struct{ name, text string }{{"endpoint", s.Endpoint}, {"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
 		if v.text == "" && v.name != "access_key_id" || len(v.text) > maxText {
 			return fault.Invalid("backup_target.s3."+v.name, "%s has 1 to %d bytes.", v.name, maxText)

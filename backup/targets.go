@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -65,9 +66,7 @@ type Targets struct {
 
 // New returns the targets in o.Store, which must not have been started. They must be closed.
 func New(o Options) *Targets {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	t := &Targets{o: o, failures: make(map[string]int64)}
 	t.records = tenancy.Records[Target]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	t.task = leader.Start(leader.Options{

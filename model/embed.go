@@ -59,9 +59,7 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 	if blocked != nil && !(explain && fault.Is(blocked, fault.PolicyBlocked)) {
 		return c, blocked
 	}
-	if c.req.ModelRef == "" {
-		c.req.ModelRef = DefaultModelRef
-	}
+	c.req.ModelRef = cmp.Or(c.req.ModelRef, DefaultModelRef)
 	usage := func(m Info) (Usage, error) {
 		tokens, _ := g.o.Meter.CountTexts(m.Backend, m.Model, c.req.Texts)
 		return Usage{InputTokens: tokens, TotalTokens: tokens}, nil

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -54,9 +55,7 @@ func (g *Gateway) newCall(ctx context.Context, caller Caller, req *ChatRequest, 
 	if req.ModelRef == "" || req.RequestID == "" || caller.RunID != "" {
 		copied := *req
 		copied.Recurring = req.Recurring || caller.RunID != ""
-		if copied.ModelRef == "" {
-			copied.ModelRef = DefaultModelRef
-		}
+		copied.ModelRef = cmp.Or(copied.ModelRef, DefaultModelRef)
 		if copied.RequestID == "" {
 			copied.RequestID = id.New(id.Request)
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"net"
 	"strings"
 	"time"
@@ -20,9 +21,7 @@ func (o Options) withDefaults() Options {
 	if o.TrustDomain == "" && o.Organization != "" {
 		o.TrustDomain = defaultTrustDomain(o.Organization)
 	}
-	if o.StoreVersion == 0 {
-		o.StoreVersion = registry.StoreVersion
-	}
+	o.StoreVersion = cmp.Or(o.StoreVersion, registry.StoreVersion)
 	if o.SessionTTL == 0 {
 		o.SessionTTL = map[bool]time.Duration{true: 3 * time.Second, false: 10 * time.Second}[o.Timing == "fast"]
 	}

@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -35,9 +36,7 @@ func (by Actor) act(request ...any) (actor, error) {
 	if i.Key == "" || len(i.Key) > MaxIdempotencyKey {
 		return a, fault.Invalid("idempotency_key", "An idempotency key has 1 to %d bytes.", MaxIdempotencyKey)
 	}
-	if i.Principal == "" {
-		i.Principal = a.Principal
-	}
+	i.Principal = cmp.Or(i.Principal, a.Principal)
 	if i.RequestHash == "" {
 		raw, err := json.Marshal(request)
 		if err != nil {

@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -103,9 +104,7 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	if c.ExpiresAt != nil {
 		k.ExpiresAt = new(c.ExpiresAt.UTC())
 	}
-	if k.PrincipalType == "" {
-		k.PrincipalType = Service
-	}
+	k.PrincipalType = cmp.Or(k.PrincipalType, Service)
 	if k.Roles == nil {
 		k.Roles = []Role{RoleTenantService}
 	}

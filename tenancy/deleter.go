@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -36,9 +37,7 @@ type Deleter struct {
 
 // NewDeleter returns a Deleter, and registers it to run while this node leads. The store must not have been started.
 func NewDeleter(o DeleterOptions) *Deleter {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	d := &Deleter{o: o}
 	d.task = leader.Start(leader.Options{Store: o.Store, Name: "tenant_deletion", Pass: d.pass, Watch: []string{DeletionKeys}, Logger: o.Logger})
 	return d

@@ -2,6 +2,7 @@ package event
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent/payload"
@@ -16,9 +17,7 @@ const FileQuota = "file_quota"
 // ErrorForPeer is what another organisation may know of err: of one that a limit of ours has caused only that there is such a limit, whose it
 // is, and until when. The figures are those of a tenant that nobody there need have heard of. organization is ours.
 func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
-	if organization == "" {
-		organization = "The other organisation"
-	}
+	organization = cmp.Or(organization, "The other organisation")
 	var out *fault.Error
 	switch {
 	case CallersLimit(err.Details), err.Details["reason"] == FileQuota: // it was worded for the peer

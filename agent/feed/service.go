@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,9 +77,7 @@ type Service struct {
 
 // New returns a Service, which must be closed. It must be called before the store starts.
 func New(o Options) *Service {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Service{o: o, deliveries: make(map[string]*delivery)}
 	for name, t := range o.Targets {
 		d := &delivery{o: &s.o, name: name, target: t, log: o.Logger.With(zap.String("receiver", name))}

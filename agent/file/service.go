@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -41,9 +42,7 @@ const maxWriting = 2
 
 // New returns a Service.
 func New(o Options) *Service {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Service{store: o.Store, c: o.Commands, log: o.Logger, writing: make(chan struct{}, maxWriting)}
 	s.records = tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	s.View = tenancy.NewView(&s.records, shown)

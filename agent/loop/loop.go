@@ -187,9 +187,7 @@ func New(o Options) *Runtime {
 		slots, o.Memory = make(semaphore, cmp.Or(max(o.Workers, 0), DefaultWorkers)), nil
 	}
 	o.Runs = throttledRuns{Runs: o.Runs, writes: make(semaphore, maxWrites), reports: make(semaphore, maxReports)}
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Runtime{o: o, log: o.Logger, src: NewSource(), slots: slots, running: make(map[runKey]*worker)}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	r.accepting, r.stopAccepting = context.WithCancel(r.ctx)

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -76,9 +77,7 @@ type Store struct {
 
 // New returns a Store. With Options.Connected, it must be created before the store starts.
 func New(o Options) *Store {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Store{store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger, connected: o.Connected, tenants: o.Tenants}
 	if s.connected != nil {
 		s.startIndexing()

@@ -63,9 +63,7 @@ func (q *Query) validate() error {
 	case q.Limit < 0 || q.Limit > MaxLimit:
 		return fault.Invalid("limit", "The limit is between 1 and %d.", MaxLimit)
 	}
-	if q.Limit == 0 {
-		q.Limit = DefaultLimit
-	}
+	q.Limit = cmp.Or(q.Limit, DefaultLimit)
 	switch q.Mode {
 	case "":
 		q.Mode = Keyword

@@ -67,9 +67,7 @@ var _ feed.Receiver = (*Sink)(nil)
 
 // New returns a Sink, whose connections are open while this node leads. It must be called before the store starts.
 func New(o Options) *Sink {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Sink{o: o, copied: make(map[string]uint64), runs: &database{urlFile: o.URLFile, clusterID: o.ClusterID}, other: &database{urlFile: o.URLFile, clusterID: o.ClusterID}}
 	s.task = leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
 		Store: o.Store, Name: "postgres_records", Pass: s.copyRecords, Logger: o.Logger,

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -52,9 +53,7 @@ type ExpirerOptions struct {
 // NewSessionExpirer returns a SessionExpirer that starts watching immediately and ends sessions while this node leads. It must be created before
 // the store starts.
 func NewSessionExpirer(o ExpirerOptions) *SessionExpirer {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Changed == nil {
 		o.Changed = func() {}
 	}

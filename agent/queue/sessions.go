@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -88,9 +89,7 @@ func New(o Options) *Sessions {
 	if o.TTL <= 0 {
 		o.TTL = DefaultTTL
 	}
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Boot == nil {
 		o.Boot = sinceBoot
 	}

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -91,12 +92,8 @@ func (s *Schedule) request() (agentID string, r run.Request, err error) {
 
 // normalize fills in defaults and validates s. Errors name the field.
 func (s *Schedule) normalize() (*line, error) {
-	if s.Timezone == "" {
-		s.Timezone = "UTC"
-	}
-	if s.Overlap == "" {
-		s.Overlap = skip
-	}
+	s.Timezone = cmp.Or(s.Timezone, "UTC")
+	s.Overlap = cmp.Or(s.Overlap, skip)
 	if s.CatchUpMS == nil {
 		s.CatchUpMS = new(int64(defaultCatchUpMS))
 	}

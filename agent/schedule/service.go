@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -50,9 +51,7 @@ type Service struct {
 
 // New returns a Service, which must be closed. It must be called before the store starts.
 func New(o Options) *Service {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	s.View = tenancy.NewView(&s.records, shown)
 	s.task = leader.Start(leader.Options{Store: o.Store, Name: "schedules", Queue: dueIndex(), Pass: s.pass, Logger: o.Logger})

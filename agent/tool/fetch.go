@@ -1,6 +1,7 @@
 package tool
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -103,9 +104,7 @@ func fetchRequest(ctx context.Context, input json.RawMessage) (*http.Request, er
 	case target.User != nil:
 		return nil, fault.Invalid("input.url", "The url must not hold a user or password; use a header.")
 	}
-	if in.Method == "" {
-		in.Method = http.MethodGet
-	}
+	in.Method = cmp.Or(in.Method, http.MethodGet)
 	var body io.Reader
 	if in.Body != "" {
 		body = strings.NewReader(in.Body)

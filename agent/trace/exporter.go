@@ -81,9 +81,7 @@ func New(o Options) (*Exporter, error) {
 		target.Path = cmp.Or(target.Path, "/")
 		target = target.JoinPath("v1/traces")
 	}
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	transport := o.Outbound.Transport()
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Exporter{o: o, target: target, client: &http.Client{Transport: transport, Timeout: answerIn, CheckRedirect: noRedirects}}, nil

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -55,9 +56,7 @@ type Service struct {
 
 // New returns a Service, which must be closed. It must be called before the store starts.
 func New(o Options) *Service {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Service{o: o, records: tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	s.View = tenancy.NewView(&s.records, shown)
 	s.task = leader.Start(leader.Options{

@@ -1,6 +1,7 @@
 package a2a
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -58,9 +59,7 @@ func errorOf(err error) (*rpcError, time.Duration) {
 	info := errorInfo{Type: "type.googleapis.com/google.rpc.ErrorInfo", Domain: "a2a-protocol.org"}
 	if e, ok := errors.AsType[*protocolError](err); ok {
 		info.Reason = reasons[e.code]
-		if info.Reason == "" {
-			info.Reason = "INVALID_REQUEST"
-		}
+		info.Reason = cmp.Or(info.Reason, "INVALID_REQUEST")
 		return &rpcError{Code: e.code, Message: e.message, Data: []errorInfo{info}}, 0
 	}
 	f := fault.Of(err)

@@ -2,6 +2,7 @@ package a2a
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"strings"
 )
@@ -21,9 +22,7 @@ func versionOf(header string) version {
 	}
 	major, rest, _ := strings.Cut(strings.TrimSpace(header), ".")
 	minor, _, _ := strings.Cut(rest, ".")
-	if minor == "" {
-		minor = "0"
-	}
+	minor = cmp.Or(minor, "0")
 	return version(major + "." + minor)
 }
 

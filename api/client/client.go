@@ -104,21 +104,13 @@ func New(o Options) (*Client, error) {
 	if strings.ContainsAny(o.Key, " \t\r\n") {
 		return nil, fmt.Errorf("client: the API key holds white space")
 	}
-	if o.UserAgent == "" {
-		o.UserAgent = DefaultUserAgent
-	}
-	if o.Retries == 0 {
-		o.Retries = DefaultRetries
-	}
-	if o.Timeout == 0 {
-		o.Timeout = DefaultTimeout
-	}
+	o.UserAgent = cmp.Or(o.UserAgent, DefaultUserAgent)
+	o.Retries = cmp.Or(o.Retries, DefaultRetries)
+	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	if o.MaxAnswer <= 0 {
 		o.MaxAnswer = DefaultMaxAnswer
 	}
-	if o.Patience == 0 {
-		o.Patience = DefaultPatience
-	}
+	o.Patience = cmp.Or(o.Patience, DefaultPatience)
 	c := &Client{o: o, base: strings.TrimRight(o.BaseURL, "/")}
 	if o.HTTP != nil {
 		given := *o.HTTP

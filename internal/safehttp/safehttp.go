@@ -7,6 +7,7 @@
 package safehttp
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -73,9 +74,7 @@ func New(o Options) *Client {
 	if o.MaxBody <= 0 {
 		o.MaxBody = DefaultMaxBody
 	}
-	if o.MaxRedirects == 0 {
-		o.MaxRedirects = DefaultMaxRedirects
-	}
+	o.MaxRedirects = cmp.Or(o.MaxRedirects, DefaultMaxRedirects)
 	all := &transports{o: &o, named: o.transport(true), others: o.transport(false), proxied: o.Policy.Transport()}
 	all.proxied.ResponseHeaderTimeout = o.Timeout
 	return &Client{max: o.MaxBody, permit: o.permit, http: &http.Client{

@@ -1,6 +1,7 @@
 package strictjson
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strconv"
@@ -43,9 +44,7 @@ func Read(b []byte) *Object {
 func (o *Object) open(parts []part) {
 	if first := parts[0].value[0]; first != '{' {
 		got := kindOf(first)
-		if got == "" {
-			got = "null"
-		}
+		got = cmp.Or(got, "null")
 		o.Record(fault.Invalid(o.Path(), "Expected an object, got %s.", got))
 		return
 	}

@@ -1,6 +1,7 @@
 package strictjson
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"reflect"
@@ -184,9 +185,7 @@ func (s *shape) addFields(t reflect.Type, begun map[reflect.Type]*shape) {
 		if !f.IsExported() {
 			continue
 		}
-		if name == "" {
-			name = f.Name
-		}
+		name = cmp.Or(name, f.Name)
 		if s.fields[name] = build(f.Type, begun); option == "string" {
 			s.fields[name] = nil // a number in a string
 		}

@@ -79,9 +79,7 @@ type opened struct {
 
 // New returns the backends in o.Store, which need not be started yet. They must be closed.
 func New(o Options) (*Backends, error) {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Wrap == nil {
 		o.Wrap = func(p model.Provider) model.Provider { return p }
 	}

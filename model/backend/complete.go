@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -75,12 +76,8 @@ func fill(m *model.Info, k model.Info) {
 	if len(m.Tiers) == 0 {
 		m.Tiers = k.Tiers
 	}
-	if m.ContextWindowTokens == 0 {
-		m.ContextWindowTokens = k.ContextWindowTokens
-	}
-	if m.MaxOutputTokens == 0 {
-		m.MaxOutputTokens = k.MaxOutputTokens
-	}
+	m.ContextWindowTokens = cmp.Or(m.ContextWindowTokens, k.ContextWindowTokens)
+	m.MaxOutputTokens = cmp.Or(m.MaxOutputTokens, k.MaxOutputTokens)
 }
 
 func (s Settings) apply(m *model.Info) {

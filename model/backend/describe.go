@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -183,9 +184,7 @@ func (b *Backends) Kind(name string) string {
 
 // checkCanary checks the canary of a tier with these models, and fills in its default.
 func (b *Backends) checkCanary(c *model.Canary, models []string) error {
-	if c.By == "" {
-		c.By = model.CanaryByTenant
-	}
+	c.By = cmp.Or(c.By, model.CanaryByTenant)
 	switch backend, name, _ := strings.Cut(c.Model, "/"); {
 	case c.Percent < 1 || c.Percent > 100:
 		return fault.Invalid("tier.canary.percent", "A canary's percent is a whole number from 1 to 100.")

@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -56,9 +57,7 @@ type Prices struct {
 
 // NewPrices returns the prices in o.Store, which need not be started yet. They must be closed.
 func NewPrices(o PricesOptions) *Prices {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	p := &Prices{o: o}
 	p.cache = cache.New(cache.RecordOptions(o.Store, pricesKey, "prices", p.use))
 	return p

@@ -1,6 +1,7 @@
 package modeltest
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"testing"
@@ -37,9 +38,7 @@ func MustGateway(tb testing.TB, o model.Options) *model.Gateway {
 	if o.Budget == nil {
 		o.Budget = &Books{}
 	}
-	if o.NodeID == "" {
-		o.NodeID = "stk_test"
-	}
+	o.NodeID = cmp.Or(o.NodeID, "stk_test")
 	g, err := model.New(o)
 	if err != nil {
 		tb.Fatal(err)

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
@@ -234,9 +235,7 @@ func (r *refusal) Error() string {
 
 // open makes a call, and returns a *refusal unless the status is 2xx. The caller must close the body.
 func (c *Checker) open(ctx context.Context, to link.Target, r link.Request) (*http.Response, error) {
-	if r.MaxResponse == 0 {
-		r.MaxResponse = registry.MaxReport
-	}
+	r.MaxResponse = cmp.Or(r.MaxResponse, registry.MaxReport)
 	resp, err := c.o.Links.Do(ctx, to, r)
 	if err != nil || resp.StatusCode/100 == 2 {
 		return resp, err

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/x509"
@@ -84,9 +85,7 @@ type Membership struct {
 
 // NewMembership returns a Membership.
 func NewMembership(o MembershipOptions) *Membership {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	return &Membership{
 		o: o, log: o.Logger, RateLimit: listener.NewRateLimit(), refusals: zaplog.NewLimiter(logInterval), since: time.Now(), lastSeen: make(map[string]time.Time),
 		probed: make(map[string]Health),
@@ -370,9 +369,7 @@ const (
 // CreateToken creates a join token. Zero values of ttl and uses mean one hour and one node. A replay of a request with an
 // idempotency key returns the existing token's details without the secret text.
 func (m *Membership) CreateToken(ctx context.Context, by tenancy.Actor, ttl time.Duration, uses int) (t *Token, replayed bool, index uint64, err error) {
-	if ttl == 0 {
-		ttl = DefaultTokenTTL
-	}
+	ttl = cmp.Or(ttl, DefaultTokenTTL)
 	if ttl < time.Second || ttl > maxTokenTTL {
 		return nil, false, 0, fault.Invalid("ttl_seconds", "A join token lives from a second to 30 days.")
 	}

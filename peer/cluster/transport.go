@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
@@ -86,9 +87,7 @@ type Transport struct {
 
 // NewTransport returns a Transport that accepts connections until Close.
 func NewTransport(o TransportOptions) *Transport {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Advertise == "" {
 		o.Advertise = o.Listener.Addr().String()
 	}

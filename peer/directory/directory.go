@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -97,12 +98,8 @@ type Directory struct {
 
 // New returns a Directory that is kept up to date. The store need not have been started yet.
 func New(o Options) *Directory {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
-	if o.Every == 0 {
-		o.Every = DefaultEvery
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	o.Every = cmp.Or(o.Every, DefaultEvery)
 	if o.Duplicates == nil {
 		o.Duplicates = instance.NewDuplicates(o.Logger)
 	}

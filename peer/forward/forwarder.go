@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"sync"
@@ -103,9 +104,7 @@ type Forwarder struct {
 
 // New returns a Forwarder, which does nothing until Start is called.
 func New(o Options) *Forwarder {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -6,6 +6,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,9 +129,7 @@ func Join(o Options) (*Pool, error) {
 	if len(o.Keys) == 0 {
 		return nil, fault.Invalid("gossip", "Gossip is always encrypted: give at least one key.")
 	}
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Lookup == nil {
 		o.Lookup = net.DefaultResolver.LookupHost
 	}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -97,9 +98,7 @@ type Links struct {
 
 // New returns Links without any connections.
 func New(o Options) *Links {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Carrier == nil {
 		o.Carrier = carrier.New(carrier.Options{})
 	}

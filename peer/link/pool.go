@@ -171,9 +171,7 @@ func (p *pool) do(ctx context.Context, r *Request, stackID string) (*http.Respon
 		resp.Body = &closingBody{resp.Body, &s, p.transport}
 	}
 	if most := r.MaxResponse; most >= 0 {
-		if most == 0 {
-			most = DefaultMaxResponse
-		}
+		most = cmp.Or(most, DefaultMaxResponse)
 		resp.Body = &limitedBody{resp.Body, most}
 	}
 	return resp, nil

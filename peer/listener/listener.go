@@ -4,6 +4,7 @@
 package listener
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/tls"
@@ -112,9 +113,7 @@ func (c *conn) Close() error {
 
 // New returns a Listener that is already accepting callers.
 func New(o Options) *Listener {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Check == nil {
 		o.Check = func(*Caller) error { return nil }
 	}

@@ -59,9 +59,7 @@ type Service struct {
 
 // New returns a Service.
 func New(o Options) *Service {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -91,9 +89,7 @@ type InvitationRequest struct {
 // Invite creates an invitation. A replay of a request with an idempotency key returns the peering without the invitation's text.
 func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequest) (out *Invitation, replayed bool, index uint64, err error) {
 	ttl := w.TTL
-	if ttl == 0 {
-		ttl = DefaultTTL
-	}
+	ttl = cmp.Or(ttl, DefaultTTL)
 	if ttl < time.Second || ttl > maxTTL {
 		return nil, false, 0, fault.Invalid("ttl_seconds", "An invitation lives from a second to 30 days.")
 	}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -61,9 +62,7 @@ func (d *decision) checkGrant(o *option, p *Peer) {
 		o.check("grant", true, "", "It may be run there for the tenant %s.", best.TenantID)
 	}
 	class, bound := d.class, best.MaxDataClassification
-	if class == "" {
-		class = "none"
-	}
+	class = cmp.Or(class, "none")
 	switch {
 	case !d.within(best):
 		o.check("classification", false, "classification:"+d.class, "Data of class %s may not go there; class %s may at most.", class, bound)

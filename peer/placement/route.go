@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -144,9 +145,7 @@ func before(a, b *Route) int {
 
 // normalize fills in defaults and validates the route. Errors name the invalid field.
 func (r *Route) normalize() error {
-	if r.OnLost == "" {
-		r.OnLost = OnLostFail
-	}
+	r.OnLost = cmp.Or(r.OnLost, OnLostFail)
 	for i, name := range r.Match.RequiredCapabilities {
 		r.Match.RequiredCapabilities[i] = negotiation.Canonical(name)
 	}

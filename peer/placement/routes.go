@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -34,9 +35,7 @@ type Routes struct {
 
 // NewRoutes returns Routes that follow the store until Close. The store need not have been started yet.
 func NewRoutes(o RoutesOptions) *Routes {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Routes{store: o.Store, commands: o.Commands, records: tenancy.Records[Route]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	r.View = tenancy.NewView(&r.records, tenancy.Whole[Route])
 	r.memory = r.follow()

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"sync"
 
@@ -34,9 +35,7 @@ type peerings struct {
 
 // NewPeeringCache begins to follow the peerings in store, which need not have been started yet. log may be nil.
 func NewPeeringCache(store storage.Store, log *zap.Logger) *PeeringCache {
-	if log == nil {
-		log = zap.NewNop()
-	}
+	log = cmp.Or(log, zap.NewNop())
 	return &PeeringCache{cache.New(cache.Options[*peerings]{
 		Store: store, Prefixes: []string{peeringTables}, What: "peerings", Read: (&peeringReader{log: log}).read, Empty: &peerings{}, Logger: log,
 	})}

@@ -2,6 +2,7 @@ package tunnel
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -79,9 +80,7 @@ type outbound struct {
 
 // NewClient returns a Client that begins to open tunnels.
 func NewClient(o ClientOptions) *Client {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	c := &Client{
 		o: o, warnings: zaplog.NewLimiter(time.Minute),
 		keepers: make(map[string]*keeper), sessions: make(map[*muxSession]struct{}),

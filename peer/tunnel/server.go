@@ -1,6 +1,7 @@
 package tunnel
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -80,9 +81,7 @@ type inbound struct {
 
 // NewServer returns a Server without tunnels.
 func NewServer(o ServerOptions) *Server {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Server{o: o, refusals: zaplog.NewLimiter(time.Minute), tunnels: make(map[string][]*inbound)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	o.Peerings.Subscribe(s.recheck)

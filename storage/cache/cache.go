@@ -2,6 +2,7 @@ package cache
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -81,9 +82,7 @@ var _ storage.Watcher = (*Cache[int])(nil)
 
 // New returns a Cache that follows the store until Close. The store need not have been started yet.
 func New[T any](o Options[T]) *Cache[T] {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Changed == nil {
 		o.Changed = func(T) {}
 	}

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -148,9 +149,7 @@ func newGroup(records []Record) group { return group{id: id.New(id.Command), rec
 
 // New returns Denials, which must be closed before their store.
 func New(o Options) *Denials {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Denials{
 		writer: writer{store: o.Store, cmds: o.Commands}, log: o.Logger, kinds: make(map[kind]*pending),

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -48,9 +49,7 @@ type Passes struct {
 
 // NewPasses returns Passes, which must be closed before their store.
 func NewPasses(o Options) *Passes {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Passes{
 		writer: writer{store: o.Store, cmds: o.Commands}, log: o.Logger, counts: make(map[Pass]int),

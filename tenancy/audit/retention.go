@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
@@ -90,9 +91,7 @@ type Retention struct {
 
 // NewRetention returns a Retention, and registers it to run while this node leads. The store must not have been started.
 func NewRetention(o RetentionOptions) *Retention {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	r := &Retention{o: o}
 	r.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "audit_retention", Pass: r.pass, Watch: []string{PeriodKeys}, MaxBackoff: time.Hour, Logger: o.Logger,

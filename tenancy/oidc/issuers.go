@@ -2,6 +2,7 @@ package oidc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -53,9 +54,7 @@ type opened struct {
 
 // New returns the issuers in o.Store, which need not be started yet. They must be closed.
 func New(o Options) *Issuers {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Issuers{o: o, stored: tenancy.Records[Issuer]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}}
 	s.current.Store(new([]*opened))
 	s.cache = cache.New(cache.RecordOptions(o.Store, records, "issuers", s.use))

@@ -1,6 +1,7 @@
 package oidc
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -58,12 +59,8 @@ func (r *Rule) validate(by *tenancy.Auth) error {
 	case len(r.TenantClaim) > maxText || len(r.PrincipalClaim) > maxText:
 		return fault.Invalid("principal_claim", "The name of a claim has up to %d bytes.", maxText)
 	}
-	if r.PrincipalClaim == "" {
-		r.PrincipalClaim = "sub"
-	}
-	if r.PrincipalType == "" {
-		r.PrincipalType = tenancy.User
-	}
+	r.PrincipalClaim = cmp.Or(r.PrincipalClaim, "sub")
+	r.PrincipalType = cmp.Or(r.PrincipalType, tenancy.User)
 	if r.PrincipalType != tenancy.User && r.PrincipalType != tenancy.Service {
 		return fault.Invalid("principal_type", "A principal type must be user or service.")
 	}

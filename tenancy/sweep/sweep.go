@@ -4,6 +4,7 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -83,9 +84,7 @@ type Sweeper struct {
 
 // New returns a Sweeper and registers it to run while this node leads. The store must not have been started.
 func New(o Options) *Sweeper {
-	if o.Logger == nil {
-		o.Logger = zap.NewNop()
-	}
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Sweeper{store: o.Store, cmds: o.Commands, log: o.Logger}
 	s.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "sweep", Pass: s.pass, Gather: rest, MaxBackoff: rest, Logger: o.Logger,

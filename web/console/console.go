@@ -72,9 +72,7 @@ func New(o Options) (*Console, error) {
 		return nil, errors.New("console: Options.API and Options.Seal are required")
 	}
 	c := &Console{o: o, log: o.Logger, mux: http.NewServeMux(), templates: sync.OnceValues(parseTemplates), origin: http.NewCrossOriginProtection()}
-	if c.log == nil {
-		c.log = zap.NewNop()
-	}
+	c.log = cmp.Or(c.log, zap.NewNop())
 	c.mux.Handle("GET "+Root+"static/", http.StripPrefix(Root+"static/", staticFiles()))
 	for _, p := range pages {
 		method, path, _ := strings.Cut(p.pattern, " ")

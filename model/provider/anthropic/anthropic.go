@@ -1,6 +1,7 @@
 package anthropic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -51,12 +52,8 @@ var _ model.Provider = (*Provider)(nil)
 
 // New returns a Provider. It doesn't call the server.
 func New(o Options) (*Provider, error) {
-	if o.Name == "" {
-		o.Name = "anthropic"
-	}
-	if o.BaseURL == "" {
-		o.BaseURL = "https://api.anthropic.com"
-	}
+	o.Name = cmp.Or(o.Name, "anthropic")
+	o.BaseURL = cmp.Or(o.BaseURL, "https://api.anthropic.com")
 	for _, end := range []string{"/", "/messages", "/v1"} { // people copy any of these
 		o.BaseURL = strings.TrimSuffix(o.BaseURL, end)
 	}

@@ -1,6 +1,7 @@
 package anthropic
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -36,9 +37,7 @@ func explain(r *transport.Refusal) transport.Failure {
 
 // refine says what the error means, given what the status says.
 func (e apiError) refine(f transport.Failure) transport.Failure {
-	if f.Reason == "" {
-		f.Reason = e.Message
-	}
+	f.Reason = cmp.Or(f.Reason, e.Message)
 	switch e.Type {
 	case "billing_error":
 		f.Kind = transport.NoCredit

@@ -1,6 +1,7 @@
 package bedrock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,9 +52,7 @@ const runtime = "bedrock-runtime."
 
 // New returns a Provider. It doesn't call the service.
 func New(o Options) (*Provider, error) {
-	if o.Name == "" {
-		o.Name = "bedrock"
-	}
+	o.Name = cmp.Or(o.Name, "bedrock")
 	if o.BaseURL == "" && o.Region == "" {
 		return nil, errors.New("bedrock: the region or the URL has to be set")
 	}

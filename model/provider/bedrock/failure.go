@@ -1,6 +1,7 @@
 package bedrock
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -31,9 +32,7 @@ func explain(r *transport.Refusal) transport.Failure {
 
 // refine says what an exception means, given what the status says. Its name begins with a small letter in streams.
 func refine(f transport.Failure, exception, message string) transport.Failure {
-	if f.Reason == "" {
-		f.Reason = message
-	}
+	f.Reason = cmp.Or(f.Reason, message)
 	text := strings.ToLower(message)
 	switch strings.ToLower(exception) {
 	case "throttlingexception", "servicequotaexceededexception":

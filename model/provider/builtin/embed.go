@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"context"
 	"hash/fnv"
 	"math"
@@ -21,9 +22,7 @@ func (*Provider) Embed(ctx context.Context, name string, req *model.EmbedRequest
 		return nil, unknown(name)
 	}
 	size := req.Dimensions
-	if size == 0 {
-		size = Dimensions
-	}
+	size = cmp.Or(size, Dimensions)
 	if size < 1 || size > Dimensions {
 		return nil, fault.Invalid("dimensions", "%s has %d dimensions; ask for as many or fewer.", Embed, Dimensions)
 	}

@@ -1,6 +1,7 @@
 package ollama
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -48,12 +49,8 @@ var _ model.Provider = (*Provider)(nil)
 
 // New returns a Provider. It doesn't call the server.
 func New(o Options) (*Provider, error) {
-	if o.Name == "" {
-		o.Name = "ollama"
-	}
-	if o.BaseURL == "" {
-		o.BaseURL = "http://127.0.0.1:11434"
-	}
+	o.Name = cmp.Or(o.Name, "ollama")
+	o.BaseURL = cmp.Or(o.BaseURL, "http://127.0.0.1:11434")
 	for _, end := range []string{"/", "/chat", "/api", "/v1"} { // people copy any of these
 		o.BaseURL = strings.TrimSuffix(o.BaseURL, end)
 	}
@@ -105,9 +102,7 @@ func (p *Provider) Models(ctx context.Context) ([]model.Info, error) {
 	var wg sync.WaitGroup
 	places := make(chan struct{}, atOnce)
 	for i, t := range tags {
-		if t.Model == "" {
-			t.Model = t.Name
-		}
+		t.Model = cmp.Or(t.Model, t.Name)
 		wg.Go(func() {
 			places <- struct{}{}
 			defer func() { <-places }()

@@ -2,6 +2,7 @@ package openai
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"regexp"
@@ -55,17 +56,11 @@ func parseWithin(raw []byte, levels int) *apiError {
 	e := &apiError{Message: w.Message, Type: w.Type + w.ErrorType, Code: textOf(w.Code), Param: textOf(w.Param)}
 	if len(w.Error) > 0 && string(w.Error) != "null" {
 		inner := parseWithin(w.Error, levels-1)
-		if inner.Code == "" {
-			inner.Code = e.Code
-		}
-		if inner.Type == "" {
-			inner.Type = e.Type
-		}
+		inner.Code = cmp.Or(inner.Code, e.Code)
+		inner.Type = cmp.Or(inner.Type, e.Type)
 		return inner
 	}
-	if e.Type == "" {
-		e.Type = w.Status
-	}
+	e.Type = cmp.Or(e.Type, w.Status)
 	for _, d := range w.Details { // Google's form
 		if d.Reason != "" {
 			e.Code = d.Reason

@@ -1,6 +1,7 @@
 package openai
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,9 +38,7 @@ var _ model.Provider = (*Provider)(nil)
 
 // New returns a Provider. It doesn't call the server.
 func New(o Options) (*Provider, error) {
-	if o.Name == "" {
-		o.Name = "openai"
-	}
+	o.Name = cmp.Or(o.Name, "openai")
 	d, err := dialectOf(o.Dialect, o.BaseURL)
 	if err != nil {
 		return nil, err
