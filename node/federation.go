@@ -21,8 +21,10 @@ import (
 	"github.com/nexixai/agentos/peer/directory"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/gossip"
+	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/listener"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
@@ -290,3 +292,14 @@ func (w wire) Do(ctx context.Context, c forward.Call) (*http.Response, error) {
 
 // Unsent implements forward.Wire.
 func (wire) Unsent(err error) bool { return link.Unsent(err) }
+
+// startIntroductions begins to fetch the cards that partners announce.
+func (n *Node) startIntroductions(pairs *pairing.Service, seller *offer.Seller) *introduction.Service {
+	s := introduction.New(introduction.Options{
+		Store: n.w.store, Commands: n.w.commands.peerings, Pairing: pairs, Peerings: n.cluster.peerings,
+		Peers: n.federation.peers, Links: n.federation.links, Signer: n.cluster.credentials.tls,
+		Titles: seller.Titles, Logger: n.log.Named("introductions"),
+	})
+	n.down.background("introductions", s.Run)
+	return s
+}

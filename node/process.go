@@ -1,7 +1,9 @@
 package node
 
 import (
+	"fmt"
 	"math"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -10,6 +12,9 @@ import (
 	"syscall"
 
 	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/zaplog"
 )
 
 // ownProcess configures process-wide state.
@@ -121,3 +126,90 @@ func groupMemory(name string) int64 {
 	}
 	return n
 }
+
+// notify tells the service manager that started this process what the process does, by the protocol of sd_notify(3): lines such as
+// READY=1, in one datagram. Without a service manager that asks for it, nothing happens.
+func (n *Node) notify(lines string) {
+	socket := os.Getenv("NOTIFY_SOCKET")
+	if !n.o.OwnsProcess || socket == "" {
+		return
+	}
+	if err := sendDatagram(socket, lines); err != nil {
+		n.log.Warn("notifying the service manager failed", zap.Error(err))
+	}
+}
+
+// sendDatagram sends text to a Unix socket. A name that begins with @ is one without a file.
+func sendDatagram(socket, text string) error {
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		return fmt.Errorf("NOTIFY_SOCKET: %w", err)
+	}
+	defer conn.Close()
+	_, err = conn.Write([]byte(text))
+	return err
+}
+
+// bufferLog replaces the node's own logger by one that never waits for standard error. Whoever ends
+// the process has to call n.log.Sync first.
+func (n *Node) bufferLog() (err error) {
+	var log *zap.Logger // n.log changes during the start
+	n.logBuffer = zaplog.NewBuffer(os.Stderr, func(dropped int64) {
+		log.Warn("log lines were dropped, because standard error did not accept them", zap.Int64("dropped", dropped))
+	})
+	log, n.level, err = zaplog.New(zaplog.Options{Level: n.o.LogLevel, Format: n.o.LogFormat, Out: n.logBuffer})
+	n.log = log
+	return err
+}
+
+// droppedLogLines returns how many lines the node's own logger has dropped.
+func (n *Node) droppedLogLines() int64 {
+	if n.logBuffer == nil {
+		return 0
+	}
+	return n.logBuffer.Dropped()
+}
+
+// exitOnStoreFailure ends the process after the store has logged why it can't continue.
+func (n *Node) exitOnStoreFailure(error) {
+	_ = n.log.Sync()
+	os.Exit(1)
+}
+
+const (
+	// minOpenFiles is the lowest limit of open files whose reserve is enough for a store of any size.
+	minOpenFiles = 1024
+	// maxOpenFiles stands for any higher limit, and for none.
+	maxOpenFiles = 1 << 20
+)
+
+// descriptors divides the process's limit of open files.
+type descriptors struct {
+	limit     int
+	perEngine int // for each engine of the store, of which up to four are open at once
+	inbound   *connlimit.Inbound
+	outbound  *connlimit.Outbound
+}
+
+// planDescriptors sets aside a reserve for the store, for gossip, and for connections to members and to
+// the operator's services. The rest is for accepted connections, and for those that tenants cause.
+func (n *Node) planDescriptors() {
+	limit := maxOpenFiles
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
+		limit = int(min(uint64(files.Cur), maxOpenFiles))
+	}
+	if limit < minOpenFiles {
+		n.log.Warn("the limit of open files is too low for a large store; raise it (ulimit -n, LimitNOFILE)",
+			zap.Int("open_files", limit), zap.Int("minimum", minOpenFiles))
+	}
+	rest := limit - min(256+limit/8, limit/2, 2560)
+	n.w.descriptors = descriptors{
+		limit: limit, perEngine: min(limit/32, 512),
+		inbound: connlimit.NewInbound(rest * 5 / 8), outbound: connlimit.NewOutbound(rest * 3 / 8),
+	}
+}
+
+// eventStreams returns how many event streams fit. They leave a tenant connections for other requests,
+// such as the one that cancels a run.
+func (d descriptors) eventStreams() int { return d.inbound.Pinnable() * 3 / 4 }

@@ -7,12 +7,17 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/pprof"
+	"path/filepath"
 	"sync/atomic"
 	"syscall"
 
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/internal/metric"
+	"github.com/nexixai/agentos/internal/unixsocket"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // handler is an http.Handler that can be replaced while it serves: a node that waits for a cluster answers at its addresses already.
@@ -98,4 +103,70 @@ func (n *Node) listen(ctx context.Context, setting, addr string) (net.Listener, 
 		return nil, &FieldError{setting, fmt.Sprintf("tcp %s is taken by another process", addr), "stop it, or give another address"}
 	}
 	return nil, &FieldError{setting, fmt.Sprintf("listen on tcp %s: %v", addr, err), ""}
+}
+
+// adminHandler serves the admin listener: /metrics, /debug/pprof/, and, through calls, the admin API and health checks.
+func (n *Node) adminHandler(calls http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", metric.Handler(n.w.metrics.registry))
+	mux.HandleFunc("/debug/pprof/", pprof.Index)
+	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
+	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	mux.Handle("/", calls)
+	return mux
+}
+
+// serveMetrics serves the metrics alone, if the settings say where. The admin listener isn't for other machines: it has profiles and admin calls.
+func (n *Node) serveMetrics(ctx context.Context) error {
+	if n.o.MetricsListen == "" {
+		return nil
+	}
+	ln, err := n.listen(ctx, "metrics-listen", n.o.MetricsListen)
+	if err != nil {
+		return err
+	}
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", metric.Handler(n.w.metrics.registry))
+	n.serveOn("metrics", ln, mux)
+	return nil
+}
+
+// SocketName is the name of the socket in a data directory, at which its owner reaches the running node without a key or a certificate.
+const SocketName = "admin.sock"
+
+// serveSocket answers at the socket in the data directory. A file system without sockets doesn't stop the node, which works without.
+func (n *Node) serveSocket(ctx context.Context, h http.Handler) {
+	if n.serveAgain("socket", h) {
+		return
+	}
+	name := filepath.Join(n.dir.path, SocketName)
+	ln, err := unixsocket.Listen(ctx, name)
+	if err != nil {
+		n.log.Warn("the socket in the data directory can't be opened, so a lost administrator's key can't be recovered at this node", zap.String("file", name), zap.Error(err))
+		return
+	}
+	n.serveOn("socket", n.w.descriptors.inbound.Listener(ln), h)
+}
+
+// recoverAdmin issues a platform administrator's key to the owner of the data directory.
+func (n *Node) recoverAdmin(ctx context.Context, correlationID string, revokeOthers bool) (*tenancy.Recovered, uint64, error) {
+	home := SampleTenants()[0]
+	if n.o.Mode == Prod {
+		home = platformTenant()
+	}
+	by := tenancy.By{Principal: "operator/" + n.dir.id.StackID, CorrelationID: correlationID}
+	r, index, err := n.w.directory.Recover(ctx, by, home, PlatformAdminID, revokeOthers)
+	if err == nil {
+		n.log.Warn("emergency: a platform administrator's key was issued at the socket in the data directory", zap.String("key_id", r.Key.ID), zap.Int("revoked", len(r.Revoked)))
+	}
+	return r, index, err
+}
+
+// platformTenant returns the home tenant of the platform administrators in prod.
+func platformTenant() tenancy.TenantCreate {
+	home := tenancy.TenantCreate{ID: PlatformTenantID}
+	home.Name, home.PlanTier = tenancy.Some("Platform"), tenancy.Some("standard")
+	return home
 }
