@@ -12,10 +12,10 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/nexixai/agentos/api/internal/apidocs"
+	"github.com/nexixai/agentos/api/internal/runbooks"
 	"github.com/nexixai/agentos/docs"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/web/apidocs"
-	"github.com/nexixai/agentos/web/runbooks"
 )
 
 // page is a static file that everybody may read.

@@ -20,7 +20,6 @@ var layers = []struct{ name, why string }{
 	{"model", "Stack B serves agents and direct callers alike, and depends on neither"},
 	{"agent", "Stack A doesn't know who listens, nor where a run was created"},
 	{"peer", "other nodes are reached through trust and grants, not through the HTTP API"},
-	{"web", "pages show what they are given"},
 	{"docs", "the contracts say what is served, not how"},
 	{"api", "the HTTP API calls the others; none of them knows HTTP"},
 	{"web/console", "it does only what a client of the API can"},
@@ -79,7 +78,7 @@ func direction(dir, imported string, test bool) string {
 	case to > from:
 		return fmt.Sprintf("%s comes later than %s: %s. Declare a small interface in %s and let node pass the thing in",
 			layers[to].name, layers[from].name, layers[from].why, dir)
-	case to == from && from > 0 && !test && strings.HasPrefix(inner, dir+"/"):
+	case to == from && from > 0 && !test && strings.HasPrefix(inner, dir+"/") && !within(inner, dir+"/internal"):
 		return "a parent must not import its child, which is written in the parent's terms"
 	case strings.HasPrefix(inner, "cmd/"):
 		return "nothing outside of a command imports it or its packages"
@@ -129,7 +128,8 @@ func TestDirection_refuses(t *testing.T) {
 		{"tests/vendors", "model", false, true},
 		{"internal/zaplog", "internal/fault", false, false},
 		{"web/console", "api/client", false, false},
-		{"web/apidocs", "api/client", false, true},
+		{"api", "api/internal/apidocs", false, false},
+		{"api", "api/client", false, true},
 		{"api", "web/console", false, true},
 	} {
 		if got := direction(c.dir, module+"/"+c.imported, c.test) != ""; got != c.refused {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/web/runbooks"
+	"github.com/nexixai/agentos/api/internal/runbooks"
 )
 
 func TestPages(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/web/apidocs"
+	"github.com/nexixai/agentos/api/internal/apidocs"
 )
 
 // own lists the files of the page that were written for this project.
