@@ -59,7 +59,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		MCP:              mcp.Protocol{Version: n.about().Version},
 		Denials:          w.denials,
 		AuditRetention:   w.auditRetention,
-		Observe:          w.metrics.request,
+		Observe:          w.metrics.Request,
 		Dependencies:     n.dependencies,
 		Behind:           n.behind,
 		Diverged:         w.store.Diverged,

@@ -45,7 +45,7 @@ func (n *Node) openBackups() {
 	}
 	n.w.backups = backup.New(o)
 	n.down.close("backup targets", n.w.backups.Close)
-	n.w.metrics.registry.MustRegister(backupMetrics{n.w.backups.States})
+	n.w.metrics.Registry.MustRegister(backupMetrics{n.w.backups.States})
 }
 
 // backup returns a copy of the whole store, with a note.

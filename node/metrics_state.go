@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/metric"
+	"github.com/nexixai/agentos/node/internal/metrics"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/storage"
 )
@@ -19,23 +20,23 @@ import (
 // gauges registers the metrics that are read from the packages at each scrape.
 func (n *Node) gauges() {
 	w, m := &n.w, n.w.metrics
-	m.gauge("active_runs", "Runs that this node is executing.", func() float64 { return float64(w.sessions.Held()) })
-	m.gauge("active_relays", "Forwarded runs whose events this node is relaying.", func() float64 { return float64(w.forwarder.Active()) })
-	m.gauge("queue_depth", "Admitted runs of the cluster that wait for a worker.", n.queued)
-	m.gauge("event_streams", "Event streams that are open at this node.", func() float64 { return float64(w.hub.Followers()) })
-	m.gauge("ready", "1 while this node accepts requests.",
+	m.Gauge("active_runs", "Runs that this node is executing.", func() float64 { return float64(w.sessions.Held()) })
+	m.Gauge("active_relays", "Forwarded runs whose events this node is relaying.", func() float64 { return float64(w.forwarder.Active()) })
+	m.Gauge("queue_depth", "Admitted runs of the cluster that wait for a worker.", n.queued)
+	m.Gauge("event_streams", "Event streams that are open at this node.", func() float64 { return float64(w.hub.Followers()) })
+	m.Gauge("ready", "1 while this node accepts requests.",
 		func() float64 { return oneIf(!n.draining.Load() && w.store.Diverged() == nil) })
-	m.constant("api_info", "Always 1; the label is this node's advertised API URL.", 1, prometheus.Labels{"url": n.self().APIURL})
-	m.gauge("disk_free_bytes", "Free space on the store's disk.", func() float64 { return float64(w.replica.DiskFree()) })
-	m.gauge("disk_floor_bytes", "Free disk space below which this node refuses new work.", func() float64 { return float64(w.replica.DiskFloor()) })
-	m.gauge("store_size_bytes", "Disk space used by this node's store, including the Raft log.", func() float64 { return float64(w.replica.DiskUsage()) })
-	m.registry.MustRegister(metric.Read(func(set metric.Set) {
+	m.Constant("api_info", "Always 1; the label is this node's advertised API URL.", 1, prometheus.Labels{"url": n.self().APIURL})
+	m.Gauge("disk_free_bytes", "Free space on the store's disk.", func() float64 { return float64(w.replica.DiskFree()) })
+	m.Gauge("disk_floor_bytes", "Free disk space below which this node refuses new work.", func() float64 { return float64(w.replica.DiskFloor()) })
+	m.Gauge("store_size_bytes", "Disk space used by this node's store, including the Raft log.", func() float64 { return float64(w.replica.DiskUsage()) })
+	m.Registry.MustRegister(metric.Read(func(set metric.Set) {
 		for _, backend := range n.backendNames() {
 			set("model_circuits_open", "Open circuit breakers of a model backend and its models.", float64(w.router.OpenCircuits(backend)), "backend", backend)
 		}
 	}))
-	m.registry.MustRegister(metric.Read(n.certificateMetrics))
-	m.registry.MustRegister(metric.Read(newTenantMetrics(n).collect))
+	m.Registry.MustRegister(metric.Read(n.certificateMetrics))
+	m.Registry.MustRegister(metric.Read(newTenantMetrics(n).collect))
 	n.clusterMetrics()
 	n.peerMetrics()
 }
@@ -93,20 +94,20 @@ func latestEnd(bundle []byte) (end time.Time) {
 func (n *Node) clusterMetrics() {
 	w, m := &n.w, n.w.metrics
 	leads := func() bool { return w.store.Status().Role == storage.Leader }
-	m.gauge("raft_applied_index", "Last log index that this node has applied.", func() float64 { return float64(w.store.Status().Applied) })
-	m.gauge("raft_term", "Current raft term of this node.", func() float64 { return float64(w.store.Status().Term) })
-	m.gauge("store_diverged", "1 if this node has stopped serving because its data differs from its cluster's.",
+	m.Gauge("raft_applied_index", "Last log index that this node has applied.", func() float64 { return float64(w.store.Status().Applied) })
+	m.Gauge("raft_term", "Current raft term of this node.", func() float64 { return float64(w.store.Status().Term) })
+	m.Gauge("store_diverged", "1 if this node has stopped serving because its data differs from its cluster's.",
 		func() float64 { return oneIf(w.store.Diverged() != nil) })
-	m.gauge("raft_leader", "1 while this node leads its cluster.", func() float64 { return oneIf(leads()) })
+	m.Gauge("raft_leader", "1 while this node leads its cluster.", func() float64 { return oneIf(leads()) })
 	for _, state := range []gossip.State{gossip.Alive, gossip.Dead, gossip.Left} {
 		count := func() float64 { return float64(n.cluster.gossip.Count(state)) }
-		m.labeled("gossip_members", "Nodes by gossip state, including this one.", prometheus.Labels{"state": string(state)}, count)
-		m.gauge("gossip_members_"+string(state), deprecated, count)
+		m.Labeled("gossip_members", "Nodes by gossip state, including this one.", prometheus.Labels{"state": string(state)}, count)
+		m.Gauge("gossip_members_"+string(state), metrics.FormerHelp, count)
 	}
-	m.gauge("duplicate_identities", "Nodes of this cluster or of peers whose identity a second process used in the last ten minutes.",
+	m.Gauge("duplicate_identities", "Nodes of this cluster or of peers whose identity a second process used in the last ten minutes.",
 		func() float64 { return float64(len(n.duplicateWarnings())) })
-	m.total("gossip_dropped_total", "Dropped gossip packets, streams and claims: wrong label or key, malformed, or over a limit.", n.cluster.gossip.Dropped, "gossip_dropped")
-	m.registry.MustRegister(metric.Read(func(set metric.Set) {
+	m.Total("gossip_dropped_total", "Dropped gossip packets, streams and claims: wrong label or key, malformed, or over a limit.", n.cluster.gossip.Dropped, "gossip_dropped")
+	m.Registry.MustRegister(metric.Read(func(set metric.Set) {
 		if leads() { // the others don't ask all members
 			n.memberMetrics(set)
 			taskMetrics(w.store.Tasks(), set)
@@ -140,13 +141,13 @@ func (n *Node) peerMetrics() {
 	for name, refused := range map[string]func() int64{
 		"cluster": n.cluster.transport.Refused, "federation": n.federation.listener.Refused,
 	} {
-		m.total(name+"_listener_refused_total", "Callers that the "+name+" listener rejected before it read a request.", refused, name+"_listener_refused", name+"_door_refused")
+		m.Total(name+"_listener_refused_total", "Callers that the "+name+" listener rejected before it read a request.", refused, name+"_listener_refused", name+"_door_refused")
 	}
-	m.gauge("peers_reachable", "Nodes of other organisations that respond to this node.", func() float64 {
+	m.Gauge("peers_reachable", "Nodes of other organisations that respond to this node.", func() float64 {
 		answering, _ := n.federation.peers.Count()
 		return float64(answering)
 	})
-	m.gauge("peers_unreachable", "Federation listeners of active peerings that don't respond to this node.", func() float64 {
+	m.Gauge("peers_unreachable", "Federation listeners of active peerings that don't respond to this node.", func() float64 {
 		_, silent := n.federation.peers.Count()
 		return float64(silent)
 	})

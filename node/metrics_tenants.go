@@ -15,39 +15,9 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// ownTenants is how many tenants have time series of their own: the first by id, which are the same on every node. All others share the
-// label "other", so the number of series is bounded.
-const ownTenants = 50
-
 // exhaustedAt is the share from which on a budget counts as used up: calls that might take more than what is left are refused, so the last of it
 // is never spent.
 const exhaustedAt = 0.95
-
-// tenantLabels says which label a tenant has.
-type tenantLabels struct {
-	mu   sync.Mutex
-	list func() ([]tenancy.Tenant, error) // the first ownTenants; nil before there are any
-	own  map[string]bool
-	at   time.Time
-}
-
-// of returns the label of a tenant.
-func (l *tenantLabels) of(tenantID string) string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.own[tenantID] && l.list != nil && (len(l.own) < ownTenants || time.Since(l.at) > time.Minute) {
-		if first, err := l.list(); err == nil {
-			l.own, l.at = make(map[string]bool, len(first)), time.Now()
-			for i := range first {
-				l.own[first[i].ID] = true
-			}
-		}
-	}
-	if l.own[tenantID] {
-		return tenantID
-	}
-	return other
-}
 
 // tenantMetrics are figures of all tenants, which the store has.
 type tenantMetrics struct {
@@ -72,14 +42,11 @@ type tenantFigure struct {
 
 func newTenantMetrics(n *Node) *tenantMetrics {
 	t := &tenantMetrics{n: n}
-	labels := &n.w.metrics.tenants
-	labels.mu.Lock()
-	labels.list = func() (first []tenancy.Tenant, err error) {
-		first, _, _, err = n.w.directory.ListTenants(context.Background(), storage.Read{Consistency: storage.Stale}, "", ownTenants)
+	n.w.metrics.LabelTenants(func(limit int) (first []tenancy.Tenant, err error) {
+		first, _, _, err = n.w.directory.ListTenants(context.Background(), storage.Read{Consistency: storage.Stale}, "", limit)
 		return first, err
-	}
-	labels.mu.Unlock()
-	n.w.metrics.deliveries.Add("webhooks", func() metric.Delivery {
+	})
+	n.w.metrics.Deliveries.Add("webhooks", func() metric.Delivery {
 		d := n.w.webhooks.Figures()
 		d.Backlog = t.figures().deliveries
 		return d
@@ -139,7 +106,7 @@ func (t *tenantMetrics) read(f *tenantFigures) error {
 }
 
 func (t *tenantMetrics) add(f *tenantFigures, r storage.Reader, tenant *tenancy.Tenant) error {
-	label := t.n.w.metrics.tenants.of(tenant.ID)
+	label := t.n.w.metrics.TenantLabel(tenant.ID)
 	one := f.tenants[label]
 	if one == nil {
 		one = &tenantFigure{quotas: make(map[string]float64)}

@@ -48,10 +48,10 @@ func (n *Node) openModels(context.Context) error {
 	w := &n.w
 	var own []model.Provider
 	if n.hasBuiltin() {
-		own = append(own, w.metrics.count(builtin.New()))
+		own = append(own, w.metrics.Count(builtin.New()))
 	}
 	for _, p := range n.o.Providers {
-		own = append(own, w.metrics.count(p))
+		own = append(own, w.metrics.Count(p))
 	}
 	var err error
 	if w.backends, err = n.connectedBackends(); err != nil {
@@ -133,7 +133,7 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 	o := backend.Options{
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
-		Wrap: n.w.metrics.count, Known: known.Info, Logger: n.log.Named("model"),
+		Wrap: n.w.metrics.Count, Known: known.Info, Logger: n.log.Named("model"),
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal

@@ -39,12 +39,12 @@ func (n *Node) openReceivers() error {
 			URLFile: n.o.PostgresURLFile, ClusterID: n.dir.id.ClusterID, Store: w.store, Runs: w.runs, Tenants: everyTenant(w.directory), Logger: n.log.Named("postgres"),
 		})
 		targets["postgres"] = feed.Target{Holds: true, Receiver: w.postgres}
-		w.metrics.deliveries.Add("postgres_records", w.postgres.RecordStats)
+		w.metrics.Deliveries.Add("postgres_records", w.postgres.RecordStats)
 	}
 	w.feed = feed.New(feed.Options{Store: w.store, Commands: w.commands.feed, Targets: targets, Logger: n.log.Named("feed")})
 	n.down.close("feed", w.feed.Close)
 	for name := range targets {
-		w.metrics.deliveries.Add(name, func() metric.Delivery { return w.feed.Stats(name) })
+		w.metrics.Deliveries.Add(name, func() metric.Delivery { return w.feed.Stats(name) })
 	}
 	return nil
 }

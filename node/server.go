@@ -108,7 +108,7 @@ func (n *Node) listen(ctx context.Context, setting, addr string) (net.Listener, 
 // adminHandler serves the admin listener: /metrics, /debug/pprof/, and, through calls, the admin API and health checks.
 func (n *Node) adminHandler(calls http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", metric.Handler(n.w.metrics.registry))
+	mux.Handle("GET /metrics", metric.Handler(n.w.metrics.Registry))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
@@ -128,7 +128,7 @@ func (n *Node) serveMetrics(ctx context.Context) error {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", metric.Handler(n.w.metrics.registry))
+	mux.Handle("GET /metrics", metric.Handler(n.w.metrics.Registry))
 	n.serveOn("metrics", ln, mux)
 	return nil
 }

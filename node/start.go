@@ -30,6 +30,7 @@ import (
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/node/internal/metrics"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/ledger"
@@ -47,7 +48,7 @@ import (
 
 // wiring holds the parts of a started node, from the store to the agent loop.
 type wiring struct {
-	metrics        *metrics
+	metrics        *metrics.Metrics
 	running        *running.Clock
 	descriptors    descriptors
 	commands       commands
@@ -179,16 +180,16 @@ func (n *Node) parts() []func(context.Context) error {
 
 func (n *Node) prepare(context.Context) error {
 	w := &n.w
-	w.metrics, w.commands, w.running = newMetrics(n.o.Build), define(), running.NewClock()
+	w.metrics, w.commands, w.running = metrics.New(n.o.Build.Version, n.o.Build.GitSHA), define(), running.NewClock()
 	n.down.close("clock", w.running.Close)
 	n.planDescriptors()
-	w.metrics.total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.",
+	w.metrics.Total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.",
 		w.descriptors.inbound.Evicted)
-	w.metrics.total("log_dropped_lines_total", "Log lines that were dropped because standard error did not accept them.", n.droppedLogLines)
+	w.metrics.Total("log_dropped_lines_total", "Log lines that were dropped because standard error did not accept them.", n.droppedLogLines)
 	n.instance.id, n.instance.started = instance.NewID(n.dir.id.ServerID), time.Now()
 	n.instance.duplicates = instance.NewDuplicates(n.log)
 	if n.o.OwnsProcess {
-		if err := metric.NewSink(w.metrics.registry, 0); err != nil { // before raft is created, which looks up its sink only once
+		if err := metric.NewSink(w.metrics.Registry, 0); err != nil { // before raft is created, which looks up its sink only once
 			return fmt.Errorf("figures of libraries: %w", err)
 		}
 	}
@@ -205,8 +206,8 @@ func (n *Node) openTenancy(context.Context) error {
 	w := &n.w
 	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Outbound: w.outbound, Logger: n.log.Named("issuers")})
 	n.down.close("issuers", w.issuers.Close)
-	w.metrics.total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
-	w.metrics.total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
+	w.metrics.Total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
+	w.metrics.Total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
 	w.directory = tenancy.New(tenancy.Options{
 		Store:       w.store,
 		Commands:    w.commands.tenancy,

@@ -1,4 +1,4 @@
-package node
+package metrics
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 // counted wraps a model backend and counts its calls.
 type counted struct {
 	model.Provider
-	m *metrics
+	m *Metrics
 }
 
 var (
@@ -24,8 +24,8 @@ var (
 	_ model.InProcess = (*counted)(nil)
 )
 
-// count wraps p so that its calls are counted.
-func (m *metrics) count(p model.Provider) model.Provider {
+// Count wraps p so that its calls are counted.
+func (m *Metrics) Count(p model.Provider) model.Provider {
 	name := p.Name()
 	for _, operation := range []string{model.OpChat, model.OpEmbed} {
 		m.modelCalls.WithLabelValues(name, operation)
@@ -41,7 +41,7 @@ func (m *metrics) count(p model.Provider) model.Provider {
 }
 
 // Governed implements model.Observer.
-func (m *metrics) Governed(o model.PolicyOutcome) {
+func (m *Metrics) Governed(o model.PolicyOutcome) {
 	if o.Decision == model.Blocked {
 		m.blocks.Inc()
 	}
@@ -52,7 +52,7 @@ func (m *metrics) Governed(o model.PolicyOutcome) {
 }
 
 // Charged implements model.Observer.
-func (m *metrics) Charged(backend, _ string, nusd int64) {
+func (m *Metrics) Charged(backend, _ string, nusd int64) {
 	m.modelCost.WithLabelValues(backend).Add(quota.USD(nusd))
 }
 

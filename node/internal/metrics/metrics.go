@@ -1,4 +1,4 @@
-package node
+package metrics
 
 import (
 	"net/http"
@@ -16,11 +16,11 @@ import (
 	"github.com/nexixai/agentos/peer/forward"
 )
 
-// metrics holds the node's metrics, all prefixed with agentos_. No label holds an id of which there is no end; see tenantLabels.
-type metrics struct {
-	registry *prometheus.Registry
-	// deliveries are what leaves the cluster, by who receives it.
-	deliveries *metric.Deliveries
+// Metrics holds the node's metrics, all prefixed with agentos_. No label holds an id of which there is no end; see tenantLabels.
+type Metrics struct {
+	Registry *prometheus.Registry
+	// Deliveries are what leaves the cluster, by who receives it.
+	Deliveries *metric.Deliveries
 	tenants    tenantLabels
 
 	runs        *prometheus.CounterVec
@@ -47,16 +47,16 @@ type metrics struct {
 }
 
 var (
-	_ loop.Observer    = (*metrics)(nil)
-	_ forward.Observer = (*metrics)(nil)
-	_ model.Observer   = (*metrics)(nil)
+	_ loop.Observer    = (*Metrics)(nil)
+	_ forward.Observer = (*Metrics)(nil)
+	_ model.Observer   = (*Metrics)(nil)
 )
 
-// newMetrics returns the metrics in a registry of their own. Counters with labels begin at 0 for the values that are known, because a series
+// New returns the metrics in a registry of their own. Counters with labels begin at 0 for the values that are known, because a series
 // that appears with its first error has no rate, and hides it.
-func newMetrics(build Build) *metrics {
-	m := &metrics{registry: metric.NewRegistry(), deliveries: metric.NewDeliveries()}
-	m.registry.MustRegister(m.deliveries)
+func New(version, gitSHA string) *Metrics {
+	m := &Metrics{Registry: metric.NewRegistry(), Deliveries: metric.NewDeliveries()}
+	m.Registry.MustRegister(m.Deliveries)
 	m.runs = m.counter("runs_total", "run_count", "Runs that ended on this node, by final status.", "status")
 	m.former("run_success", m.runs, prometheus.Labels{"status": string(run.Completed)})
 	m.former("run_failure", m.runs, prometheus.Labels{"status": string(run.Failed)})
@@ -80,8 +80,8 @@ func newMetrics(build Build) *metrics {
 	m.refusals = m.counter("auth_failures_total", "auth_failure_count", "Requests refused as unauthorized or forbidden.", "code")
 	m.forwards = m.counter("forwards_total", "forward_count", "Attempts to forward runs to peers, by outcome: accepted, refused, unreachable, lost, disbelieved, ended.", "organization", "outcome")
 	m.forwardTime = m.duration("forward_duration_seconds", "forward_latency_ms", "Time until the outcome of a forward was known; for accepted and ended, since the run's creation.", "outcome")
-	m.constant("build_info", "Always 1; the labels identify the binary.", 1, prometheus.Labels{"version": build.Version, "git_sha": build.GitSHA})
-	m.constant("start_time_seconds", "Unix time at which this node started.", float64(time.Now().UnixMilli())/1000, nil)
+	m.Constant("build_info", "Always 1; the labels identify the binary.", 1, prometheus.Labels{"version": version, "git_sha": gitSHA})
+	m.Constant("start_time_seconds", "Unix time at which this node started.", float64(time.Now().UnixMilli())/1000, nil)
 	for _, status := range finalStatuses {
 		m.runs.WithLabelValues(string(status))
 	}
@@ -96,9 +96,9 @@ func newMetrics(build Build) *metrics {
 }
 
 // counter registers a counter, also under its former name if it has one.
-func (m *metrics) counter(name, former, help string, labels ...string) *prometheus.CounterVec {
+func (m *Metrics) counter(name, former, help string, labels ...string) *prometheus.CounterVec {
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: metric.Namespace, Name: name, Help: help}, labels)
-	m.registry.MustRegister(c)
+	m.Registry.MustRegister(c)
 	if former != "" {
 		m.former(former, c, nil)
 	}
@@ -106,58 +106,60 @@ func (m *metrics) counter(name, former, help string, labels ...string) *promethe
 }
 
 // duration registers a histogram of times, also under its former name if it has one, which is in milliseconds.
-func (m *metrics) duration(name, former, help string, labels ...string) *prometheus.HistogramVec {
+func (m *Metrics) duration(name, former, help string, labels ...string) *prometheus.HistogramVec {
 	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Namespace: metric.Namespace, Name: name, Help: help,
 		Buckets: []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 180},
 	}, labels)
-	m.registry.MustRegister(h)
+	m.Registry.MustRegister(h)
 	if former != "" {
-		m.registry.MustRegister(&metric.Renamed{Of: h, Name: metric.Namespace + "_" + former, Help: deprecated, Scale: 1000})
+		m.Registry.MustRegister(&metric.Renamed{Of: h, Name: metric.Namespace + "_" + former, Help: FormerHelp, Scale: 1000})
 	}
 	return h
 }
 
-const deprecated = "Deprecated; docs/metrics.md names what replaces it."
+// FormerHelp is the help text of a metric under its former name.
+const FormerHelp = "Deprecated; docs/metrics.md names what replaces it."
 
 // former serves the metrics of c with the labels only under a former name too.
-func (m *metrics) former(name string, c prometheus.Collector, only prometheus.Labels) {
-	m.registry.MustRegister(&metric.Renamed{Of: c, Name: metric.Namespace + "_" + name, Help: deprecated, Only: only})
+func (m *Metrics) former(name string, c prometheus.Collector, only prometheus.Labels) {
+	m.Registry.MustRegister(&metric.Renamed{Of: c, Name: metric.Namespace + "_" + name, Help: FormerHelp, Only: only})
 }
 
-func (m *metrics) constant(name, help string, value float64, labels prometheus.Labels) {
+// Constant registers a gauge that never changes.
+func (m *Metrics) Constant(name, help string, value float64, labels prometheus.Labels) {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{Namespace: metric.Namespace, Name: name, Help: help, ConstLabels: labels})
 	g.Set(value)
-	m.registry.MustRegister(g)
+	m.Registry.MustRegister(g)
 }
 
-// gauge registers a gauge that is read at each scrape. read must return quickly and must not block.
-func (m *metrics) gauge(name, help string, read func() float64) { m.labeled(name, help, nil, read) }
+// Gauge registers a gauge that is read at each scrape. read must return quickly and must not block.
+func (m *Metrics) Gauge(name, help string, read func() float64) { m.Labeled(name, help, nil, read) }
 
-// labeled registers one of several gauges with the same name and help.
-func (m *metrics) labeled(name, help string, labels prometheus.Labels, read func() float64) {
-	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: metric.Namespace, Name: name, Help: help, ConstLabels: labels}, read))
+// Labeled registers one of several gauges with the same name and help.
+func (m *Metrics) Labeled(name, help string, labels prometheus.Labels, read func() float64) {
+	m.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: metric.Namespace, Name: name, Help: help, ConstLabels: labels}, read))
 }
 
-// total registers a counter whose value another package keeps, also under its former names. It is read like a gauge.
-func (m *metrics) total(name, help string, read func() int64, former ...string) {
+// Total registers a counter whose value another package keeps, also under its former names. It is read like a gauge.
+func (m *Metrics) Total(name, help string, read func() int64, former ...string) {
 	c := prometheus.NewCounterFunc(prometheus.CounterOpts{Namespace: metric.Namespace, Name: name, Help: help}, func() float64 { return float64(read()) })
-	m.registry.MustRegister(c)
+	m.Registry.MustRegister(c)
 	for _, name := range former {
 		m.former(name, c, nil)
 	}
 }
 
 // Started implements loop.Observer.
-func (m *metrics) Started(waited time.Duration) { m.runWait.Observe(waited.Seconds()) }
+func (m *Metrics) Started(waited time.Duration) { m.runWait.Observe(waited.Seconds()) }
 
 // Step implements loop.Observer.
-func (m *metrics) Step(kind, status string, took time.Duration) {
+func (m *Metrics) Step(kind, status string, took time.Duration) {
 	m.stepTime.WithLabelValues(kind, status).Observe(took.Seconds())
 }
 
 // ToolCall implements loop.Observer. All tools that tenants created share one label.
-func (m *metrics) ToolCall(toolID, status string, took time.Duration) {
+func (m *Metrics) ToolCall(toolID, status string, took time.Duration) {
 	if !builtinTools[toolID] {
 		toolID = other
 	}
@@ -171,7 +173,7 @@ var finalStatuses = []run.Status{run.Completed, run.Failed, run.Canceled}
 const other = "other"
 
 // knownTool makes the counters of a tool begin at 0.
-func (m *metrics) knownTool(toolID string) {
+func (m *Metrics) knownTool(toolID string) {
 	for _, status := range []string{"ok", "error", "timeout", "denied"} {
 		m.toolCalls.WithLabelValues(toolID, status)
 	}
@@ -180,7 +182,7 @@ func (m *metrics) knownTool(toolID string) {
 var builtinTools = map[string]bool{"tool.echo": true, "tool.kv.put": true, "tool.kv.get": true, "tool.http.fetch": true}
 
 // Run implements loop.Observer.
-func (m *metrics) Run(tenantID string, status run.Status, took time.Duration) {
+func (m *Metrics) Run(tenantID string, status run.Status, took time.Duration) {
 	m.runs.WithLabelValues(string(status)).Inc()
 	tenant := m.tenants.of(tenantID)
 	for _, known := range finalStatuses {
@@ -191,7 +193,7 @@ func (m *metrics) Run(tenantID string, status run.Status, took time.Duration) {
 }
 
 // Forwarded implements forward.Observer. The number of organisations is bounded: an operator has paired each of them.
-func (m *metrics) Forwarded(organization, outcome string, took time.Duration) {
+func (m *Metrics) Forwarded(organization, outcome string, took time.Duration) {
 	for _, known := range []string{"accepted", "refused", "unreachable", "lost", "disbelieved", "ended"} {
 		m.forwards.WithLabelValues(organization, known)
 	}
@@ -199,8 +201,8 @@ func (m *metrics) Forwarded(organization, outcome string, took time.Duration) {
 	m.forwardTime.WithLabelValues(outcome).Observe(took.Seconds())
 }
 
-// request records an answered request.
-func (m *metrics) request(o api.Observation) {
+// Request records an answered request.
+func (m *Metrics) Request(o api.Observation) {
 	method := o.Method
 	switch method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions:
