@@ -50,7 +50,7 @@ func (n *Node) syncCertificate(ctx context.Context) error {
 // installCertificate uses a certificate and the CAs by which nodes are verified, and saves them. The certificate comes with endorsements, so it is
 // also valid with the CAs that were saved before.
 func (n *Node) installCertificate(cert, bundle []byte) error {
-	keyPEM, err := os.ReadFile(n.dir.trust(nodeKeyName))
+	keyPEM, err := os.ReadFile(n.dir.Trust(nodeKeyName))
 	if err != nil {
 		return err
 	}
@@ -59,11 +59,11 @@ func (n *Node) installCertificate(cert, bundle []byte) error {
 		return fmt.Errorf("certificate: %w", err)
 	}
 	n.log.Info("certificate installed", zap.Time("expires", credentials.Leaf().NotAfter), zap.String("ca_fingerprint", credentials.Authority()))
-	if err := WriteFile(n.dir.trust(nodeCertName), cert, 0o644); err != nil {
+	if err := WriteFile(n.dir.Trust(nodeCertName), cert, 0o644); err != nil {
 		return err
 	}
 	n.cluster.transport.Recheck()
-	return WriteFile(n.dir.trust(caName), bundle, 0o644)
+	return WriteFile(n.dir.Trust(caName), bundle, 0o644)
 }
 
 // readmit gets a new certificate for a node that the others refuse: they are of a release that
@@ -92,7 +92,7 @@ func (n *Node) useProvisionalCertificate() error {
 	if err != nil {
 		return fmt.Errorf("certificate: %v", err) // not wrapped, as in syncCertificate
 	}
-	keyPEM, err := os.ReadFile(n.dir.trust(nodeKeyName))
+	keyPEM, err := os.ReadFile(n.dir.Trust(nodeKeyName))
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	})
 	c.leader = cluster.NewLeaderClient(c.transport)
 	n.down.close("commands to the leader", c.leader.Close)
-	if AwaitsJoin(n.dir.path) {
+	if AwaitsJoin(n.dir.Path) {
 		return n.awaitCluster(ctx)
 	}
 	return nil

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -28,11 +28,10 @@ import (
 
 // File names within the trust folder of a data directory. The certificate is written last: if it exists, so do the others.
 const (
-	trustName    = "trust"
 	nodeKeyName  = "node.key"
 	nodeCertName = "node.crt"
 	// CAName is the organisation's CA certificate, relative to the data directory.
-	CAName       = trustName + "/ca.crt"
+	CAName       = datadir.TrustName + "/ca.crt"
 	caName       = "ca.crt"
 	gossipName   = "gossip.key"
 	sealName     = "seal.key"
@@ -57,18 +56,16 @@ type foundingRecord struct {
 	JoinSecret *registry.JoinSecret `json:"join_secret,omitempty"`
 }
 
-func (d *dataDir) trust(name string) string { return filepath.Join(d.path, trustName, name) }
-
 // loadCredentials reads the node's credentials, or creates them with a new cluster. Those of a node that still has to join one are
 // trusted by nobody.
 func (n *Node) loadCredentials() (*credentials, error) {
-	if err := os.MkdirAll(n.dir.trust(""), 0o700); err != nil {
+	if err := os.MkdirAll(n.dir.Trust(""), 0o700); err != nil {
 		return nil, fmt.Errorf("trust: %w", err)
 	}
 	c := new(credentials)
-	_, err := os.Stat(n.dir.trust(nodeCertName))
+	_, err := os.Stat(n.dir.Trust(nodeCertName))
 	switch {
-	case AwaitsJoin(n.dir.path):
+	case AwaitsJoin(n.dir.Path):
 		if _, err := n.sealKey(); err != nil { // a wrong setting is reported now, rather than when the node is admitted
 			return nil, err
 		}
@@ -92,7 +89,7 @@ func (n *Node) readCredentials(c *credentials) (err error) {
 	}
 	files := make(map[string][]byte)
 	for _, name := range []string{nodeKeyName, nodeCertName, caName, gossipName} {
-		if files[name], err = os.ReadFile(n.dir.trust(name)); err != nil {
+		if files[name], err = os.ReadFile(n.dir.Trust(name)); err != nil {
 			return fmt.Errorf("trust: %w", err)
 		}
 	}
@@ -102,7 +99,7 @@ func (n *Node) readCredentials(c *credentials) (err error) {
 		err = c.tls.Replace(files[nodeCertName], files[nodeKeyName], files[caName])
 	}
 	if err != nil {
-		return fmt.Errorf("trust: %s: %w", n.dir.trust(nodeCertName), err)
+		return fmt.Errorf("trust: %s: %w", n.dir.Trust(nodeCertName), err)
 	}
 	if c.key, err = parseKey(files[nodeKeyName]); err != nil {
 		return err
@@ -110,7 +107,7 @@ func (n *Node) readCredentials(c *credentials) (err error) {
 	for line := range bytes.Lines(files[gossipName]) {
 		key, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(line)))
 		if err != nil {
-			return fmt.Errorf("trust: %s: %w", n.dir.trust(gossipName), err)
+			return fmt.Errorf("trust: %s: %w", n.dir.Trust(gossipName), err)
 		}
 		c.gossip = append(c.gossip, key)
 	}
@@ -119,7 +116,7 @@ func (n *Node) readCredentials(c *credentials) (err error) {
 
 // readTrust reads a JSON file of the trust folder into v, unless it doesn't exist.
 func (d *dataDir) readTrust(name string, v any) error {
-	raw, err := os.ReadFile(d.trust(name))
+	raw, err := os.ReadFile(d.Trust(name))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -127,7 +124,7 @@ func (d *dataDir) readTrust(name string, v any) error {
 		err = json.Unmarshal(raw, v)
 	}
 	if err != nil {
-		return fmt.Errorf("trust: %s: %w", d.trust(name), err)
+		return fmt.Errorf("trust: %s: %w", d.Trust(name), err)
 	}
 	return nil
 }
@@ -135,7 +132,7 @@ func (d *dataDir) readTrust(name string, v any) error {
 // nodeKey reads the node's private key, or creates it. It is saved before it is used, so that a repeated request to join
 // comes from the same identity.
 func (n *Node) nodeKey() (*ecdsa.PrivateKey, error) {
-	raw, err := os.ReadFile(n.dir.trust(nodeKeyName))
+	raw, err := os.ReadFile(n.dir.Trust(nodeKeyName))
 	if err == nil {
 		return parseKey(raw)
 	}
@@ -146,7 +143,7 @@ func (n *Node) nodeKey() (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, WriteFile(n.dir.trust(nodeKeyName), raw, 0o600)
+	return key, WriteFile(n.dir.Trust(nodeKeyName), raw, 0o600)
 }
 
 func parseKey(keyPEM []byte) (*ecdsa.PrivateKey, error) {
@@ -208,7 +205,7 @@ func (n *Node) createCluster() error {
 	if err != nil {
 		return err
 	}
-	if err := WriteFile(n.dir.trust(foundingName), raw, 0o600); err != nil {
+	if err := WriteFile(n.dir.Trust(foundingName), raw, 0o600); err != nil {
 		return err
 	}
 	return n.issueCredentials(authority, &record.Cluster, key, gossipKey)
@@ -293,7 +290,7 @@ func (n *Node) sealKey() (*trust.SealKey, error) {
 			return nil, err
 		}
 	default:
-		raw, err = os.ReadFile(n.dir.trust(sealName))
+		raw, err = os.ReadFile(n.dir.Trust(sealName))
 		if errors.Is(err, os.ErrNotExist) {
 			return nil, nil
 		}
@@ -322,7 +319,7 @@ func (n *Node) writeKeys(name string, keys ...[]byte) error {
 	for _, k := range keys {
 		b.WriteString(base64.StdEncoding.EncodeToString(k) + "\n")
 	}
-	return WriteFile(n.dir.trust(name), []byte(b.String()), 0o600)
+	return WriteFile(n.dir.Trust(name), []byte(b.String()), 0o600)
 }
 
 // writeCredentials saves the certificate and the files that belong to it.
@@ -330,10 +327,10 @@ func (n *Node) writeCredentials(cert, ca []byte, gossipKeys [][]byte) error {
 	if err := n.writeKeys(gossipName, gossipKeys...); err != nil {
 		return err
 	}
-	if err := WriteFile(n.dir.trust(caName), ca, 0o644); err != nil {
+	if err := WriteFile(n.dir.Trust(caName), ca, 0o644); err != nil {
 		return err
 	}
-	return WriteFile(n.dir.trust(nodeCertName), cert, 0o644)
+	return WriteFile(n.dir.Trust(nodeCertName), cert, 0o644)
 }
 
 // hosts returns the host names for the node's certificate: those that others dial it by.

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/node/internal/datadir"
 )
 
 func mustOpen(tb testing.TB, o Options) *dataDir {
@@ -19,7 +21,7 @@ func mustOpen(tb testing.TB, o Options) *dataDir {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	tb.Cleanup(d.close)
+	tb.Cleanup(d.Close)
 	return d
 }
 
@@ -44,12 +46,12 @@ func TestDataDir_initAndContinue(t *testing.T) {
 	if who.StackID != "stk_a" || !strings.HasPrefix(who.ClusterID, "clu_") || !strings.HasPrefix(who.ServerID, "stk_a.") || who.Seeded {
 		t.Errorf("identity = %+v", who)
 	}
-	first.close()
+	first.Close()
 	again := mustOpen(t, Options{DataDir: dir, Init: true})
 	if again.id != who || again.fresh {
 		t.Errorf("--init again made another node: %+v, was %+v", again.id, who)
 	}
-	again.close()
+	again.Close()
 	if _, err := openDataDir(Options{DataDir: dir, StackID: "stk_b"}); settingOf(err) != "stack-id" {
 		t.Errorf("another stack id: %v", err)
 	}
@@ -68,7 +70,7 @@ func TestDataDir_oneProcess(t *testing.T) {
 	if err != nil || !held || owner.PID != os.Getpid() {
 		t.Errorf("LockOwner = %+v, %v, %v", owner, held, err)
 	}
-	first.close()
+	first.Close()
 	mustOpen(t, Options{DataDir: dir})
 }
 
@@ -83,11 +85,11 @@ func TestDataDir_refusesWhatItDoesNotKnow(t *testing.T) {
 	for name, text := range map[string]string{"damaged": "{", "newer": `{"format":99,"stack_id":"a","cluster_id":"b","server_id":"c"}`, "empty": `{"format":1}`} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.WriteFile(filepath.Join(dir, identityName), []byte(text), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, datadir.IdentityName), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			if d, err := openDataDir(Options{DataDir: dir}); err == nil {
-				d.close()
+				d.Close()
 				t.Error("it was opened")
 			}
 		})
@@ -99,8 +101,8 @@ func TestDataDir_cutShort(t *testing.T) {
 	dir := t.TempDir()
 	first := mustOpen(t, Options{DataDir: dir, Init: true})
 	who := first.id
-	first.close()
-	if err := os.WriteFile(filepath.Join(dir, identityName+".tmp"), []byte("half"), 0o600); err != nil {
+	first.Close()
+	if err := os.WriteFile(filepath.Join(dir, datadir.IdentityName+".tmp"), []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	again := mustOpen(t, Options{DataDir: dir})
@@ -108,11 +110,11 @@ func TestDataDir_cutShort(t *testing.T) {
 	if err := again.save(); err != nil {
 		t.Fatal(err)
 	}
-	raw, err := os.ReadFile(filepath.Join(dir, identityName))
+	raw, err := os.ReadFile(filepath.Join(dir, datadir.IdentityName))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var now identity
+	var now datadir.Identity
 	if err := json.Unmarshal(raw, &now); err != nil || !now.Seeded || now.ClusterID != who.ClusterID {
 		t.Errorf("identity on disk = %+v, %v", now, err)
 	}

@@ -226,17 +226,17 @@ func (w *uninitialized) create() (_ *cluster.InitResponse, err error) {
 		}
 		n.dir.id = before // the node goes on waiting
 		err = errors.Join(err, n.dir.save())
-		for _, name := range []string{n.dir.trust(nodeCertName), n.dir.trust(unclaimedName), filepath.Join(n.dir.path, PlatformKeyName)} {
+		for _, name := range []string{n.dir.Trust(nodeCertName), n.dir.Trust(unclaimedName), filepath.Join(n.dir.Path, PlatformKeyName)} {
 			err = errors.Join(err, os.RemoveAll(name))
 		}
 	}()
-	if err := WriteFile(n.dir.trust(unclaimedName), nil, 0o600); err != nil {
+	if err := WriteFile(n.dir.Trust(unclaimedName), nil, 0o600); err != nil {
 		return nil, err
 	}
 	if _, err := n.platformKey(); err != nil {
 		return nil, err
 	}
-	n.dir.id.found(n.o)
+	n.dir.found(n.o)
 	if err := n.dir.save(); err != nil {
 		return nil, err
 	}
@@ -248,7 +248,7 @@ func (w *uninitialized) create() (_ *cluster.InitResponse, err error) {
 
 // firstAnswer describes the new cluster, with the first key if it is still there.
 func (n *Node) firstAnswer() (*cluster.InitResponse, error) {
-	raw, err := os.ReadFile(n.dir.trust(caName))
+	raw, err := os.ReadFile(n.dir.Trust(caName))
 	if err != nil {
 		return nil, fmt.Errorf("trust: %w", err)
 	}
@@ -256,7 +256,7 @@ func (n *Node) firstAnswer() (*cluster.InitResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := os.ReadFile(filepath.Join(n.dir.path, PlatformKeyName))
+	key, err := os.ReadFile(filepath.Join(n.dir.Path, PlatformKeyName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -269,7 +269,7 @@ func (n *Node) firstAnswer() (*cluster.InitResponse, error) {
 // initialized answers a repeated request to create the cluster. The first key is handed out until its receiver confirms it, because
 // the first answer may have been lost, and only for a while. After that nobody gets it: fault.Conflict.
 func (n *Node) initialized(received bool) (*cluster.InitResponse, error) {
-	name := n.dir.trust(unclaimedName)
+	name := n.dir.Trust(unclaimedName)
 	info, err := os.Stat(name)
 	if err != nil || time.Since(info.ModTime()) > claimPeriod {
 		return nil, fault.New(fault.Conflict, "Node %s belongs to the cluster %s already, and a cluster is created only once.", n.dir.id.StackID, n.dir.id.ClusterID)
@@ -279,7 +279,7 @@ func (n *Node) initialized(received bool) (*cluster.InitResponse, error) {
 		return a, err
 	}
 	a.AdminKey = ""
-	err = os.Remove(filepath.Join(n.dir.path, PlatformKeyName)) // the receiver has it, and it is needed nowhere else
+	err = os.Remove(filepath.Join(n.dir.Path, PlatformKeyName)) // the receiver has it, and it is needed nowhere else
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/instance"
 )
@@ -95,7 +96,7 @@ func (n *Node) checkLastAddress(ctx context.Context) error {
 
 // watchFormerAddress looks for the original of a single node that seems to have moved. The original may
 // only have been stopped or out of reach, and no member exists that could refuse one of the two.
-func (n *Node) watchFormerAddress(ctx context.Context, who identity) {
+func (n *Node) watchFormerAddress(ctx context.Context, who datadir.Identity) {
 	tick := time.NewTicker(formerInterval)
 	defer tick.Stop()
 	for who.FormerAddr != "" && time.Since(who.MovedAt) < formerPeriod {
@@ -123,7 +124,7 @@ func (n *Node) watchFormerAddress(ctx context.Context, who identity) {
 // refusedByPartner returns what to do when a partner says that another process holds the identity. A
 // single node then exits, but only during its first start at a new address: a partner must not be able to
 // keep a node from running.
-func (n *Node) refusedByPartner(who identity) func() {
+func (n *Node) refusedByPartner(who datadir.Identity) func() {
 	justMoved := who.FormerAddr != "" && !who.MovedAt.Before(n.instance.started)
 	return func() {
 		if justMoved && len(n.w.replica.Configuration()) == 1 && time.Since(n.instance.started) < yieldWithin {

@@ -15,7 +15,7 @@ import (
 // joinRequest returns what the node sends to members, and the join secret, which is nil if the request contains a token.
 func (n *Node) joinRequest() (r cluster.JoinRequest, secret *trust.JoinSecret, err error) {
 	if len(n.o.Join) == 0 {
-		return r, nil, &FieldError{"join", fmt.Sprintf("%s began to join a cluster and has not been let in yet", n.dir.path), "give --join and --join-secret-file or --join-token-file again"}
+		return r, nil, &FieldError{"join", fmt.Sprintf("%s began to join a cluster and has not been let in yet", n.dir.Path), "give --join and --join-secret-file or --join-token-file again"}
 	}
 	r = cluster.JoinRequest{Hosts: n.hosts(), Member: n.memberRow(n.cluster.transport.Addr())}
 	if n.o.JoinSecretFile != "" {

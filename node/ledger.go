@@ -37,7 +37,7 @@ func (n *Node) openLedger() {
 	}
 	if ledgerClockFile != "" {
 		o.MaxSleep, o.Now = 250*time.Millisecond, func() time.Time {
-			text, _ := os.ReadFile(filepath.Join(n.dir.path, ledgerClockFile))
+			text, _ := os.ReadFile(filepath.Join(n.dir.Path, ledgerClockFile))
 			ahead, _ := time.ParseDuration(string(text))
 			return time.Now().Add(ahead)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/link"
@@ -50,7 +51,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 		return nil, err
 	}
 	n.failed, n.servers, n.secrets, n.down.log = make(chan error, 1), map[string]*server{}, newSecretReads(), n.log
-	n.dir = &dataDir{id: identity{StackID: n.o.StackID, ServerID: n.o.StackID + ".1", ClusterID: s.Cluster.ID}}
+	n.dir = &dataDir{Dir: new(datadir.Dir), id: datadir.Identity{StackID: n.o.StackID, ServerID: n.o.StackID + ".1", ClusterID: s.Cluster.ID}}
 	booted := time.Now()
 	replaced := func(context.Context) error {
 		w, c := &n.w, &n.cluster

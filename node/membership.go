@@ -127,7 +127,7 @@ func (n *Node) recordCluster(ctx context.Context) error {
 		return fmt.Errorf("first member: %w", err)
 	}
 	p.founding = nil
-	return os.Remove(n.dir.trust(foundingName))
+	return os.Remove(n.dir.Trust(foundingName))
 }
 
 // maintainMembership keeps the node's entry in the member list up to date and its certificate fresh, until ctx ends.

@@ -101,14 +101,14 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if n.dir, err = openDataDir(n.o); err != nil {
 		return err
 	}
-	n.down.close("data directory", n.dir.close)
+	n.down.close("data directory", n.dir.Close)
 	if err := n.dir.adopt(&n.o); err != nil {
 		return err
 	}
 	n.log = n.log.With(zap.String("stack_id", n.dir.id.StackID))
 	n.down.log = n.log
 	n.log.Info("starting", zap.String("version", n.o.Build.Version), zap.String("git_sha", n.o.Build.GitSHA), zap.String("mode", string(n.o.Mode)),
-		zap.String("organization", n.o.Organization), zap.String("cluster_id", n.dir.id.ClusterID), zap.String("data_dir", n.dir.path))
+		zap.String("organization", n.o.Organization), zap.String("cluster_id", n.dir.id.ClusterID), zap.String("data_dir", n.dir.Path))
 	if n.o.Init && !n.dir.fresh {
 		n.log.Info("the data directory holds a node already, and is started as it is: --init has no effect")
 	}

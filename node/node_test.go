@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/form"
@@ -229,7 +230,7 @@ func TestNode_Start_unreadableCertificate(t *testing.T) {
 func TestNode_Start_lostStore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	stop(t, mustNode(t, Options{DataDir: dir, Init: true}))
-	if err := os.RemoveAll(filepath.Join(dir, storeName)); err != nil {
+	if err := os.RemoveAll(filepath.Join(dir, datadir.StoreName)); err != nil {
 		t.Fatal(err)
 	}
 	n, err := New(Options{DataDir: dir, APIListen: "127.0.0.1:0", AdminListen: "127.0.0.1:0", ClusterListen: "127.0.0.1:0", GossipListen: "127.0.0.1:0", FederationListen: "127.0.0.1:0", Logger: zaptest.NewLogger(t)})

@@ -67,7 +67,7 @@ func (n *Node) renewed(ctx context.Context) error {
 		}
 	}
 	n.log.Info("the cluster was recreated with this node as its only member", zap.String("why", r.Why), zap.String("cluster_id", r.ClusterID), zap.String("store_epoch", r.StoreEpoch))
-	return os.Remove(n.dir.trust(renewalName))
+	return os.Remove(n.dir.Trust(renewalName))
 }
 
 // restorePending reports whether the node starts for the first time after a restore.
@@ -82,7 +82,7 @@ func (d *dataDir) plan(r renewal) error {
 	if err != nil {
 		return err
 	}
-	return WriteFile(d.trust(renewalName), append(raw, '\n'), 0o600)
+	return WriteFile(d.Trust(renewalName), append(raw, '\n'), 0o600)
 }
 
 // Recover makes the node in o.DataDir the only member of its cluster, for a cluster that has permanently lost more than
@@ -97,8 +97,8 @@ func Recover(o Options) (stackID string, err error) {
 	if err != nil {
 		return "", err
 	}
-	defer d.close()
-	ro := replica.Options{Dir: d.store(), ServerID: d.id.ServerID, ClusterID: d.id.ClusterID, Registry: define().registry}
+	defer d.Close()
+	ro := replica.Options{Dir: d.Store(), ServerID: d.id.ServerID, ClusterID: d.id.ClusterID, Registry: define().registry}
 	if err := peek(ro, func(s storage.Snapshot) error { return readable(s, d.id.StackID, o.StoreVersion) }); err != nil {
 		return "", err
 	}
@@ -171,16 +171,19 @@ func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
 	if note != nil && note.Production {
 		n.o.Mode = Prod
 	}
-	s, err := stage(n.o)
+	dir, s, err := stage(n.o)
 	if err != nil {
 		return nil, err
 	}
-	n.dir = s.dataDir
+	n.dir = dir
 	r := &Restored{ClusterID: n.dir.id.ClusterID}
 	if err = n.restore(seal, backup, r); err == nil {
-		err = s.finish()
+		err = dir.save()
 	}
-	if err = errors.Join(err, s.close(err != nil)); err != nil {
+	if err == nil {
+		err = s.Finish()
+	}
+	if err = errors.Join(err, s.Close(err != nil)); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -188,7 +191,7 @@ func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
 
 // restore creates everything that the node needs in its directory, and describes the result in r.
 func (n *Node) restore(seal *trust.SealKey, backup io.Reader, r *Restored) (err error) {
-	ro := replica.Options{Dir: n.dir.store(), ServerID: n.dir.id.ServerID, ClusterID: n.dir.id.ClusterID, Registry: define().registry}
+	ro := replica.Options{Dir: n.dir.Store(), ServerID: n.dir.id.ServerID, ClusterID: n.dir.id.ClusterID, Registry: define().registry}
 	if r.Index, err = replica.Restore(ro, backup); err != nil {
 		return err
 	}
@@ -236,7 +239,7 @@ func peek(o replica.Options, look func(storage.Snapshot) error) error {
 
 // reissueCredentials creates the node's credentials, signed by the CA of the restored cluster.
 func (n *Node) reissueCredentials(record registry.Cluster, seal *trust.SealKey) error {
-	if err := os.MkdirAll(n.dir.trust(""), 0o700); err != nil {
+	if err := os.MkdirAll(n.dir.Trust(""), 0o700); err != nil {
 		return err
 	}
 	authority, err := openAuthority(record, seal)

@@ -69,7 +69,7 @@ func seeder() tenancy.Actor {
 // platformKey creates the first key and writes it to its file before the store knows it: if the file were lost after
 // that, everybody would be locked out. It returns the key's hash.
 func (n *Node) platformKey() (hash string, err error) {
-	name := filepath.Join(n.dir.path, PlatformKeyName)
+	name := filepath.Join(n.dir.Path, PlatformKeyName)
 	key, err := textfile.ReadKey(name)
 	if err == nil {
 		return tenancy.HashSecret(key), nil

@@ -141,7 +141,7 @@ func (n *Node) serveSocket(ctx context.Context, h http.Handler) {
 	if n.serveAgain("socket", h) {
 		return
 	}
-	name := filepath.Join(n.dir.path, SocketName)
+	name := filepath.Join(n.dir.Path, SocketName)
 	ln, err := unixsocket.Listen(ctx, name)
 	if err != nil {
 		n.log.Warn("the socket in the data directory can't be opened, so a lost administrator's key can't be recovered at this node", zap.String("file", name), zap.Error(err))

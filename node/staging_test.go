@@ -26,7 +26,7 @@ func entries(tb testing.TB, dir string) (names []string) {
 		tb.Fatal(err)
 	}
 	for _, e := range found {
-		if e.Name() != lockName {
+		if e.Name() != "lock" {
 			names = append(names, e.Name())
 		}
 	}
@@ -43,18 +43,18 @@ func TestStage_CutShort(t *testing.T) {
 			t.Errorf("opened %+v: %v", d, err)
 		}
 	}
-	s, err := stage(Options{DataDir: dir, Init: true, StackID: "stk_a"})
+	_, s, err := stage(Options{DataDir: dir, Init: true, StackID: "stk_a"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := openDataDir(Options{DataDir: dir}); settingOf(err) != "data-dir" {
 		t.Errorf("opened while a restore is under way: %v", err)
 	}
-	if got := entries(t, dir); len(got) != 1 || got[0] != stagingName {
+	if got := entries(t, dir); len(got) != 1 || got[0] != "restoring" {
 		t.Errorf("a restore begins with %v", got)
 	}
-	put(t, s.path, "store/new", "trust/new")
-	if err := errors.Join(s.finish(), s.close(false)); err != nil {
+	put(t, s.Path, "store/new", "trust/new")
+	if err := errors.Join(s.Finish(), s.Close(false)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "store", "new")); err != nil {
@@ -63,7 +63,7 @@ func TestStage_CutShort(t *testing.T) {
 	if d := mustOpen(t, Options{DataDir: dir}); d.id.StackID != "stk_a" {
 		t.Errorf("made %+v", d.id)
 	}
-	if _, err := stage(Options{DataDir: dir, Init: true}); settingOf(err) != "data-dir" {
+	if _, _, err := stage(Options{DataDir: dir, Init: true}); settingOf(err) != "data-dir" {
 		t.Errorf("restored over a node: %v", err)
 	}
 }
@@ -72,12 +72,12 @@ func TestStage_CutShort(t *testing.T) {
 func TestStage_Refused(t *testing.T) {
 	there, fresh, strange := t.TempDir(), filepath.Join(t.TempDir(), "data"), t.TempDir()
 	for _, dir := range []string{there, fresh} {
-		s, err := stage(Options{DataDir: dir, Init: true})
+		_, s, err := stage(Options{DataDir: dir, Init: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		put(t, s.path, "store/half")
-		if err := s.close(true); err != nil {
+		put(t, s.Path, "store/half")
+		if err := s.Close(true); err != nil {
 			t.Error(err)
 		}
 		if got := entries(t, dir); got != nil {
@@ -91,7 +91,7 @@ func TestStage_Refused(t *testing.T) {
 		t.Errorf("a directory that was made: %v", err)
 	}
 	put(t, strange, "store/mine", "trust/mine")
-	if _, err := stage(Options{DataDir: strange, Init: true}); settingOf(err) != "data-dir" {
+	if _, _, err := stage(Options{DataDir: strange, Init: true}); settingOf(err) != "data-dir" {
 		t.Errorf("restored into what holds something: %v", err)
 	}
 	if got := entries(t, strange); len(got) != 2 {

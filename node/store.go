@@ -27,15 +27,15 @@ type serviceStore interface {
 // openStore opens the store, or creates it in a directory that doesn't have one yet.
 func (n *Node) openStore(ctx context.Context) error {
 	who := n.dir.id
-	there, err := replica.Exists(nil, n.dir.store())
+	there, err := replica.Exists(nil, n.dir.Store())
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
 	if !there && who.Stored {
-		return &FieldError{"data-dir", fmt.Sprintf("%s held a store, and it is gone from %s", n.dir.path, n.dir.store()), "put it back, or restore a backup; a node must not forget what it has promised"}
+		return &FieldError{"data-dir", fmt.Sprintf("%s held a store, and it is gone from %s", n.dir.Path, n.dir.Store()), "put it back, or restore a backup; a node must not forget what it has promised"}
 	}
 	store, err := replica.Open(replica.Options{
-		Dir: n.dir.store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
+		Dir: n.dir.Store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
 		Bootstrap: !there && !who.Joined, Stream: n.cluster.transport.Stream(), Forward: &n.cluster, Fast: n.o.Timing == "fast", DiskFloorBytes: int64(n.o.DiskFloor), Logger: n.log,
 		ReserveBytes: int64(n.o.DiskFloor / 2), Essential: essential,
 		HasRoom:    func(serverID string) bool { return n.cluster.membership.HasRoom(serverID) }, // opened before the store starts
@@ -117,7 +117,7 @@ func essential(kind string) bool {
 
 // checkBackupRoom refuses a backup that would take the store's own disk below its floor.
 func (n *Node) checkBackupRoom(directory string, size int64) error {
-	if !sameDevice(directory, n.dir.store()) || int64(n.w.replica.DiskFree())-size >= n.w.replica.DiskFloor() {
+	if !sameDevice(directory, n.dir.Store()) || int64(n.w.replica.DiskFree())-size >= n.w.replica.DiskFloor() {
 		return nil
 	}
 	return fmt.Errorf("%s is on the store's own disk, which has no room for %d bytes above disk-floor: "+

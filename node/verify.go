@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -56,7 +57,7 @@ func VerifyBackup(o Options, backup io.Reader) (report *BackupReport, err error)
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	ro := replica.Options{Dir: filepath.Join(dir, storeName), ServerID: "verify", ClusterID: "verify", Registry: define().registry}
+	ro := replica.Options{Dir: filepath.Join(dir, datadir.StoreName), ServerID: "verify", ClusterID: "verify", Registry: define().registry}
 	report = &BackupReport{Note: note}
 	if report.Index, err = replica.Restore(ro, backup); err != nil {
 		return nil, err
