@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"math"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/node/internal/metrics"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 )
 
 // gauges registers the metrics that are read from the packages at each scrape.
@@ -151,4 +153,32 @@ func (n *Node) peerMetrics() {
 		_, silent := n.federation.peers.Count()
 		return float64(silent)
 	})
+}
+
+// taskMetrics reports the health of the leader's tasks.
+func taskMetrics(tasks []leader.Health, set metric.Set) {
+	for _, h := range tasks {
+		set("leader_task_stalled", "1 while a background task of the leader keeps failing, or hangs.",
+			oneIf(h.Stalled), "task", h.Name)
+		set("leader_task_failing_items", "Items of a background task that keep failing, and are retried alone.",
+			float64(h.FailingItems), "task", h.Name)
+		if !h.LastSuccess.IsZero() {
+			set("leader_task_last_success_timestamp_seconds", "Unix time of a background task's last successful pass.",
+				float64(h.LastSuccess.Unix()), "task", h.Name)
+		}
+	}
+}
+
+// taskWarnings returns a warning for each task that is stalled or has failing items. Errors may name
+// tenants and addresses, so they are left to the log.
+func taskWarnings(tasks []leader.Health) (warnings []string) {
+	for _, h := range tasks {
+		switch {
+		case h.Stalled:
+			warnings = append(warnings, fmt.Sprintf("The leader's task %s is stalled; the leader's log says why.", h.Name))
+		case h.FailingItems > 0:
+			warnings = append(warnings, fmt.Sprintf("The leader's task %s keeps failing for %d of its items; the leader's log names them.", h.Name, h.FailingItems))
+		}
+	}
+	return warnings
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 )
 
@@ -131,4 +132,10 @@ func sameDevice(a, b string) bool {
 	}
 	second, err := os.Stat(b)
 	return err == nil && first.Sys().(*syscall.Stat_t).Dev == second.Sys().(*syscall.Stat_t).Dev
+}
+
+// monitoredStore is the node's store. It collects the leader tasks that are started with it.
+type monitoredStore struct {
+	serviceStore
+	leader.Monitor
 }
