@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -37,19 +38,14 @@ func versionCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if highest == 0 {
-				highest = registry.StoreVersion
-			}
+			highest = cmp.Or(highest, registry.StoreVersion)
 			if a.Output == "json" {
 				return a.PrintJSON(struct {
 					node.Build
 					StoreVersion int `json:"store_version"`
 				}{b, highest})
 			}
-			sha := b.GitSHA
-			if sha == "" {
-				sha = "unknown"
-			}
+			sha := cmp.Or(b.GitSHA, "unknown")
 			_, err = fmt.Fprintf(a.Out, "agentos %s (%s, %s), store version %d\n", b.Version, sha, platform(), highest)
 			return err
 		},

@@ -17,7 +17,9 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func agentsCommand(a *cli.App) *cobra.Command {
-	agents := cli.Resource[client.Agent]{Noun: "agent", Argument: "one agent id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin, Rows: agentRows}
+	agents := cli.Resource[client.Agent]{
+		Noun: "agent", Argument: "one agent id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin, Rows: agentRows,
+	}
 	list := cli.Listing[client.Agent]{
 		Role: cli.RoleUser, Plural: "agents", From: (*client.Client).Agents,
 		Heads:  []string{"agent", "name", "version", "status", "model", "tools", "hosted by"},

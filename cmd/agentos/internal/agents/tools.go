@@ -8,7 +8,9 @@ import (
 )
 
 func toolsCommand(a *cli.App) *cobra.Command {
-	tools := cli.Resource[client.Tool]{Noun: "tool", Argument: "one tool id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin, Rows: toolRows}
+	tools := cli.Resource[client.Tool]{
+		Noun: "tool", Argument: "one tool id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin, Rows: toolRows,
+	}
 	list := cli.Listing[client.Tool]{
 		Role: cli.RoleUser, Plural: "tools", From: (*client.Client).Tools,
 		Heads:  []string{"tool", "name", "kind", "repeatable", "description", "approval"},

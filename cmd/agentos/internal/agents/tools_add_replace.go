@@ -18,7 +18,6 @@ import (
 // replaceTool puts the tool that "tools add" describes. An existing tool keeps its approval
 // settings, and the put fails if somebody else changes it in between.
 func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v client.Tool) (*client.Tool, error) {
-
 	before, err := c.GetTool(cmd.Context(), toolID)
 	switch {
 	case fault.Is(err, fault.NotFound):

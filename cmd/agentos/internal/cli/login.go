@@ -216,26 +216,22 @@ func (a *App) whoamiCommand() *cobra.Command {
 }
 
 func (a *App) whoami(cmd *cobra.Command) error {
-	return a.WithConn(RoleUser, func(c *Conn) error {
-		i, err := c.WhoAmI(cmd.Context())
-		if err != nil {
-			return err
-		}
-		return a.PrintResponse(c, func(t *Table) {
-			t.Row("principal", i.Auth.Principal.ID)
-			if i.Auth.Principal.DisplayName != "" {
-				t.Row("name", i.Auth.Principal.DisplayName)
-			}
-			t.Row("tenant", i.Auth.TenantID)
-			t.Row("roles", strings.Join(i.Auth.Roles, ", "))
-			if i.Auth.Login != nil {
-				t.Row("signed in with", i.Auth.Login.IssuerID+", rule "+i.Auth.Login.Rule)
-			} else {
-				t.Row("key", i.KeyID)
-			}
-			if i.ExpiresAt != nil {
-				t.Row("expires", *i.ExpiresAt)
-			}
-		})
-	})
+	return Fetch(a, RoleUser, identityRows, func(c *Conn) (*client.Identity, error) { return c.WhoAmI(cmd.Context()) })
+}
+
+func identityRows(t *Table, i *client.Identity) {
+	t.Row("principal", i.Auth.Principal.ID)
+	if i.Auth.Principal.DisplayName != "" {
+		t.Row("name", i.Auth.Principal.DisplayName)
+	}
+	t.Row("tenant", i.Auth.TenantID)
+	t.Row("roles", strings.Join(i.Auth.Roles, ", "))
+	if i.Auth.Login != nil {
+		t.Row("signed in with", i.Auth.Login.IssuerID+", rule "+i.Auth.Login.Rule)
+	} else {
+		t.Row("key", i.KeyID)
+	}
+	if i.ExpiresAt != nil {
+		t.Row("expires", *i.ExpiresAt)
+	}
 }

@@ -89,7 +89,6 @@ func (r Resource[T]) Put(a *App, cmd *cobra.Command, clear func(*T), put func(*c
 		}
 		clear(&v)
 		return a.WithConn(r.WriteRole, func(c *Conn) error {
-
 			stored, err := put(c.With(call), cmd.Context(), args[0], v)
 			if err != nil {
 				return err

@@ -13,7 +13,10 @@ import (
 )
 
 func backupTargetsCommand(a *cli.App) *cobra.Command {
-	targets := cli.Resource[client.BackupTarget]{Noun: "backup_target", Argument: "one target's name", ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: backupTargetRows}
+	targets := cli.Resource[client.BackupTarget]{
+		Noun: "backup_target", Argument: "one target's name",
+		ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: backupTargetRows,
+	}
 	list := cli.Listing[client.BackupTarget]{
 		Role: cli.RolePlatformAdmin, Plural: "backup_targets", From: (*client.Client).BackupTargets,
 		Heads:  []string{"target", "place", "every", "last backup", "failure"},

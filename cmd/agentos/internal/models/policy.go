@@ -12,7 +12,10 @@ import (
 )
 
 func policyCommand(a *cli.App) *cobra.Command {
-	rulesets := cli.Resource[client.Ruleset]{Noun: "ruleset", Argument: "one ruleset id", ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: rulesetRows}
+	rulesets := cli.Resource[client.Ruleset]{
+		Noun: "ruleset", Argument: "one ruleset id",
+		ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: rulesetRows,
+	}
 	list := cli.Listing[client.Ruleset]{
 		Role: cli.RoleTenantAdmin, Plural: "rulesets", From: (*client.Client).Rulesets,
 		Heads:  []string{"ruleset", "redacts", "custom", "denies", "updated"},
@@ -71,24 +74,22 @@ func policyCheckCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
-				p, err := c.CheckPolicy(cmd.Context(), text, ruleset)
-				if err != nil {
-					return err
-				}
-				return a.PrintResponse(c, func(t *cli.Table) {
-					t.Row("decision", p.Decision)
-					for _, reason := range p.Reasons {
-						t.Row("reason", reason)
-					}
-					for _, r := range p.Redactions {
-						t.Row(r.Type, fmt.Sprintf("bytes %d to %d become %s", r.Start, r.End, r.Replacement))
-					}
-				})
+			return cli.Fetch(a, cli.RoleUser, policyRows, func(c *cli.Conn) (*client.PolicyResult, error) {
+				return c.CheckPolicy(cmd.Context(), text, ruleset)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&text, "text", "", "text to check; - reads standard input")
 	cmd.Flags().StringVar(&ruleset, "ruleset", "", "ruleset to apply; the tenant's own when left out")
 	return cmd
+}
+
+func policyRows(t *cli.Table, p *client.PolicyResult) {
+	t.Row("decision", p.Decision)
+	for _, reason := range p.Reasons {
+		t.Row("reason", reason)
+	}
+	for _, r := range p.Redactions {
+		t.Row(r.Type, fmt.Sprintf("bytes %d to %d become %s", r.Start, r.End, r.Replacement))
+	}
 }

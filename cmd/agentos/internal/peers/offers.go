@@ -100,18 +100,8 @@ refused until you use the offer again. Personal data is redacted before it is se
 			if err != nil {
 				return err
 			}
-			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
-				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
-				if err != nil {
-					return err
-				}
-				return a.PrintResponse(c, func(t *cli.Table) {
-					entryRows(t, &used.Entry)
-					t.Row("redacts by", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "nothing: inputs are sent as they are"))
-					if used.Tool != nil {
-						t.Row("tool", used.Tool.ID)
-					}
-				})
+			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
+				return c.UseOffer(cmd.Context(), organization, agentID, u)
 			})
 		},
 	}
@@ -124,6 +114,14 @@ refused until you use the offer again. Personal data is redacted before it is se
 	flags.StringVar(&u.PolicyID, "policy", "", "ruleset that redacts what is sent; pol_default when left out")
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
 	return cmd
+}
+
+func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
+	entryRows(t, &used.Entry)
+	t.Row("redacts by", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "nothing: inputs are sent as they are"))
+	if used.Tool != nil {
+		t.Row("tool", used.Tool.ID)
+	}
 }
 
 func isOfferID(name string) bool {

@@ -21,7 +21,9 @@ import (
 // peeringCall completes a command that makes one call for a peering, and prints the result.
 func peeringCall(a *cli.App, cmd *cobra.Command, call func(*client.Client, context.Context, string) (*client.Peering, error)) *cobra.Command {
 	printer := func(ctx context.Context, c *cli.Conn, p *client.Peering) error { return showPeering(ctx, a, c, p) }
-	peerings := cli.Resource[client.Peering]{Argument: "one organisation or peering id", WriteRole: cli.RolePlatformAdmin, Printer: printer}
+	peerings := cli.Resource[client.Peering]{
+		Argument: "one organisation or peering id", WriteRole: cli.RolePlatformAdmin, Printer: printer,
+	}
 	return peerings.Change(a, cmd, call)
 }
 

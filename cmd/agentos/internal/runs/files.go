@@ -13,7 +13,9 @@ import (
 )
 
 func filesCommand(a *cli.App) *cobra.Command {
-	files := cli.Resource[client.File]{Noun: "file", Argument: "one file id", ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: fileRows}
+	files := cli.Resource[client.File]{
+		Noun: "file", Argument: "one file id", ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: fileRows,
+	}
 	list := cli.Listing[client.File]{
 		Role: cli.RoleUser, Plural: "files", From: (*client.Client).Files,
 		Heads:  []string{"file", "name", "type", "bytes", "expires"},

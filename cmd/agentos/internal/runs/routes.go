@@ -13,7 +13,10 @@ import (
 )
 
 func routesCommand(a *cli.App) *cobra.Command {
-	routes := cli.Resource[client.Route]{Noun: "route", Argument: "one route id", ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: routeRows}
+	routes := cli.Resource[client.Route]{
+		Noun: "route", Argument: "one route id",
+		ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: routeRows,
+	}
 	list := cli.Listing[client.Route]{
 		Role: cli.RoleTenantAdmin, Plural: "routes", From: (*client.Client).Routes,
 		Heads:  []string{"route", "matches", "leads to", "lost after"},

@@ -13,7 +13,10 @@ import (
 )
 
 func schedulesCommand(a *cli.App) *cobra.Command {
-	all := cli.Resource[client.Schedule]{Noun: "schedule", Argument: "one schedule id", ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: scheduleRows}
+	all := cli.Resource[client.Schedule]{
+		Noun: "schedule", Argument: "one schedule id",
+		ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: scheduleRows,
+	}
 	list := cli.Listing[client.Schedule]{
 		Role: cli.RoleUser, Plural: "schedules", From: (*client.Client).Schedules,
 		Heads:  []string{"schedule", "status", "cron", "time zone", "next", "last run"},

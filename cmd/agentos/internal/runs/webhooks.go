@@ -13,7 +13,10 @@ import (
 )
 
 func webhooksCommand(a *cli.App) *cobra.Command {
-	hooks := cli.Resource[client.Webhook]{Noun: "webhook", Argument: "one webhook id", ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: webhookRows}
+	hooks := cli.Resource[client.Webhook]{
+		Noun: "webhook", Argument: "one webhook id",
+		ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: webhookRows,
+	}
 	list := cli.Listing[client.Webhook]{
 		Role: cli.RoleTenantAdmin, Plural: "webhooks", From: (*client.Client).Webhooks,
 		Heads:  []string{"webhook", "status", "events", "url"},

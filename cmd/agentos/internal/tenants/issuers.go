@@ -11,7 +11,10 @@ import (
 )
 
 func issuersCommand(a *cli.App) *cobra.Command {
-	issuers := cli.Resource[client.Issuer]{Noun: "issuer", Argument: "one issuer id", ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: issuerRows}
+	issuers := cli.Resource[client.Issuer]{
+		Noun: "issuer", Argument: "one issuer id",
+		ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: issuerRows,
+	}
 	list := cli.Listing[client.Issuer]{
 		Role: cli.RolePlatformAdmin, Plural: "issuers", From: (*client.Client).Issuers,
 		Heads:  []string{"issuer", "rules", "url"},

@@ -18,14 +18,18 @@ func Commands(a *cli.App) []*cobra.Command {
 
 // tenantResource returns how tenants are printed, and which keys administer them.
 func tenantResource() cli.Resource[client.Tenant] {
-	return cli.Resource[client.Tenant]{Argument: "one tenant id", ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: func(t *cli.Table, v *client.Tenant) {
-		t.Row("tenant", v.ID)
-		t.Row("name", v.Name)
-		t.Row("status", v.Status)
-		t.Row("plan", v.PlanTier)
-		t.Row("ended runs kept", cli.FormatRetention(v.RunRetentionMS))
-		quotaRows(t, &v.Quotas)
-	}}
+	return cli.Resource[client.Tenant]{
+		Argument: "one tenant id", ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: tenantRows,
+	}
+}
+
+func tenantRows(t *cli.Table, v *client.Tenant) {
+	t.Row("tenant", v.ID)
+	t.Row("name", v.Name)
+	t.Row("status", v.Status)
+	t.Row("plan", v.PlanTier)
+	t.Row("ended runs kept", cli.FormatRetention(v.RunRetentionMS))
+	quotaRows(t, &v.Quotas)
 }
 
 func tenantsCommand(a *cli.App) *cobra.Command {
