@@ -73,7 +73,7 @@ func (c *call) callAgent() error {
 		MayApprove: c.auth.Has(tenancy.CallsApprove),
 		Release:    c.release, API: c.asCaller(), Journal: c.readJournal,
 		Briefs: func(ctx context.Context, f run.Filter, limit int) ([]run.Brief, error) {
-			return c.s.o.Runs.ListBriefs(ctx, c.auth.TenantID, f, limit)
+			return c.s.o.RunQueries.ListBriefs(ctx, c.auth.TenantID, f, limit)
 		},
 	}
 	if in.RPCRequest, err = c.readRPC(); err == nil {

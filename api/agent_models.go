@@ -55,7 +55,9 @@ func (c *call) agentProducer(
 	}
 	by := c.actor()
 	by.Idem = nil
-	services := agentmodel.Services{Runs: c.s.o.Runs, Events: c.s.o.Events, Files: c.s.o.Files}
+	services := agentmodel.Services{
+		Runs: c.s.o.Runs, Queries: c.s.o.RunQueries, Chats: c.s.o.Chats, Events: c.s.o.Events, Files: c.s.o.Files,
+	}
 	retentionMS := caller.Tenant.RunRetentionMS
 	if own != nil {
 		retentionMS = cmp.Or(own.RunRetentionMS, retentionMS)

@@ -29,7 +29,7 @@ func (c *call) runEvents() error {
 		return err
 	}
 	if c.peer != nil {
-		cursor.Filter(c.s.o.Runs.OriginFilter(c.auth.TenantID, runID))
+		cursor.Filter(c.s.o.RunQueries.OriginFilter(c.auth.TenantID, runID))
 	}
 	if cursor.Ended() {
 		cursor.Close()

@@ -28,7 +28,7 @@ func (c *call) fetchCalls() error {
 	}
 	defer place.end()
 	defer context.AfterFunc(c.ctx(), place.cancel)()
-	got, index, err := c.s.o.Runs.FetchCalls(place.ctx, c.auth.TenantID, f, allowed)
+	got, index, err := c.s.o.ToolQueue.FetchCalls(place.ctx, c.auth.TenantID, f, allowed)
 	if err != nil && c.ctx().Err() == nil && place.ctx.Err() != nil {
 		return fault.New(fault.Unavailable, "This node is stopping; try another node.").With("service", "node").After(time.Second)
 	}

@@ -183,7 +183,7 @@ func (c *call) streamAccepted(runID string, after, index uint64) bool {
 	if err != nil {
 		return false
 	}
-	cursor.Filter(c.s.o.Runs.OriginFilter(c.auth.TenantID, runID))
+	cursor.Filter(c.s.o.RunQueries.OriginFilter(c.auth.TenantID, runID))
 	c.index = index
 	if c.stream(cursor) != nil {
 		c.wrote = false

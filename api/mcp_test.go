@@ -55,7 +55,7 @@ func (w *world) mcpCall(key, want, tool, arguments string, args ...any) mcpResul
 func (w *world) runsIn(status run.Status) int {
 	w.t.Helper()
 	<-time.After(3 * time.Second)
-	runs, _, _, err := w.runs.List(w.t.Context(), storage.Read{}, "tnt_a", run.Filter{Status: status}, "", 100)
+	runs, _, _, err := w.runs.Query.List(w.t.Context(), storage.Read{}, "tnt_a", run.Filter{Status: status}, "", 100)
 	w.must(err)
 	return len(runs)
 }
@@ -85,7 +85,7 @@ func TestMCP_Tools(t *testing.T) {
 		}
 		if tool.Title == "named" {
 			w.mcpCall(key, "^echo: hello$", tool.Name, `{"text":"hello"}`)
-			if runs, _, _, _ := w.runs.List(t.Context(), storage.Read{}, "tnt_a", run.Filter{AgentID: tool.Description}, "", 2); len(runs) != 1 {
+			if runs, _, _, _ := w.runs.Query.List(t.Context(), storage.Read{}, "tnt_a", run.Filter{AgentID: tool.Description}, "", 2); len(runs) != 1 {
 				t.Errorf("%s has %d runs", tool.Description, len(runs))
 			}
 		}

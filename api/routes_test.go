@@ -260,7 +260,7 @@ func eachRoute(t *testing.T, test func(t *testing.T, w *world, r api.Route, s sa
 			_, keyID := w.key("tnt_a", tenancy.RoleTenantUser)
 			runID := w.create("/wait 10m", "cnv_a")
 			if strings.HasSuffix(r.Template, "/runs/{run_id}/events") {
-				_, _, _, err := w.runs.Cancel(t.Context(), actor("tnt_a"), runID)
+				_, _, _, err := w.runs.Service.Cancel(t.Context(), actor("tnt_a"), runID)
 				w.must(err)
 			}
 			values := map[string]string{

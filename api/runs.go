@@ -48,9 +48,9 @@ func (c *call) getRun() error {
 	if err != nil {
 		return err
 	}
-	get := c.s.o.Runs.Get
+	get := c.s.o.RunQueries.Get
 	if c.peer != nil { // it's the peer that has forwarded the run
-		get = c.s.o.Runs.GetForPeer
+		get = c.s.o.RunQueries.GetForPeer
 	}
 	r, index, err := get(c.ctx(), read, c.auth.TenantID, runID)
 	return c.result(index, err, http.StatusOK, member{"run", r})
@@ -89,13 +89,13 @@ func (c *call) listRuns() error {
 		}
 		f.Labels[key] = value
 	}
-	runs, next, index, err := c.s.o.Runs.List(c.ctx(), read, c.auth.TenantID, f, cursor, limit)
+	runs, next, index, err := c.s.o.RunQueries.List(c.ctx(), read, c.auth.TenantID, f, cursor, limit)
 	return c.result(index, err, http.StatusOK, listOf("runs", runs), cursorOf(next))
 }
 
 // runContext responds with the messages that a run's models get.
 func (c *call) runContext() error {
-	return getOne(c, "context", "run_id", c.s.o.Runs.Context)
+	return getOne(c, "context", "run_id", c.s.o.History.Context)
 }
 
 func (c *call) deleteConversation() error {

@@ -57,9 +57,14 @@ type Options struct {
 	Preconditions func(context.Context) error
 	// Issuers are the issuers whose tokens are accepted.
 	Issuers *oidc.Issuers
-	Runs    *run.Service
-	Events  *event.Hub
-	Catalog *agent.Catalog
+	// Runs changes runs, and RunQueries reads them.
+	Runs       *run.Service
+	RunQueries *run.QueryService
+	History    *run.HistoryService
+	ToolQueue  *run.ToolqueueService
+	Chats      *run.ChatService
+	Events     *event.Hub
+	Catalog    *agent.Catalog
 	// ToolLogins logs in to MCP servers that use OAuth.
 	ToolLogins *toolauth.Service
 	// Webhooks stores who is told of runs, and tells them.
@@ -233,6 +238,7 @@ func (o *Options) validate() error {
 		"Store": o.Store, "Tenants": o.Tenants, "Runs": o.Runs, "Events": o.Events, "Catalog": o.Catalog, "Memory": o.Memory, "Models": o.Models,
 		"Backends": o.Backends, "Rulesets": o.Rulesets, "Prices": o.Prices, "Cluster": o.Cluster, "Peers": o.Peers, "Peerings": o.Peerings, "Routes": o.Routes, "Placement": o.Placement, "OpenAI": o.OpenAI, "A2A": o.A2A,
 		"AuditRetention": o.AuditRetention, "Checks": o.Checks, "Anthropic": o.Anthropic, "MCP": o.MCP,
+		"RunQueries": o.RunQueries, "History": o.History, "ToolQueue": o.ToolQueue, "Chats": o.Chats,
 	} {
 		if v := reflect.ValueOf(service); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 			return fmt.Errorf("api: Options.%s is missing", name)

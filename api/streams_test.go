@@ -29,7 +29,7 @@ func both(t *testing.T, test func(t *testing.T, w *world, client *http.Client)) 
 
 func (w *world) cancel(runID string) {
 	w.t.Helper()
-	_, _, _, err := w.runs.Cancel(w.t.Context(), actor("tnt_a"), runID)
+	_, _, _, err := w.runs.Service.Cancel(w.t.Context(), actor("tnt_a"), runID)
 	w.must(err)
 }
 

@@ -64,7 +64,7 @@ type world struct {
 	t         testing.TB
 	store     *mem.Store
 	tenants   *tenancy.Directory
-	runs      *run.Service
+	runs      *run.Parts
 	periods   *audit.Retention
 	webhooks  *webhook.Service
 	files     *file.Service
@@ -121,9 +121,9 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	tenantCommands, agentCommands, memoryCommands, queueCommands := tenancy.Define(reg), agent.Define(reg), memory.Define(reg), queue.Define(reg)
 	modelCommands, policyCommands, meterCommands := model.Define(reg), policy.Define(reg), meter.Define(reg)
 	memberCommands, peeringCommands := registry.Define(reg), registry.DefinePeerings(reg)
-	runCommands, routeCommands := run.Define(reg, tenantCommands, agentCommands), placement.Define(reg)
+	runCommands, routeCommands := run.DefineWiring(reg, tenantCommands, agentCommands), placement.Define(reg)
 	offerCommands := offer.Define(reg, agentCommands)
-	forwardCommands := forward.Define(reg, runCommands)
+	forwardCommands := forward.Define(reg, runCommands.Runs, runCommands.Outbound, runCommands.Inbound)
 	w := &world{t: t, org: trusttest.New(t, organization+".test"), federation: "127.0.0.1:8421"}
 	w.cut = storage.Define(reg, "test.cut", func(tx storage.Tx, a cutArgs) (none struct{}, err error) {
 		tx.DeleteRange(storage.Range{From: event.Key(a.TenantID, a.RunID, 0), To: event.Key(a.TenantID, a.RunID, a.Before)})
@@ -167,18 +167,22 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	})
 	hub := event.New(event.Options{Store: w.store, Heartbeat: heartbeat})
 	sessions := queue.New(queue.Options{Store: w.store, Commands: queueCommands, StackID: "stk_a", Region: "local", Workers: 16})
-	w.runs = run.New(run.Options{
+	w.runs = run.NewWiring(run.WiringOptions{
 		Store: w.store, Commands: runCommands, QueueCommands: queueCommands, StackID: "stk_a", Organization: "acme", Region: "local", Session: sessions, Policy: gateway, Placer: placer, Files: w.files,
 	})
-	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: schedule.Define(reg), Runs: w.runs, Principals: w.tenants})
+	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: schedule.Define(reg), Runs: w.runs.Service, Queries: w.runs.Query, Principals: w.tenants})
 	runtime := loop.New(loop.Options{
-		StackID: "stk_a", Runs: w.runs, Leases: sessions, Agents: w.catalog, Tenants: w.tenants, Gateway: gateway, Tools: tools, Deltas: hub.Delta,
+		StackID: "stk_a", Runs: w.runs.Service, History: w.runs.History, Leases: sessions, Agents: w.catalog, Tenants: w.tenants, Gateway: gateway, Tools: tools, Deltas: hub.Delta,
 	})
 	ledgers := ledger.New(ledger.Options{Store: w.store, Commands: ledger.Define(reg, ledger.StoredRuns{}), ClusterID: record.ID, Peerings: w.others})
 	o := api.Options{
-		Executor: forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: forwardCommands, Runs: w.runs, ClusterID: record.ID}),
-		Store:    w.store, Tenants: w.tenants, Issuers: w.issuers, Runs: w.runs, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
+		Executor: forward.NewExecutor(forward.ExecutorOptions{
+			Store: w.store, Commands: forwardCommands, ClusterID: record.ID,
+			Runs: w.runs.Service, Queries: w.runs.Query, Inbound: w.runs.Inbound, Outbound: w.runs.Outbound,
+		}),
+		Store: w.store, Tenants: w.tenants, Issuers: w.issuers, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
 		Cluster: nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
+		Runs: w.runs.Service, RunQueries: w.runs.Query, History: w.runs.History, ToolQueue: w.runs.ToolQueue, Chats: w.runs.Chat,
 		MCP:        mcp.Protocol{},
 		ToolLogins: toolLogins,
 		Ledger:     ledgers,
@@ -283,7 +287,7 @@ func (w *world) create(text string, conversation ...string) string {
 	for _, id := range conversation {
 		turn = &run.Conversation{ID: id, IfBusy: run.Enqueue}
 	}
-	r, _, _, err := w.runs.Create(w.t.Context(), actor("tnt_a"), "agt_a", run.Request{
+	r, _, _, err := w.runs.Service.Create(w.t.Context(), actor("tnt_a"), "agt_a", run.Request{
 		Input: run.Input{Type: "text", Text: text}, Options: run.RunOptions{StreamEvents: true}, Conversation: turn,
 	}, run.Meta{Traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", CorrelationID: "corr_test"})
 	w.must(err)
@@ -293,12 +297,12 @@ func (w *world) create(text string, conversation ...string) string {
 // waiting returns a run of tnt_a that waits for an approval, and the call.
 func (w *world) waiting() (runID, callID string) {
 	w.t.Helper()
-	r, _, _, err := w.runs.Create(w.t.Context(), actor("tnt_a"), "agt_a", run.Request{
+	r, _, _, err := w.runs.Service.Create(w.t.Context(), actor("tnt_a"), "agt_a", run.Request{
 		Input: run.Input{Type: "text", Text: `/call tool.echo {"a":1}`}, Tooling: run.Tooling{RequireApproval: []string{"tool.echo"}},
 	}, run.Meta{CorrelationID: "corr_test"})
 	w.must(err)
 	for deadline := time.After(time.Minute); ; {
-		calls, _, _, err := w.runs.ListCalls(w.t.Context(), storage.Read{}, "tnt_a", run.CallFilter{RunID: r.ID}, "", 1)
+		calls, _, _, err := w.runs.Query.ListCalls(w.t.Context(), storage.Read{}, "tnt_a", run.CallFilter{RunID: r.ID}, "", 1)
 		w.must(err)
 		if len(calls) == 1 {
 			return r.ID, calls[0].ID

@@ -91,7 +91,7 @@ func (n *Node) openTools() {
 	w := &n.w
 	servers := tool.NewServer(tool.ServerOptions{
 		Client:   w.serverClient,
-		Runs:     func() tool.ServerRuns { return w.runs },
+		Runs:     func() tool.ServerRuns { return w.runs.Service },
 		Durable:  n.gate(feature.ToolSessions),
 		OAuth:    func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) },
 		Usable:   n.gate(feature.ToolWorkers),
@@ -115,7 +115,7 @@ func (n *Node) openTools() {
 
 // reportedTools returns the tools of an MCP server that only tool workers reach, as they have reported them.
 func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp.Tool, error) {
-	offers, err := n.w.runs.Offers(ctx, storage.Read{}, tenantID, queue)
+	offers, err := n.w.runs.ToolQueue.Offers(ctx, storage.Read{}, tenantID, queue)
 	tools := make([]mcp.Tool, len(offers))
 	for i, o := range offers {
 		tools[i] = mcp.Tool(o)
@@ -127,9 +127,9 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 func (n *Node) openOutsideAgents() *tool.A2A {
 	kind := &tool.A2A{Client: n.w.toolClient, Usable: n.gate(feature.A2ATools)}
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
-		return n.w.runs.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
+		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}
-	poller := run.NewTaskPoller(n.w.store, n.w.commands.run, kind, n.log.Named("run"))
+	poller := run.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, kind, n.log.Named("run"))
 	n.down.close("tasks of outside agents", poller.Close)
 	return kind
 }
@@ -181,30 +181,32 @@ func (n *Node) openSessions() {
 func (n *Node) openRuns() {
 	w := &n.w
 	w.placer = n.newPlacer()
-	w.runs = run.New(run.Options{
-		Store:             w.store,
-		Commands:          w.commands.run,
-		QueueCommands:     w.commands.queue,
-		ClusterID:         n.dir.id.ClusterID,
-		StackID:           n.dir.id.StackID,
-		Organization:      n.o.Organization,
-		Region:            n.o.Region,
-		Session:           n.ownSession(),
-		Policy:            w.gateway,
-		Rulesets:          w.policy,
-		Placer:            w.placer,
-		Files:             w.files,
-		FilePolicy:        w.gateway,
-		CheckValue:        n.checkValue,
-		Principals:        w.directory,
-		Peerings:          forward.Grants{},
-		InputValue:        w.tools.InputValue,
-		CheckAnswer:       w.tools.CheckAnswer,
-		CheckToolInput:    n.checkEditedInput,
-		StillServed:       n.stillServed,
-		CheckOutputSchema: n.checkOutputSchema,
-		Resumed:           w.running.Resumed,
-		Logger:            n.log.Named("run"),
+	w.runs = run.NewWiring(run.WiringOptions{
+		Store:         w.store,
+		Commands:      w.commands.run,
+		QueueCommands: w.commands.queue,
+		ClusterID:     n.dir.id.ClusterID,
+		StackID:       n.dir.id.StackID,
+		Organization:  n.o.Organization,
+		Region:        n.o.Region,
+		Session:       n.ownSession(),
+		Policy:        w.gateway,
+		Rulesets:      w.policy,
+		Placer:        w.placer,
+		Files:         w.files,
+		FilePolicy:    w.gateway,
+		CheckValue:    n.checkValue,
+		Principals:    w.directory,
+		Peerings:      forward.Grants{},
+		Checks: run.Checks{
+			InputValue:        w.tools.InputValue,
+			CheckAnswer:       w.tools.CheckAnswer,
+			CheckToolInput:    n.checkEditedInput,
+			CheckOutputSchema: n.checkOutputSchema,
+		},
+		StillServed: n.stillServed,
+		Resumed:     w.running.Resumed,
+		Logger:      n.log.Named("run"),
 	})
 	n.down.close("runs", w.runs.Close)
 }
@@ -214,7 +216,7 @@ func (n *Node) openDeleter() {
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store:    w.store,
 		Commands: w.commands.tenancy,
-		EndRuns:  w.runs.EndAll,
+		EndRuns:  w.runs.Retention.EndAll,
 		Logger:   n.log.Named("tenancy"),
 		AwaitsAudit: func(tenantID string, sequence uint64) bool {
 			return w.postgres != nil && w.postgres.AwaitsAudit(tenantID, sequence)
@@ -228,7 +230,8 @@ func (n *Node) openSchedules() {
 	w.schedules = schedule.New(schedule.Options{
 		Store:      w.store,
 		Commands:   w.commands.schedule,
-		Runs:       w.runs,
+		Runs:       w.runs.Service,
+		Queries:    w.runs.Query,
 		Principals: w.directory,
 		Logger:     n.log.Named("schedule"),
 	})
@@ -239,8 +242,9 @@ func (n *Node) openLoop() {
 	w := &n.w
 	w.runtime = loop.New(loop.Options{
 		StackID:   n.dir.id.StackID,
-		Runs:      w.runs,
-		Waits:     w.runs,
+		Runs:      w.runs.Service,
+		History:   w.runs.History,
+		Waits:     w.runs.Service,
 		Leases:    w.sessions,
 		Agents:    w.catalog,
 		Tenants:   w.directory,
@@ -258,13 +262,14 @@ func (n *Node) openLoop() {
 func (n *Node) openForwarding() {
 	w := &n.w
 	w.forwarder = forward.New(forward.Options{
-		Runs:        w.runs,
+		Runs:        w.runs.Outbound,
+		Holder:      w.runs.Service,
 		Leases:      w.sessions,
 		Peers:       n.federation.peers,
 		Peerings:    n.cluster.peerings,
 		Wire:        wire{n.federation.links},
-		Files:       w.runs,
-		CheckOutput: w.runs.CheckOutput,
+		Files:       w.runs.Outbound,
+		CheckOutput: w.runs.Outbound.CheckOutput,
 		Confirm:     n.federation.peers.Confirm,
 		Recovering:  w.ledger.Recovering,
 		ClusterID:   n.dir.id.ClusterID,
@@ -276,7 +281,7 @@ func (n *Node) openForwarding() {
 	})
 	notifier := forward.NewNotifier(forward.NotifierOptions{
 		Store:  w.store,
-		News:   w.runs,
+		News:   w.runs.Inbound,
 		Peers:  n.federation.peers,
 		Wire:   wire{n.federation.links},
 		Logger: n.log.Named("notify"),

@@ -31,7 +31,11 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Store:            w.store,
 		Tenants:          w.directory,
 		Issuers:          w.issuers,
-		Runs:             w.runs,
+		Runs:             w.runs.Service,
+		RunQueries:       w.runs.Query,
+		History:          w.runs.History,
+		ToolQueue:        w.runs.ToolQueue,
+		Chats:            w.runs.Chat,
 		Events:           w.hub,
 		Catalog:          w.catalog,
 		ToolLogins:       w.toolAuth,
@@ -63,7 +67,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Dependencies:     n.dependencies,
 		Behind:           n.behind,
 		Diverged:         w.store.Diverged,
-		Executor:         forward.NewExecutor(forward.ExecutorOptions{Store: w.store, Commands: w.commands.forward, Runs: w.runs, ClusterID: n.dir.id.ClusterID}),
+		Executor:         n.newExecutor(),
 		About:            n.about(),
 		Peers:            n.federation.peers,
 		Checks:           n.newChecker(),
@@ -89,6 +93,19 @@ func (n *Node) newAPI() (*api.Server, error) {
 		return nil, fmt.Errorf("api: %w", err)
 	}
 	return d, nil
+}
+
+// newExecutor returns the side at which the runs of other organisations arrive.
+func (n *Node) newExecutor() *forward.Executor {
+	return forward.NewExecutor(forward.ExecutorOptions{
+		Store:     n.w.store,
+		Commands:  n.w.commands.forward,
+		Runs:      n.w.runs.Service,
+		Queries:   n.w.runs.Query,
+		Inbound:   n.w.runs.Inbound,
+		Outbound:  n.w.runs.Outbound,
+		ClusterID: n.dir.id.ClusterID,
+	})
 }
 
 // newCatalog returns the catalog of what other organisations offer.

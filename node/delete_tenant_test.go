@@ -24,7 +24,7 @@ func TestNode_DeleteTenant(t *testing.T) {
 	create(t, n, "/wait 10m")
 	user := seeder()
 	user.Idem = &tenancy.Idempotency{Operation: "create", Key: "one"}
-	if _, _, _, err := n.w.runs.Create(t.Context(), user, SampleAgentID, run.Request{Input: run.Input{Type: "text", Text: "x"}}, run.Meta{}); err != nil {
+	if _, _, _, err := n.w.runs.Service.Create(t.Context(), user, SampleAgentID, run.Request{Input: run.Input{Type: "text", Text: "x"}}, run.Meta{}); err != nil {
 		t.Fatal(err)
 	}
 	naming := func() (keys []string) {

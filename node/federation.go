@@ -223,7 +223,7 @@ func (n *Node) pairing() *pairing.Service {
 		Addresses: n.federationAddresses, Denials: n.w.denials, Carrier: n.federation.carrier, Logger: n.log.Named("pairing"),
 		Detachment: n.federation.peers.Detachment, SeenClusters: n.federation.peers.SeenClusters,
 		BeforeRevoke: func(ctx context.Context, peeringID string) {
-			n.w.runs.EndWaiting(ctx, peeringID)
+			n.w.runs.Reviewer.EndWaiting(ctx, peeringID)
 			n.w.ledger.LastSync(ctx, peeringID)
 		},
 	})

@@ -117,7 +117,7 @@ func (s *Simulated) Renew(ctx context.Context, record registry.Cluster) error {
 	if _, _, err := w.commands.members.Reset.Do(ctx, w.store, "", reset); err != nil {
 		return err
 	}
-	return w.runs.EndRestored(ctx)
+	return w.runs.Reviewer.EndRestored(ctx)
 }
 
 // Serve starts the workers and the federation listener.

@@ -73,7 +73,7 @@ func follow(tb testing.TB, n *Node, runID string) {
 
 func create(tb testing.TB, n *Node, text string) string {
 	tb.Helper()
-	r, _, _, err := n.w.runs.Create(tb.Context(), seeder(), SampleAgentID, run.Request{Input: run.Input{Type: "text", Text: text}}, run.Meta{})
+	r, _, _, err := n.w.runs.Service.Create(tb.Context(), seeder(), SampleAgentID, run.Request{Input: run.Input{Type: "text", Text: text}}, run.Meta{})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestNode_life(t *testing.T) {
 	again := mustNode(t, Options{DataDir: dir, DrainTimeout: 3 * time.Second})
 	for id, want := range map[string]string{done: "echo: hello", open: "kept"} {
 		follow(t, again, id)
-		r, _, err := again.w.runs.Get(t.Context(), readLatest, DefaultTenantID, id)
+		r, _, err := again.w.runs.Query.Get(t.Context(), readLatest, DefaultTenantID, id)
 		if err != nil || r.Status != run.Completed || r.Output.Text != want {
 			t.Errorf("run %s after the restart: %+v, %v", id, r, err)
 		}

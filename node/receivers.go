@@ -25,7 +25,7 @@ func (n *Node) openReceivers() error {
 	}
 	if n.o.OTLPEndpoint != "" {
 		exporter, err := trace.New(trace.Options{
-			Endpoint: n.o.OTLPEndpoint, HeadersFile: n.o.OTLPHeadersFile, Content: n.o.OTLPContent, Runs: w.runs,
+			Endpoint: n.o.OTLPEndpoint, HeadersFile: n.o.OTLPHeadersFile, Content: n.o.OTLPContent, Runs: w.runs.Query,
 			Organization: n.o.Organization, Version: n.o.Build.Version, Outbound: w.outbound, Logger: n.log.Named("trace"),
 		})
 		if err != nil {
@@ -36,7 +36,7 @@ func (n *Node) openReceivers() error {
 	}
 	if n.o.PostgresURLFile != "" {
 		w.postgres = postgres.New(postgres.Options{
-			URLFile: n.o.PostgresURLFile, ClusterID: n.dir.id.ClusterID, Store: w.store, Runs: w.runs, Tenants: everyTenant(w.directory), Logger: n.log.Named("postgres"),
+			URLFile: n.o.PostgresURLFile, ClusterID: n.dir.id.ClusterID, Store: w.store, Runs: w.runs.Query, Tenants: everyTenant(w.directory), Logger: n.log.Named("postgres"),
 		})
 		targets["postgres"] = feed.Target{Holds: true, Receiver: w.postgres}
 		w.metrics.Deliveries.Add("postgres_records", w.postgres.RecordStats)

@@ -57,7 +57,7 @@ func (n *Node) renewed(ctx context.Context) error {
 		n.log.Info("tenants of the backup were deleted after it was made, and are deleted again", zap.Int("tenants", again))
 	}
 	if r.Why == "restore" {
-		if err := n.w.runs.EndRestored(ctx); err != nil {
+		if err := n.w.runs.Reviewer.EndRestored(ctx); err != nil {
 			return err
 		}
 	}

@@ -83,7 +83,7 @@ type wiring struct {
 	prices         *meter.Prices
 	routes         *placement.Routes
 	placer         *placement.Placer
-	runs           *run.Service
+	runs           *run.Parts
 	feed           *feed.Service
 	webhooks       *webhook.Service
 	schedules      *schedule.Service
@@ -107,7 +107,7 @@ type commands struct {
 	file     *file.Commands
 	memory   *memory.Commands
 	queue    *queue.Commands
-	run      *run.Commands
+	run      *run.WiringCommands
 	toolAuth *toolauth.Commands
 	webhook  *webhook.Commands
 	schedule *schedule.Commands
@@ -144,7 +144,7 @@ func define() commands {
 	c.policy = policy.Define(reg)
 	c.meter = meter.Define(reg)
 	c.backend = backend.Define(reg)
-	c.run = run.Define(reg, c.tenancy, c.agent)
+	c.run = run.DefineWiring(reg, c.tenancy, c.agent)
 	c.webhook = webhook.Define(reg)
 	c.schedule = schedule.Define(reg)
 	c.members = registry.Define(reg)
@@ -153,7 +153,7 @@ func define() commands {
 	c.routes = placement.Define(reg)
 	c.offers = offer.Define(reg, c.agent)
 	c.reports = registry.DefineReports(reg)
-	c.forward = forward.Define(reg, c.run)
+	c.forward = forward.Define(reg, c.run.Runs, c.run.Outbound, c.run.Inbound)
 	c.ledger = defineLedger(reg, c.forward)
 	c.peerings.OnReattach(ledger.Reattach)
 	return c

@@ -232,7 +232,7 @@ func (a *answer) foldEvent(t event.Type, raw json.RawMessage) {
 
 // findApprover finds out whether the run waits for the people of another organisation.
 func (a *answer) findApprover(ctx context.Context) error {
-	r, _, err := a.s.Runs.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
+	r, _, err := a.s.Queries.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
 	if err != nil || r.Waiting == nil {
 		return err
 	}
@@ -253,7 +253,7 @@ func (a *answer) askPerson(ctx context.Context) (bool, error) {
 	if err != nil || prompt == "" {
 		return false, err
 	}
-	r, _, err := a.s.Runs.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
+	r, _, err := a.s.Queries.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
 	if err != nil {
 		return false, err
 	}
@@ -264,7 +264,7 @@ func (a *answer) askPerson(ctx context.Context) (bool, error) {
 
 // end completes the answer with the outcome of the run, which has ended.
 func (a *answer) end(ctx context.Context) (*run.Run, error) {
-	r, _, err := a.s.Runs.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
+	r, _, err := a.s.Queries.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
 	if err != nil {
 		return nil, err
 	}

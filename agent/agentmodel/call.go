@@ -24,9 +24,11 @@ const (
 
 // Services are what calls work with. All are required.
 type Services struct {
-	Runs   *run.Service
-	Events *event.Hub
-	Files  *file.Service
+	Runs    *run.Service
+	Queries *run.QueryService
+	Chats   *run.ChatService
+	Events  *event.Hub
+	Files   *file.Service
 }
 
 // Chain links a call to stored responses, which name a conversation as a header does.
@@ -91,7 +93,7 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 		return nil, err
 	}
 	if w := waitOf(lastAnswer(c.history.dialogue)); w != nil {
-		c.run, err = s.Runs.ResumeChat(ctx, r.Actor, r.AgentID, w.runID, userID(r.Header))
+		c.run, err = s.Chats.ResumeChat(ctx, r.Actor, r.AgentID, w.runID, userID(r.Header))
 		if !fault.Is(err, fault.NotFound) {
 			c.resumed = w
 			return c, err
@@ -101,7 +103,7 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 		return nil, err
 	} else if runID != "" {
 		c.resumed = &wait{runID: runID}
-		c.run, err = s.Runs.ResumeChat(ctx, r.Actor, r.AgentID, runID, userID(r.Header))
+		c.run, err = s.Chats.ResumeChat(ctx, r.Actor, r.AgentID, runID, userID(r.Header))
 		return c, err
 	}
 	call, err := c.describe()
@@ -147,10 +149,10 @@ func (c *Call) open(ctx context.Context, call run.ChatCall) error {
 	if in.Messages, err = c.inputMessages(ctx, slices.Concat(c.history.system, dialogue)); err != nil {
 		return err
 	}
-	c.run, err = c.s.Runs.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
+	c.run, err = c.s.Chats.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
 	if in.Parameters != nil && fault.Is(err, fault.UnsupportedCapability) { // a peer of an earlier release
 		c.Ignored, in.Parameters = parameterNames(in.Parameters), nil
-		c.run, err = c.s.Runs.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
+		c.run, err = c.s.Chats.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
 	}
 	if err == nil {
 		return nil
@@ -194,7 +196,7 @@ func (c *Call) chooseConversation(ctx context.Context, runID string) ([]model.Me
 		return dialogue, nil
 	}
 	previous, linked := previousTurn(dialogue)
-	turn, err := c.s.Runs.LatestTurn(ctx, c.r.Actor.Auth.TenantID, c.dialogueDigest(previous), func(turn *run.Run) bool {
+	turn, err := c.s.Chats.LatestTurn(ctx, c.r.Actor.Auth.TenantID, c.dialogueDigest(previous), func(turn *run.Run) bool {
 		// Without a name, an equal dialogue may be another person's.
 		own := named || turn.ID == linked || turn.Labels[responseLabel] == chain.PreviousID
 		return own && gave(turn, answer)

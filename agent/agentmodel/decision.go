@@ -57,7 +57,7 @@ func (c *Call) decidedRun(ctx context.Context) (runID string, err error) {
 func (c *Call) namedRun(ctx context.Context, decisions []approval.Decision) (string, error) {
 	read := storage.Read{Consistency: storage.Linearizable}
 	filter := run.Filter{Labels: map[string]string{nameLabel: c.nameDigest()}}
-	runs, _, index, err := c.s.Runs.List(ctx, read, c.r.Actor.Auth.TenantID, filter, "", maxNamedRuns)
+	runs, _, index, err := c.s.Queries.List(ctx, read, c.r.Actor.Auth.TenantID, filter, "", maxNamedRuns)
 	if err != nil || len(runs) == 0 {
 		return "", err
 	}

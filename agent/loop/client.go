@@ -33,7 +33,7 @@ func (w *worker) planClient(p *Plan, defined []agent.Tool) (earlier []model.Mess
 	in := &w.work.Request.Input
 	input := in.ForModel()
 	if in.HasToolCalls() {
-		if input, err = w.r.o.Runs.InputMessages(w.r.ctx, &w.work.Assignment); err != nil {
+		if input, err = w.r.o.History.InputMessages(w.r.ctx, &w.work.Assignment); err != nil {
 			return nil, err
 		}
 	}

@@ -39,7 +39,7 @@ func (w *worker) planContext(p *Plan, a *agent.Agent, input []model.Message) err
 	if h.Cut != (model.Cut{}) || h.Dropped > 0 {
 		// If there is no route, the first call reports it.
 		if room, err := w.r.o.Gateway.Room(w.r.ctx, w.caller, p.ModelRef); err == nil && !h.Cut.Fits(room) {
-			if h, err = w.r.o.Runs.WholeHistory(w.r.ctx, &w.work.Assignment); err != nil {
+			if h, err = w.r.o.History.WholeHistory(w.r.ctx, &w.work.Assignment); err != nil {
 				return err
 			}
 		}

@@ -76,7 +76,7 @@ func (h *fakeNode) options() loop.Options {
 		tool.KindBuiltin: tool.NewBuiltin(nil, nil), "slow": (*slow)(h),
 	}})
 	return loop.Options{
-		StackID: "stk_a", Runs: h, Leases: h, Agents: h, Tenants: h, Gateway: h, Tools: set, Workers: 4,
+		StackID: "stk_a", Runs: h, History: h, Leases: h, Agents: h, Tenants: h, Gateway: h, Tools: set, Workers: 4,
 		Deltas: func(d event.Delta) {
 			h.mu.Lock()
 			defer h.mu.Unlock()

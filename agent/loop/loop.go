@@ -31,10 +31,6 @@ type Runs interface {
 	Load(ctx context.Context, l run.Lease) (*run.Work, error)
 	// LoadNews reads what others have done to the run since its journal had after events.
 	LoadNews(ctx context.Context, l run.Lease, after uint64) (*run.Work, error)
-	// WholeHistory is Work.History with what earlier model calls have left out.
-	WholeHistory(ctx context.Context, a *run.Assignment) (run.History, error)
-	// InputMessages returns the messages of an input with tool calls, with the steps that led to them.
-	InputMessages(ctx context.Context, a *run.Assignment) ([]model.Message, error)
 	// Follow returns a channel that is closed once the local copy of the journal has events after after. stop must be called.
 	Follow(ctx context.Context, l run.Lease, after uint64) (more <-chan struct{}, stop func())
 	// Reauthorize returns the rights that the run's creator still has, or fault.Forbidden.
@@ -50,6 +46,14 @@ type Runs interface {
 }
 
 var _ Runs = (*run.Service)(nil)
+
+// History reads the messages that Runs.Load leaves out.
+type History interface {
+	// WholeHistory is Work.History with what earlier model calls have left out.
+	WholeHistory(ctx context.Context, a *run.Assignment) (run.History, error)
+	// InputMessages returns the messages of an input with tool calls, with the steps that led to them.
+	InputMessages(ctx context.Context, a *run.Assignment) ([]model.Message, error)
+}
 
 // Leases determines which runs this node executes.
 type Leases interface {
@@ -130,6 +134,7 @@ const DefaultWorkers = queue.DefaultWorkers
 type Options struct {
 	StackID string
 	Runs    Runs
+	History History
 	Leases  Leases
 	Agents  Agents
 	Tenants Tenants

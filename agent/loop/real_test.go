@@ -34,7 +34,7 @@ import (
 // node is Stack A wired as in production, on an in-memory store.
 type node struct {
 	store   *mem.Store
-	runs    *run.Service
+	runs    *run.Parts
 	hub     *event.Hub
 	memory  *memory.Store
 	queue   *queue.Commands
@@ -82,7 +82,7 @@ func newNode(tb testing.TB, quotas string) *node {
 	reg := storage.NewRegistry()
 	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg)
 	n := &node{queue: queue.Define(reg), setVersion: storage.Define(reg, "test.version", evalSetVersion)}
-	runCommands, memoryCommands := run.Define(reg, tenantCommands, agentCommands), memory.Define(reg)
+	runCommands, memoryCommands := run.DefineWiring(reg, tenantCommands, agentCommands), memory.Define(reg)
 	n.store = mem.New(mem.Options{Registry: reg})
 	n.tenants = tenancy.New(tenancy.Options{Store: n.store, Commands: tenantCommands})
 	n.memory = memory.New(memory.Options{Store: n.store, Commands: memoryCommands})
@@ -92,7 +92,7 @@ func newNode(tb testing.TB, quotas string) *node {
 	n.catalog = agent.New(agent.Options{Store: n.store, Commands: agentCommands, Builtins: tool.Builtins(), CheckTool: n.tools.Check})
 	n.hub = event.New(event.Options{Store: n.store})
 	n.commands = &counted{Store: n.store, kinds: map[string]int{}}
-	n.runs = run.New(run.Options{
+	n.runs = run.NewWiring(run.WiringOptions{
 		Store: n.commands, Commands: runCommands, QueueCommands: n.queue,
 		StackID: "stk_a", Organization: "acme", Region: "usw2",
 	})
@@ -142,7 +142,7 @@ func (n *node) actor() tenancy.Actor {
 func (n *node) work(tb testing.TB, stackID string, change func(*loop.Options)) (r *loop.Runtime, stop func()) {
 	sessions := queue.New(queue.Options{Store: n.store, Commands: n.queue, StackID: stackID, Region: "usw2", Workers: 64})
 	o := loop.Options{
-		StackID: stackID, Runs: n.runs, Leases: sessions, Agents: n.catalog, Tenants: n.tenants, Gateway: n.gateway,
+		StackID: stackID, Runs: n.runs.Service, History: n.runs.History, Leases: sessions, Agents: n.catalog, Tenants: n.tenants, Gateway: n.gateway,
 		Tools: n.tools, Deltas: n.hub.Delta,
 	}
 	if change != nil {
@@ -171,7 +171,7 @@ func (n *node) create(tb testing.TB, text string, options run.RunOptions) *run.R
 		options.TimeoutMS = 60_000
 	}
 	options.Priority = "normal"
-	r, _, _, err := n.runs.Create(tb.Context(), n.actor(), agentID, run.Request{Input: run.Input{Type: "text", Text: text}, Options: options},
+	r, _, _, err := n.runs.Service.Create(tb.Context(), n.actor(), agentID, run.Request{Input: run.Input{Type: "text", Text: text}, Options: options},
 		run.Meta{Traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", CorrelationID: "corr_a"})
 	if err != nil {
 		tb.Fatal(err)
@@ -208,7 +208,7 @@ func (n *node) follow(tb testing.TB, runID string) (string, *run.Run) {
 			types = append(types, strings.TrimPrefix(strings.TrimPrefix(string(view.Type), "agentos."), "run."))
 		}
 	}
-	r, _, err := n.runs.Get(tb.Context(), storage.Read{}, tenantID, runID)
+	r, _, err := n.runs.Query.Get(tb.Context(), storage.Read{}, tenantID, runID)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -272,7 +272,7 @@ func TestRuntime_real(t *testing.T) {
 	subtest("a cancel is prompt", func(t *testing.T, n *node) {
 		r := n.create(t, "/wait 1m", run.RunOptions{})
 		n.await(t, r.ID, event.ModelRequested)
-		if _, _, _, err := n.runs.Cancel(t.Context(), n.actor(), r.ID); err != nil {
+		if _, _, _, err := n.runs.Service.Cancel(t.Context(), n.actor(), r.ID); err != nil {
 			t.Fatal(err)
 		}
 		types, r := n.follow(t, r.ID)

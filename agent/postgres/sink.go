@@ -32,7 +32,7 @@ const (
 	oldestUsage = 399
 )
 
-// Journals reads journals of runs. A run.Service is one.
+// Journals reads journals of runs. A run.QueryService is one.
 type Journals interface {
 	Journal(ctx context.Context, tenantID, runID string, last uint64) (*run.Journal, error)
 }

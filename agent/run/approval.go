@@ -54,10 +54,10 @@ func (s *Service) prepareApproval(ctx context.Context, k keys, c *storedCall, r 
 		forwarded, err = k.checkEditable(v)
 		return err
 	})
-	if err != nil || forwarded || s.toolInput == nil { // only the executor has the tool's schema
+	if err != nil || forwarded || s.checks.CheckToolInput == nil { // only the executor has the tool's schema
 		return err
 	}
-	if err := s.toolInput(ctx, k.tenantID, c.ToolID, r.Input); err != nil {
+	if err := s.checks.CheckToolInput(ctx, k.tenantID, c.ToolID, r.Input); err != nil {
 		return err
 	}
 	return s.screenEdit(ctx, k.tenantID, c.AgentID, r.Input)

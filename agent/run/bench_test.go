@@ -45,13 +45,13 @@ func BenchmarkEvaluate(b *testing.B) {
 	b.Run("create", func(b *testing.B) {
 		w := mustWorld(b, limits())
 		c := &capture{Store: w.store}
-		service := run.New(run.Options{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID})
-		defer service.Close()
+		runs := newServices(run.WiringOptions{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID})
+		defer runs.Close()
 		benchmark(b, w, func(n int) storage.Command {
 			req := text("summarize the quarterly report")
 			req.IdempotencyKey = fmt.Sprint(n)
 			req.Context.Labels = map[string]string{"team": "blue"}
-			if _, _, _, err := service.Create(b.Context(), actor(tenantID), agentID, req, meta); !errors.Is(err, errCaptured) {
+			if _, _, _, err := runs.Create(b.Context(), actor(tenantID), agentID, req, meta); !errors.Is(err, errCaptured) {
 				b.Fatal(err)
 			}
 			return c.last
@@ -94,12 +94,12 @@ func BenchmarkEvaluate(b *testing.B) {
 		w := mustWorld(b, limits())
 		w.session.id, w.session.free = w.mustSession(b, stackID, 1000), 1
 		c := &capture{Store: w.store}
-		service := run.New(run.Options{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID, Session: w.session})
-		defer service.Close()
+		runs := newServices(run.WiringOptions{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID, Session: w.session})
+		defer runs.Close()
 		runID := ""
 		benchmark(b, w, func(n int) storage.Command {
 			if n%3 == 0 {
-				if _, _, _, err := service.Create(b.Context(), actor(tenantID), agentID, text("hello"), meta); !errors.Is(err, errCaptured) {
+				if _, _, _, err := runs.Create(b.Context(), actor(tenantID), agentID, text("hello"), meta); !errors.Is(err, errCaptured) {
 					b.Fatal(err)
 				}
 				runID = run.CreatedID(c.last.Args)

@@ -58,7 +58,7 @@ func (r meteredReader) Scan(span storage.Range, visit func(string, []byte) bool)
 func writerCost(t *testing.T, n int, call run.OpenCall, r run.Resolve) *meteredStore {
 	t.Helper()
 	m := new(meteredStore)
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { m.Store, o.Store = o.Store, m })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { m.Store, o.Store = o.Store, m })
 	m.reg = w.reg
 	l := w.mustLease(t, text("x"))
 	after := uint64(1)

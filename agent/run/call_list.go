@@ -39,7 +39,7 @@ func (f *CallFilter) has(c *Call) bool {
 
 // ListCalls returns the tenant's calls that wait, oldest first, beginning after cursor; next is "" at the end. A page may be shorter than
 // limit even if there are more calls.
-func (s *Service) ListCalls(ctx context.Context, r storage.Read, tenantID string, f CallFilter, cursor string, limit int) (list []Call, next string, index uint64, err error) {
+func (s *QueryService) ListCalls(ctx context.Context, r storage.Read, tenantID string, f CallFilter, cursor string, limit int) (list []Call, next string, index uint64, err error) {
 	if limit, err = tenancy.PageLimit(limit); err != nil {
 		return nil, "", 0, err
 	}
@@ -72,7 +72,7 @@ func (s *Service) ListCalls(ctx context.Context, r storage.Read, tenantID string
 }
 
 // readCalls returns the calls in a span, and the last entry that was looked at if there may be more.
-func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, span storage.Range, limit int) (list []Call, next string, err error) {
+func (s *QueryService) readCalls(v storage.Snapshot, tenantID string, f CallFilter, span storage.Range, limit int) (list []Call, next string, err error) {
 	entries, err := callEntries(v, tenantID, f.RunID, span)
 	if err != nil {
 		return nil, "", err

@@ -31,13 +31,22 @@ func (s *Service) Cancel(ctx context.Context, by tenancy.Actor, runID string) (r
 	if err != nil {
 		return nil, false, index, err
 	}
-	r, at, err := s.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, runID)
+	r, at, err := s.queries.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, runID)
 	for err == nil && r.ReplacedBy != "" {
-		r, at, err = s.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, r.ReplacedBy)
+		r, at, err = s.queries.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, r.ReplacedBy)
 	}
 	return r, done != args.EventID, max(index, at), err
 }
 
+// CancelByNode cancels a run in the name of this node. The error is fault.Conflict if it has ended.
+func (s *Service) CancelByNode(ctx context.Context, tenantID, runID string) error {
+	_, _, err := s.commands.cancel.Do(ctx, s.store, "", cancelArgs{
+		TenantID: tenantID, RunID: runID, EventID: id.New(id.Event), By: tenancy.NodePrincipal, CorrelationID: id.New(id.Correlation),
+	})
+	return err
+}
+
+// cancelArgs is a request to cancel a run.
 type cancelArgs struct {
 	TenantID      string `json:"tenant_id"`
 	RunID         string `json:"run_id"`
@@ -52,17 +61,18 @@ type cancelArgs struct {
 
 // evalCancel cancels a run once per idempotency key. It returns the event id of the cancel that was applied for the key; if that
 // isn't the caller's, this is a replay.
-func evalCancel(tx storage.Tx, a cancelArgs) (eventID string, err error) {
+func (c *Commands) evalCancel(tx storage.Tx, a cancelArgs) (eventID string, err error) {
 	eventID, _, err = tenancy.Once(tx, a.TenantID, a.Idem, func() (string, error) {
-		return a.EventID, cancelRun(tx, a)
+		return a.EventID, cancelRun(tx, a, c.peer)
 	})
 	return eventID, err
 }
 
-func cancelRun(tx storage.Tx, a cancelArgs) error {
+// cancelRun cancels a run, or its latest replacement, and saves its state.
+func cancelRun(tx storage.Tx, a cancelArgs, peer Executor) error {
 	st, err := readLatest(tx, keys{a.TenantID, a.RunID})
 	if err == nil {
-		err = st.cancel(tx, &a)
+		err = st.cancel(tx, &a, peer)
 	}
 	if err == nil {
 		st.save(tx)
@@ -72,7 +82,7 @@ func cancelRun(tx storage.Tx, a cancelArgs) error {
 
 // cancel ends a run that nobody is working on yet, and otherwise asks the run's worker to end it.
 // Repeating it is harmless.
-func (st *state) cancel(tx storage.Tx, a *cancelArgs) error {
+func (st *state) cancel(tx storage.Tx, a *cancelArgs, peer Executor) error {
 	if st.Status.Final() {
 		again, err := endedBy(tx, st, a.EventID) // a retry of the same cancel
 		if err != nil || again {
@@ -84,7 +94,7 @@ func (st *state) cancel(tx storage.Tx, a *cancelArgs) error {
 		return nil
 	}
 	st.CancelBy = a.By
-	if err := st.executor().cancel(tx, st, a.EventID); err != nil || st.isCheck() {
+	if err := st.executor(peer).cancel(tx, st, a.EventID); err != nil || st.isCheck() {
 		return err
 	}
 	_, err := audit.Append(tx, audit.Record{

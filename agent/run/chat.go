@@ -56,7 +56,7 @@ func chatPrefix(tenantID, dialogue string) string {
 
 // OpenChat attaches the caller to the run that an earlier attempt of the call has created, or else
 // creates one. The errors are those of Create. The caller has to close the attachment.
-func (s *Service) OpenChat(
+func (s *ChatService) OpenChat(
 	ctx context.Context, by tenancy.Actor, agentID string, req Request, meta Meta, call ChatCall,
 ) (*Attachment, error) {
 	if err := feature.AgentModels.Check(ctx, s.store, storage.Read{}); err != nil {
@@ -65,7 +65,7 @@ func (s *Service) OpenChat(
 	tenantID := by.Auth.TenantID
 	create := func(key string) (*Attachment, error) {
 		meta.chat = &chatKey{call.RunID, key, call.Digest}
-		r, replayed, index, err := s.Create(ctx, by, agentID, req, meta)
+		r, replayed, index, err := s.runs.Create(ctx, by, agentID, req, meta)
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func keyConflict(err error) bool {
 
 // findChat attaches a call to an earlier run, if there is one for it. Unless fresh is set, it
 // trusts this node's copy of the store that there is none.
-func (s *Service) findChat(ctx context.Context, tenantID string, call ChatCall, fresh bool) (found chatFound, index uint64, err error) {
+func (s *ChatService) findChat(ctx context.Context, tenantID string, call ChatCall, fresh bool) (found chatFound, index uint64, err error) {
 	if !fresh && !call.Retry {
 		err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 			var runs []chatRun
@@ -247,7 +247,7 @@ func chatEntries(r storage.Reader, tenantID, dialogue string) (entries []chatEnt
 
 // LatestTurn returns a run with this ChatCall.Dialogue that is the latest of its conversation and
 // that fits, or nil. fits gets runs without their inputs.
-func (s *Service) LatestTurn(ctx context.Context, tenantID, dialogue string, fits func(*Run) bool) (turn *Run, err error) {
+func (s *ChatService) LatestTurn(ctx context.Context, tenantID, dialogue string, fits func(*Run) bool) (turn *Run, err error) {
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
 		entries, _, err := chatEntries(r, tenantID, dialogue)
 		for _, e := range entries {
@@ -289,7 +289,7 @@ func (st *state) isLatestTurn(r storage.Reader) (bool, error) {
 // ResumeChat attaches the caller to a run of the agent that has answered an earlier call. The error is
 // fault.NotFound if there is none, or if it is another user's than userID. Another principal than the
 // run's creator needs the scope runs:read, and may leave userID empty.
-func (s *Service) ResumeChat(ctx context.Context, by tenancy.Actor, agentID, runID, userID string) (*Attachment, error) {
+func (s *ChatService) ResumeChat(ctx context.Context, by tenancy.Actor, agentID, runID, userID string) (*Attachment, error) {
 	if !id.Valid(runID) {
 		return nil, errNoRun()
 	}

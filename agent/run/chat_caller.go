@@ -61,7 +61,7 @@ type Attachment struct {
 	// Index is that of the store with the attachment.
 	Index uint64
 
-	s         *Service
+	s         *ChatService
 	by        tenancy.Actor
 	callerID  string
 	mayCancel bool
@@ -155,5 +155,5 @@ func (st *state) cancelUnwanted(tx storage.Tx, eventID string) (canceled bool, e
 		tx.Set(deadlineKey(due, st.tenantID, st.runID), nil) // a new leader may have moved the entry
 		return false, nil
 	}
-	return true, st.cancel(tx, &cancelArgs{EventID: eventID, By: c.CancelBy})
+	return true, st.cancel(tx, &cancelArgs{EventID: eventID, By: c.CancelBy}, OutboundPeer{})
 }

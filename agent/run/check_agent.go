@@ -18,10 +18,13 @@ const (
 	// CheckWait is the input that makes the check agent answer after CheckPause instead of at once.
 	CheckWait  = "wait"
 	CheckPause = 5 * time.Second
+)
 
+// checkKept is how long a check's run is kept at least.
+const checkKept = time.Minute
+
+const (
 	checkTimeout = 30 * time.Second
-	// checkKept is how long a check's run is kept at least.
-	checkKept = time.Minute
 	// maxCheckEvent limits each event that a check's run arrives with, in bytes.
 	maxCheckEvent = 1 << 10
 )

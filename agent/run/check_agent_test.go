@@ -42,7 +42,7 @@ func (w *accepting) contents(t *testing.T) string {
 // Every grant allows the check agent, so a peer must not be able to store anything through it, reach
 // a route, or leave records that pile up.
 func TestCheckAgent_leavesNothing(t *testing.T) {
-	w := newAccepting(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = nowhere{} })
+	w := newAccepting(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = nowhere{} })
 	var sizes []int
 	for i := range 4 {
 		a := checkArrival(fmt.Sprint("run_check", i))

@@ -165,7 +165,7 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state, callID string, a *cr
 		return err
 	}
 	tx.Set(parentPrefix(st.tenantID, st.ParentID)+st.listEntry(), nil)
-	err = a.write(tx, st, &options)
+	err = a.write(tx, st, &options, c.peer)
 	parent.HasChildren = parent.HasChildren || err == nil
 	return err
 }
@@ -272,7 +272,7 @@ func (st *state) cancelOrphan(tx storage.Tx, eventID string) (canceled bool, err
 	if parent, err := readState(tx, keys{st.tenantID, st.ParentID}); err == nil && parent.CancelBy != "" {
 		by = parent.CancelBy
 	}
-	return true, st.cancel(tx, &cancelArgs{EventID: eventID, By: by})
+	return true, st.cancel(tx, &cancelArgs{EventID: eventID, By: by}, OutboundPeer{})
 }
 
 // openChildren returns the runs that the run waits for.

@@ -37,7 +37,7 @@ type LeftOut struct {
 
 // Context rebuilds the input of a run's latest model call from the journals, in the same stages as
 // the call: notes for what was refused, policy, and the cut that the call has recorded.
-func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runID string) (*ModelContext, uint64, error) {
+func (s *HistoryService) Context(ctx context.Context, read storage.Read, tenantID, runID string) (*ModelContext, uint64, error) {
 	var h History
 	var index uint64
 	var policyID string
@@ -90,15 +90,15 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 }
 
 // policyOf returns the id of the ruleset that applies to the model calls of a run now.
-func (s *Service) policyOf(r storage.Reader, st *state) (string, error) {
-	a, err := s.commands.agents.Agent(r, st.tenantID, st.AgentID)
+func (s *HistoryService) policyOf(r storage.Reader, st *state) (string, error) {
+	a, err := s.agents.Agent(r, st.tenantID, st.AgentID)
 	if err == nil && a.PolicyID != "" {
 		return a.PolicyID, nil
 	}
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return "", err
 	}
-	tenant, err := s.commands.tenants.Tenant(r, st.tenantID)
+	tenant, err := s.tenants.Tenant(r, st.tenantID)
 	if err != nil {
 		return "", err
 	}
@@ -107,7 +107,7 @@ func (s *Service) policyOf(r storage.Reader, st *state) (string, error) {
 
 // governed returns messages as a model gets them under a ruleset. Of the first earlier ones, those
 // that it blocks are replaced.
-func (s *Service) governed(ctx context.Context, tenantID, policyID string, messages []model.Message, earlier int) ([]model.Message, error) {
+func (s *HistoryService) governed(ctx context.Context, tenantID, policyID string, messages []model.Message, earlier int) ([]model.Message, error) {
 	if s.rulesets == nil {
 		return messages, nil
 	}

@@ -223,13 +223,13 @@ func (t *turn) join(tx storage.Tx, a *createArgs, st *state) error {
 }
 
 // interrupt cancels the unfinished run if the new one asks for that. The new one has to be stored: it may begin at once.
-func (t *turn) interrupt(tx storage.Tx, a *createArgs) error {
+func (t *turn) interrupt(tx storage.Tx, a *createArgs, peer Executor) error {
 	if t == nil || t.before == nil || a.Conversation.IfBusy != CancelBusy {
 		return nil
 	}
 	return cancelRun(tx, cancelArgs{
 		TenantID: a.TenantID, RunID: t.before.runID, EventID: a.CancelID, By: a.Principal, CorrelationID: a.CorrelationID,
-	})
+	}, peer)
 }
 
 // pass makes it the turn of st.

@@ -67,7 +67,7 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 		return nil, false, index, err
 	}
 	if done.Replayed || done.Waits {
-		r, at, err := s.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, done.RunID)
+		r, at, err := s.queries.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, done.RunID)
 		return r, done.RunID != args.RunID, max(index, at), err
 	}
 	return s.newRun(args, &done, &req), false, index, nil
@@ -129,7 +129,7 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 		return nil, fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which conversation.if_busy needs to be cancel.").With("scope", string(tenancy.RunsCancel))
 	}
 	var err error
-	if req.OutputSchema, err = agent.OutputSchema("output_schema", req.OutputSchema, s.schemas); err != nil {
+	if req.OutputSchema, err = agent.OutputSchema("output_schema", req.OutputSchema, s.checks.CheckOutputSchema); err != nil {
 		return nil, err
 	}
 	if auth.PolicyContext, err = tighten(auth.PolicyContext, req.PolicyContext); err != nil {

@@ -127,13 +127,13 @@ func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
 	if err := turn.join(tx, &a, st); err != nil {
 		return created{}, err
 	}
-	if err := a.write(tx, st, &options); err != nil {
+	if err := a.write(tx, st, &options, c.peer); err != nil {
 		return created{}, err
 	}
 	done := created{
 		RunID: a.RunID, CreatedMS: st.CreatedMS, DeadlineMS: st.DeadlineMS, Options: options, StackID: st.StackID, Waits: st.phase() == awaitingTurn,
 	}
-	return done, turn.interrupt(tx, &a)
+	return done, turn.interrupt(tx, &a, c.peer)
 }
 
 func (a *createArgs) newState(tx storage.Tx, tenant *tenancy.Tenant, o *RunOptions) *state {
@@ -154,7 +154,7 @@ func (st *state) setOptions(o *RunOptions) {
 }
 
 // write stores a new run, whose journal has been written, and gives it to whoever is to work on it.
-func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions) error {
+func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions, peer Peer) error {
 	rec, err := encodeRecord(st, o, a.Record)
 	if err != nil {
 		return err
@@ -169,7 +169,7 @@ func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions) error {
 	if err := st.scheduleCheck(tx); err != nil {
 		return err
 	}
-	if err := a.start(tx, st); err != nil {
+	if err := a.start(tx, st, peer); err != nil {
 		return err
 	}
 	st.save(tx)
@@ -180,14 +180,14 @@ func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions) error {
 }
 
 // start forwards a new run, or leases or queues it in this cluster, unless it is parked.
-func (a *createArgs) start(tx storage.Tx, st *state) error {
+func (a *createArgs) start(tx storage.Tx, st *state, peer Peer) error {
 	switch {
 	case st.phase() != active && a.Forwarding == nil:
 		return nil
 	case st.phase() != active:
-		return a.Forwarding.hold(tx, st)
+		return peer.hold(tx, st, a.Forwarding)
 	case a.Forwarding != nil:
-		return a.Forwarding.begin(tx, st, a.Session, a.OfferID)
+		return peer.begin(tx, st, a.Forwarding, a.Session, a.OfferID)
 	}
 	session := a.Session
 	if a.Wanted != "" {

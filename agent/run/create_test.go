@@ -370,7 +370,7 @@ func (f fakePolicy) Check(_ context.Context, _ model.Caller, text, ruleset strin
 func TestService_DryRun(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{Runs: tenancy.RunQuotas{MaxConcurrentRuns: count(1)}})
 	w.mustCreate(t, text("takes the only slot"))
-	service := run.New(run.Options{
+	runs := newServices(run.WiringOptions{
 		Store: w.store, Commands: w.commands, QueueCommands: w.queue, StackID: stackID, Organization: "acme",
 		Policy: fakePolicy(func(text, _ string) (model.PolicyOutcome, error) {
 			if text == "bad" {
@@ -379,9 +379,9 @@ func TestService_DryRun(t *testing.T) {
 			return model.PolicyOutcome{Decision: "redacted", Reasons: []string{"email"}}, nil
 		}),
 	})
-	defer service.Close()
+	defer runs.Close()
 	before := w.store.Status().Hash
-	got, err := service.DryRun(t.Context(), actor(tenantID), agentID, text("mail me"))
+	got, err := runs.DryRun(t.Context(), actor(tenantID), agentID, text("mail me"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -395,10 +395,10 @@ func TestService_DryRun(t *testing.T) {
 		slots.OK || slots.Used != 1 || slots.Limit == nil || *slots.Limit != 1 {
 		t.Errorf("got %+v", got)
 	}
-	if got, err = service.DryRun(t.Context(), actor(tenantID), agentID, text("bad")); err != nil || got.PolicyOutcome.Decision != "blocked" {
+	if got, err = runs.DryRun(t.Context(), actor(tenantID), agentID, text("bad")); err != nil || got.PolicyOutcome.Decision != "blocked" {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if _, err := service.DryRun(t.Context(), actor(tenantID), "agt_x", text("a")); !fault.Is(err, fault.NotFound) {
+	if _, err := runs.DryRun(t.Context(), actor(tenantID), "agt_x", text("a")); !fault.Is(err, fault.NotFound) {
 		t.Errorf("no such agent: %v", err)
 	}
 	if w.store.Status().Hash != before {

@@ -11,11 +11,7 @@ type overrunArgs struct {
 	// Keys are the entries of the deadline index to handle, and EventIDs has one id for each.
 	Keys     []string `json:"keys,omitempty"`
 	EventIDs []string `json:"event_ids"`
-	// GraceMS is how long after its deadline a leased run is left to its worker, which should end the run itself.
-	GraceMS int64 `json:"grace_ms"`
-	// ListeningMS is since when this cluster has been able to hear from other organisations, in Unix milliseconds. Their grace period
-	// doesn't begin before.
-	ListeningMS int64 `json:"hears_ms,omitempty"`
+	Grace
 }
 
 type overrunAnswer struct {
@@ -46,7 +42,7 @@ func evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error)
 		case !ok:
 			tx.Delete(e.Key)
 		case e.MS <= tx.Now().UnixMilli():
-			return overdue(tx, e, a.EventIDs[i], &a)
+			return overdue(tx, e, a.EventIDs[i], a.Grace)
 		default:
 			if ms := dueBefore(tx, e); ms != 0 {
 				tx.Delete(e.Key)
@@ -74,7 +70,7 @@ func checkSoon(tx storage.Tx, k keys) {
 }
 
 // overdue handles one entry of the deadline index whose time has come.
-func overdue(tx storage.Tx, e leader.Entry, eventID string, a *overrunArgs) error {
+func overdue(tx storage.Tx, e leader.Entry, eventID string, a Grace) error {
 	k := keys{e.TenantID, e.ID}
 	tx.Delete(e.Key) // the run's own entry, or one by checkSoon
 	if raw, err := tx.Get(k.state()); err != nil || raw == nil {
@@ -84,7 +80,7 @@ func overdue(tx storage.Tx, e leader.Entry, eventID string, a *overrunArgs) erro
 }
 
 // check does what is due for a run, and leaves it in the deadline index if more will be.
-func (st *state) check(tx storage.Tx, eventID string, a *overrunArgs) error {
+func (st *state) check(tx storage.Tx, eventID string, a Grace) error {
 	now := tx.Now().UnixMilli()
 	due := st.WatchMS <= now
 	if due {
@@ -108,7 +104,7 @@ func (st *state) check(tx storage.Tx, eventID string, a *overrunArgs) error {
 	case st.phase() == awaitingSlot && now < st.DeadlineMS:
 		return st.expire(tx, eventID)
 	case due:
-		return st.executor().overdue(tx, st, eventID, a)
+		return st.executor(OutboundPeer{}).overdue(tx, st, eventID, a)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 func TestReconciler_Damaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core, lines := observer.New(zap.ErrorLevel)
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Logger = zap.New(core) })
+		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Logger = zap.New(core) })
 		damage := storage.Define(w.reg, "test.damage", func(tx storage.Tx, runID string) (none struct{}, err error) {
 			tx.Set("tenant/"+tenantID+"/runs/"+runID+"/state", []byte("?"))
 			return none, nil

@@ -10,7 +10,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -19,11 +18,11 @@ import (
 // how many of them have not ended yet, or still have a worker, a marker for their receipt, or another
 // organisation that has to be told of the end. One that can't be told by then (toldWithin) isn't
 // waited for. Repeating EndAll is harmless.
-func (s *Service) EndAll(ctx context.Context, tenantID string, since time.Time) (left int, err error) {
+func (r *RetentionService) EndAll(ctx context.Context, tenantID string, since time.Time) (left int, err error) {
 	var open []string
 	var leases []Lease
 	var markers []Facts
-	err = s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) (err error) {
+	err = r.store.View(ctx, storage.Read{}, func(v storage.Snapshot) (err error) {
 		if open, err = openRuns(v, tenantID, onePage); err == nil {
 			leases, err = leasesOf(v, tenantID)
 		}
@@ -39,16 +38,14 @@ func (s *Service) EndAll(ctx context.Context, tenantID string, since time.Time) 
 		return err
 	})
 	for _, runID := range open {
-		_, _, failed := s.commands.cancel.Do(ctx, s.store, "", cancelArgs{
-			TenantID: tenantID, RunID: runID, EventID: id.New(id.Event), By: tenancy.NodePrincipal, CorrelationID: id.New(id.Correlation),
-		})
+		failed := r.runs.CancelByNode(ctx, tenantID, runID)
 		if failed != nil && !fault.Is(failed, fault.Conflict) && !fault.Is(failed, fault.NotFound) { // it has just ended
 			err = errors.Join(err, failed)
 		}
 	}
 	for _, l := range leases {
 		if l.Relay && time.Since(since) > toldWithin {
-			err = errors.Join(err, s.RecordAck(ctx, l, nil)) // which does nothing for a run that has not ended
+			err = errors.Join(err, r.outbound.RecordAck(ctx, l, nil)) // which does nothing for a run that has not ended
 		}
 	}
 	return len(open) + len(leases) + len(markers), err

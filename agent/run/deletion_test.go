@@ -19,7 +19,7 @@ func TestService_EndAll_PeerAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ack := globex
 		ack.FinalAck = true
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer, o.Grace = forwarding{ack}, time.Second })
+		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer, o.Grace = forwarding{ack}, time.Second })
 		w.store.Start()
 		node := w.mustOpen(t, stackID, 1)
 		req := text("hi")

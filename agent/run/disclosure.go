@@ -21,7 +21,7 @@ type Disclosure struct {
 // originView decides what the origin of one run sees of it. The journal here is always complete;
 // withhold.go reduces it on the way out.
 type originView struct {
-	s *Service
+	s *QueryService
 	keys
 	inbound *inboundRecord // nil until the first refresh
 	// grant is the grant's present setting. It was read from the stored record peering.
@@ -53,7 +53,7 @@ func (v *originView) refresh(r storage.Reader) (withheld bool, err error) {
 }
 
 // withheld reports whether st is, or is below, a peer's run that is withheld from its origin.
-func (s *Service) withheld(r storage.Reader, st *state) (bool, error) {
+func (s *QueryService) withheld(r storage.Reader, st *state) (bool, error) {
 	root, in, err := st.inboundRoot(r)
 	if err != nil || in == nil {
 		return false, err
@@ -98,7 +98,7 @@ func (v *originView) withhold(ctx context.Context, read storage.Read, reduce fun
 
 // OriginFilter returns the filter for a stream of a run's events to the organisation that it came
 // from. A change of the grant applies from the next event on.
-func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
+func (s *QueryService) OriginFilter(tenantID, runID string) event.Filter {
 	view := &originView{s: s, keys: keys{tenantID, runID}}
 	return func(ctx context.Context, frames []byte) ([]byte, error) {
 		// This node's copy is at least as new as the frames.
@@ -114,7 +114,7 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 }
 
 // withholdRun reduces a run that its origin reads, if it is withheld. index is that of the read.
-func (s *Service) withholdRun(ctx context.Context, index uint64, out *Run) error {
+func (s *QueryService) withholdRun(ctx context.Context, index uint64, out *Run) error {
 	if out.Placement.ForwardedFrom == "" {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (s *Service) withholdRun(ctx context.Context, index uint64, out *Run) error
 // ResolvedForPeer returns what the origin of a run may see of the result of resolving a call. A
 // repeated approval would otherwise return what has become of the call since, and a conflict would
 // name who else has resolved it. Our rulesets stay unnamed under any journal.
-func (s *Service) ResolvedForPeer(ctx context.Context, tenantID, runID string, c *Call, refused error) (*Call, error) {
+func (s *QueryService) ResolvedForPeer(ctx context.Context, tenantID, runID string, c *Call, refused error) (*Call, error) {
 	// A missing ruleset is included, because not_found would tell the origin that the call has ended.
 	if refused != nil && fault.Of(refused).Details["policy_id"] != nil {
 		return nil, fault.New(fault.PolicyBlocked, "The policy of %s doesn't let this outcome be passed on.", s.org).Because(refused)

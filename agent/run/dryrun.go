@@ -84,7 +84,7 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 		return nil, err
 	}
 	if s.rulesets != nil && len(placed.Targets) > 0 {
-		out.PolicyOutcome, err = s.dryRunOutbound(ctx, args, &req, placed)
+		out.PolicyOutcome, err = s.screener.dryRunOutbound(ctx, args, &req, placed)
 		return out, err
 	}
 	if s.policy != nil {

@@ -111,7 +111,11 @@ func (st *state) finish(tx storage.Tx) error {
 	if st.Remote.awaits() { // until its origin has reported how it ended there
 		st.watch(tx, max(st.DeadlineMS, st.CompletedMS))
 	}
-	if err := st.executor().ended(tx, st); err != nil {
+	endLease := st.freeWorker
+	if st.Remote.out() {
+		endLease = st.endRelay
+	}
+	if err := endLease(tx); err != nil {
 		return err
 	}
 	return st.leaveConversation(tx)

@@ -1,29 +1,63 @@
 package run
 
 import (
+	"context"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 )
 
-// executor is who works on a run: the workers of this cluster, or a peer, which is another organisation (forwarding_peer.go).
-type executor interface {
+// Executor is who works on a run: the workers of this cluster, or another organisation.
+type Executor interface {
 	// cancel ends the run, or asks whoever works on it to do so.
 	cancel(tx storage.Tx, st *state, eventID string) error
 	// released decides what happens to an unfinished run whose lease has ended; former is the lease's session.
 	released(tx storage.Tx, st *state, former, eventID string) error
 	// overdue ends a run whose deadline has passed, or schedules its next check.
-	overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) error
-	// ended ends the lease of a run that has just ended, or its wait for one.
-	ended(tx storage.Tx, st *state) error
+	overdue(tx storage.Tx, st *state, eventID string, grace Grace) error
 }
 
-func (st *state) executor() executor {
+// Peer is what the commands need for a run that another organisation executes.
+type Peer interface {
+	Executor
+	// begin marks a new run as forwarded and leases its relay, preferably to session. With an
+	// offerID, it may offer the run in the same command.
+	begin(tx storage.Tx, st *state, f *Forwarding, session, offerID string) error
+	// hold marks a new run that is parked as forwarded.
+	hold(tx storage.Tx, st *state, f *Forwarding) error
+	// sendOutcome keeps the outcome of a call for the run's relay.
+	sendOutcome(tx storage.Tx, st *state, c *storedCall, o Resolution) error
+}
+
+// Screener prepares and checks what leaves for another organisation, before a command is proposed.
+type Screener interface {
+	// planForwarding returns the forwarding of a new run that has been placed at other organisations.
+	planForwarding(ctx context.Context, c *Constraints, asked *Placing, placed *Placed) (*Forwarding, error)
+	// mayOfferAtOnce reports whether the command that creates a run may also offer it.
+	mayOfferAtOnce(ctx context.Context, a *createArgs) bool
+	// screenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
+	screenOutcome(ctx context.Context, k keys, needs Needs, r *Resolve) error
+	// dryRunOutbound returns what the policy would do to a run that goes to another organisation.
+	dryRunOutbound(ctx context.Context, a *createArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error)
+}
+
+// Grace says how long the leader waits for the executor of an overdue run.
+type Grace struct {
+	// GraceMS is how long after its deadline a leased run is left to its worker, which should end the run itself.
+	GraceMS int64 `json:"grace_ms"`
+	// ListeningMS is since when this cluster has been able to hear from other organisations, in Unix
+	// milliseconds. Their grace period doesn't begin before.
+	ListeningMS int64 `json:"hears_ms,omitempty"`
+}
+
+// executor returns who works on a run: peer, if that is another organisation.
+func (st *state) executor(peer Executor) Executor {
 	if st.Remote.out() {
-		return peer{}
+		return peer
 	}
 	return workers{}
 }
@@ -75,7 +109,7 @@ func (workers) released(tx storage.Tx, st *state, _, eventID string) error {
 }
 
 // overdue leaves a leased run to its worker for the grace period, because the worker can say what was going on.
-func (workers) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) error {
+func (workers) overdue(tx storage.Tx, st *state, eventID string, a Grace) error {
 	if waits, err := st.awaitTasks(tx); waits || err != nil {
 		return err
 	}
@@ -125,8 +159,9 @@ func (workers) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs)
 	return st.endFailed(tx, eventID, failure)
 }
 
-// ended gives the freed worker the next waiting run.
-func (workers) ended(tx storage.Tx, st *state) error {
+// freeWorker ends the lease of a run, or its wait for one, and gives the freed worker the next
+// waiting run.
+func (st *state) freeWorker(tx storage.Tx) error {
 	if st.Place != "" {
 		if err := queue.Remove(tx, st.Place, st.Weight); err != nil {
 			return err

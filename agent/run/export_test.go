@@ -1,7 +1,6 @@
 package run
 
 import (
-	"context"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -54,31 +53,6 @@ func HotOf(r storage.Reader, tenantID, runID string) (Hot, error) {
 // ReadJournal reads a run's events.
 func ReadJournal(r storage.Reader, tenantID, runID string, length uint64) ([]event.Envelope, error) {
 	return readJournal(r, keys{tenantID, runID}, 0, length)
-}
-
-// Sweep runs the leader's task for sessions once.
-func (s *Service) Sweep(ctx context.Context) error {
-	_, err := s.reconciler.reclaimAndDispatch(ctx)
-	return err
-}
-
-// Overrun runs the leader's tasks for deadlines and for notes once, by the store's clock.
-func (s *Service) Overrun(ctx context.Context) error {
-	var first []string
-	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		return r.Scan(storage.Prefix(deadlineKeys), func(key string, _ []byte) bool {
-			first = append(first, key)
-			return len(first) < batch
-		})
-	})
-	if err == nil && len(first) > 0 {
-		args := overrunArgs{Keys: first, EventIDs: newEventIDs(batch), GraceMS: s.reconciler.graceMS}
-		_, _, err = s.commands.overrun.Do(ctx, s.store, "", args)
-	}
-	if err == nil {
-		_, err = s.reconciler.deleteExpiredNotes(ctx)
-	}
-	return err
 }
 
 // Examine makes the leader look at a run.

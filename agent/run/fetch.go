@@ -96,7 +96,7 @@ func (f *Fetch) validate() error {
 
 // FetchCalls gives a tool worker the calls that wait in a queue, and waits for one if there is none. allowed checks the worker's rights
 // again after the wait. A fetch that finds nothing to do, of a worker that has no calls, writes nothing.
-func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allowed func(context.Context) error) (*Fetched, uint64, error) {
+func (s *ToolqueueService) FetchCalls(ctx context.Context, tenantID string, f Fetch, allowed func(context.Context) error) (*Fetched, uint64, error) {
 	if err := f.validate(); err != nil {
 		return nil, 0, err
 	}
@@ -112,7 +112,7 @@ func (s *Service) FetchCalls(ctx context.Context, tenantID string, f Fetch, allo
 }
 
 // awaitCalls fetches until there is something to answer or the wait is over.
-func (s *Service) awaitCalls(ctx context.Context, tenantID string, f *Fetch, allowed func(context.Context) error) (*Fetched, uint64, error) {
+func (s *ToolqueueService) awaitCalls(ctx context.Context, tenantID string, f *Fetch, allowed func(context.Context) error) (*Fetched, uint64, error) {
 	most := 1
 	if f.Max != nil {
 		most = *f.Max
@@ -125,7 +125,7 @@ func (s *Service) awaitCalls(ctx context.Context, tenantID string, f *Fetch, all
 	args := fetchArgs{TenantID: tenantID, WorkerID: f.WorkerID, StartID: f.StartID, Queue: f.Queue, Max: most, Holding: f.Holding}
 	renew := len(f.Holding) > 0
 	for {
-		ended, err := s.EndedRuns(ctx, tenantID, f.Sessions)
+		ended, err := s.runs.EndedRuns(ctx, tenantID, f.Sessions)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -170,7 +170,7 @@ func (s *Service) awaitCalls(ctx context.Context, tenantID string, f *Fetch, all
 }
 
 // fetchable reports whether a fetch would find something to do, as far as this node knows.
-func (s *Service) fetchable(ctx context.Context, a *fetchArgs) (due bool, err error) {
+func (s *ToolqueueService) fetchable(ctx context.Context, a *fetchArgs) (due bool, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		if err := feature.ToolWorkers.Require(r); err != nil {
 			return err

@@ -70,7 +70,7 @@ func evalOffers(tx storage.Tx, a offersArgs) (none struct{}, err error) {
 }
 
 // keepOffers stores what the server behind a queue offers, if that has changed.
-func (s *Service) keepOffers(ctx context.Context, tenantID, queue string, offers []Offer) error {
+func (s *ToolqueueService) keepOffers(ctx context.Context, tenantID, queue string, offers []Offer) error {
 	raw, err := encodeOffers(offers)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (s *Service) keepOffers(ctx context.Context, tenantID, queue string, offers
 }
 
 // Offers returns what the server behind a queue offered when its worker last said so, or fault.NotFound if none ever did.
-func (s *Service) Offers(ctx context.Context, read storage.Read, tenantID, queue string) (offers []Offer, err error) {
+func (s *ToolqueueService) Offers(ctx context.Context, read storage.Read, tenantID, queue string) (offers []Offer, err error) {
 	err = storage.Find(ctx, s.store, read, func(r storage.Snapshot) error {
 		found, err := jsonkv.Get(r, offersKey(tenantID, queue), &offers)
 		if err == nil && !found {

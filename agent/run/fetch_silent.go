@@ -11,13 +11,14 @@ import (
 
 // checkToolWorkers ends the calls of tool workers that take too long, and takes back those of
 // silent workers. Each worker has a command of its own.
-func (r *reconciler) checkToolWorkers(ctx context.Context) (time.Duration, error) {
+func (s *ToolqueueService) checkToolWorkers(ctx context.Context) (time.Duration, error) {
 	const atOnce = 16
-	entries, err := r.toolWorkers.Due(ctx, atOnce-r.toolWorkers.Running(), nil)
+	entries, err := s.checks.Due(ctx, atOnce-s.checks.Running(), nil)
 	for _, e := range entries {
-		r.toolWorkers.Go(e.Key, func() error {
-			args := silentArgs{Key: e.Key, EventIDs: newEventIDs(batch), ListeningMS: r.listeningMS(r.toolWorkers)}
-			_, _, err := r.commands.silent.Do(ctx, r.store, "", args)
+		s.checks.Go(e.Key, func() error {
+			listening := max(s.checks.Began().UnixMilli(), s.resumed().UnixMilli())
+			args := silentArgs{Key: e.Key, EventIDs: newEventIDs(batch), ListeningMS: listening}
+			_, _, err := s.commands.silent.Do(ctx, s.store, "", args)
 			return err
 		})
 	}

@@ -100,14 +100,14 @@ func (o *Origin) fileID(runID, theirs string) string {
 
 // ReceivePiece stores the piece at offset of a file that a run of the origin has announced, and
 // returns how many bytes of the file are there.
-func (s *Service) ReceivePiece(ctx context.Context, o Origin, tenantID, runID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
+func (s *InboundService) ReceivePiece(ctx context.Context, o Origin, tenantID, runID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
 	if err := s.checkRemoteFiles(ctx); err != nil {
 		return 0, 0, err
 	}
 	return s.files.Append(ctx, tenantID, o.fileID(runID, fileID), offset, piece)
 }
 
-func (s *Service) checkRemoteFiles(ctx context.Context) error {
+func (s *InboundService) checkRemoteFiles(ctx context.Context) error {
 	if s.files == nil {
 		return errNoFiles()
 	}
@@ -116,7 +116,7 @@ func (s *Service) checkRemoteFiles(ctx context.Context) error {
 
 // localizeFiles validates the descriptions of an arrival's files, and replaces the sender's ids in
 // its input by those that the files get here.
-func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
+func (s *InboundService) localizeFiles(ctx context.Context, a *Arrival) error {
 	in := &a.Request.Input
 	if len(a.Described) == 0 && !in.hasFiles() {
 		return nil
@@ -160,7 +160,7 @@ func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
 
 // inspectFiles verifies the files that have arrived, and applies this side's policy to what is
 // known of all of them.
-func (s *Service) inspectFiles(ctx context.Context, a *Arrival) error {
+func (s *InboundService) inspectFiles(ctx context.Context, a *Arrival) error {
 	if len(a.Files) == 0 {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (s *Service) inspectFiles(ctx context.Context, a *Arrival) error {
 	return nil
 }
 
-func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
+func (s *InboundService) inspectEach(ctx context.Context, a *Arrival) error {
 	rules, err := s.inboundRules(ctx, a)
 	if err != nil {
 		return err
@@ -209,7 +209,7 @@ func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
 }
 
 // inboundRules returns the rules that the run's model calls would have here, or nil if there are none.
-func (s *Service) inboundRules(ctx context.Context, a *Arrival) (model.Rules, error) {
+func (s *InboundService) inboundRules(ctx context.Context, a *Arrival) (model.Rules, error) {
 	if s.filePolicy == nil {
 		return nil, nil
 	}
@@ -241,7 +241,7 @@ var errFilesMissing = errors.New("run: files are missing")
 
 // admitWithFiles is admitInbound for a run that may have files. If their bytes are missing, it
 // only reserves quota for them, and returns how many bytes of each are there.
-func (c *Commands) admitWithFiles(tx storage.Tx, in *Inbound) (received []int64, err error) {
+func (c *InboundCommands) admitWithFiles(tx storage.Tx, in *Inbound) (received []int64, err error) {
 	if len(in.Files) == 0 {
 		return nil, c.admitInbound(tx, in)
 	}

@@ -21,7 +21,7 @@ type OutgoingFile struct {
 
 // OutgoingFiles returns the files of sent, the input with which a run leaves. The error is
 // fault.NotFound if a file of an earlier turn has been deleted since the run was loaded.
-func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward, sent *Input) ([]OutgoingFile, error) {
+func (s *OutboundService) OutgoingFiles(ctx context.Context, fwd *Forward, sent *Input) ([]OutgoingFile, error) {
 	var list []OutgoingFile
 	for _, fileID := range sent.fileIDs() {
 		f, _, err := s.files.Get(ctx, storage.Read{}, fwd.TenantID, fileID)
@@ -51,7 +51,7 @@ func (s *Service) OutgoingFiles(ctx context.Context, fwd *Forward, sent *Input) 
 }
 
 // ReadPiece returns the piece of an outgoing file that begins at offset, a multiple of file.PieceBytes.
-func (s *Service) ReadPiece(ctx context.Context, tenantID string, f *OutgoingFile, offset int64) ([]byte, error) {
+func (s *OutboundService) ReadPiece(ctx context.Context, tenantID string, f *OutgoingFile, offset int64) ([]byte, error) {
 	if f.redacted != nil {
 		return f.redacted[offset:min(offset+file.PieceBytes, f.Bytes)], nil
 	}

@@ -58,7 +58,7 @@ func TestForward_Deadline(t *testing.T) {
 func TestForward_DeadlineWhilePaused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wake := time.Now().Add(time.Minute)
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) {
+		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) {
 			o.Placer = forwarding{globex}
 			o.Resumed = func() time.Time { // pauses without end, until wake
 				if now := time.Now(); now.Before(wake) {

@@ -177,7 +177,7 @@ type Pusher struct {
 
 // Ingest adds events that another organisation pushes to the journals of the runs that it executes. It must be part of a command
 // that has authenticated the pusher. Events that were pushed before are reported as duplicates.
-func (c *Commands) Ingest(tx storage.Tx, by Pusher, events []Pushed) ([]Verdict, error) {
+func (c *OutboundCommands) Ingest(tx storage.Tx, by Pusher, events []Pushed) ([]Verdict, error) {
 	in := ingest{tx: tx, by: by, at: make(map[string]*ingested)}
 	out := make([]Verdict, len(events))
 	for i := range events {

@@ -22,7 +22,7 @@ import (
 var own = run.Target{Local: true, Organization: "acme"}
 
 // mustFallback creates a run that goes to globex or else stays here, and returns it with the lease of its relay.
-func mustFallback(t *testing.T, s *run.Service, node *queue.Sessions, agentID string) (*run.Run, run.Lease) {
+func mustFallback(t *testing.T, s *services, node *queue.Sessions, agentID string) (*run.Run, run.Lease) {
 	t.Helper()
 	waitFor(t, func() bool { return node.ID() != "" })
 	made, _, _, err := s.Create(t.Context(), actor(tenantID), agentID, text("hi"), meta)
@@ -37,18 +37,18 @@ func mustFallback(t *testing.T, s *run.Service, node *queue.Sessions, agentID st
 //
 // Requirements: P4, P5.
 func TestForward_Home(t *testing.T) {
-	for name, leave := range map[string]func(s *run.Service, l run.Lease) error{
-		"the other refuses": func(s *run.Service, l run.Lease) error {
+	for name, leave := range map[string]func(s *services, l run.Lease) error{
+		"the other refuses": func(s *services, l run.Lease) error {
 			if err := s.Offer(t.Context(), l, 0, "", id.New(id.Event)); err != nil {
 				return err
 			}
 			return s.Withdraw(t.Context(), l, 1, run.Refusal{Organization: "globex", Code: fault.Unavailable})
 		},
-		"the other is away": func(s *run.Service, l run.Lease) error { return s.Offer(t.Context(), l, 1, "", id.New(id.Event)) },
+		"the other is away": func(s *services, l run.Lease) error { return s.Offer(t.Context(), l, 1, "", id.New(id.Event)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			one := int64(1)
-			w := mustWorld(t, tenancy.Quotas{Runs: tenancy.RunQuotas{MaxConcurrentRuns: &one}}, func(o *run.Options) { o.Placer = forwarding{globex, own} })
+			w := mustWorld(t, tenancy.Quotas{Runs: tenancy.RunQuotas{MaxConcurrentRuns: &one}}, func(o *run.WiringOptions) { o.Placer = forwarding{globex, own} })
 			defaults := json.RawMessage(`{"max_steps":3,"timeout_ms":90000}`)
 			if _, _, _, err := w.catalog.PutAgent(t.Context(), actor(tenantID), agent.Agent{ID: agentID, RunDefaults: defaults}); err != nil {
 				t.Fatal(err)
@@ -102,7 +102,7 @@ func TestForward_Home(t *testing.T) {
 // TestForward_HomeRefuses checks that a run that can't be executed here after all goes on to the next target, and ends if there
 // is none.
 func TestForward_HomeRefuses(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = forwarding{globex, own} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = forwarding{globex, own} })
 	s, node := w.runs, w.mustOpen(t, stackID, 1)
 	made, l := mustFallback(t, s, node, "agt_gone")
 	if err := s.Offer(t.Context(), l, 1, "", id.New(id.Event)); err != nil {
@@ -137,7 +137,7 @@ func (p asked) Place(ctx context.Context, in run.Placing, fresh bool) (*run.Plac
 // A run whose answer has to fit a schema is given only to organisations that check it. A dry run says the same.
 func TestService_Create_outputSchemaAbroad(t *testing.T) {
 	var features []string
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = asked{forwarding{globex}, &features} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = asked{forwarding{globex}, &features} })
 	for schema, want := range map[string]string{`{"type":"object"}`: "output_schema", `null`: ""} {
 		req := text("hello")
 		req.OutputSchema = json.RawMessage(schema)

@@ -13,7 +13,7 @@ import (
 
 // begin marks a new run as forwarded and leases it to a node as its relay. An offerID means that the node of the named session
 // can send the run immediately: if that node gets the lease, the run is offered in this command and need not wait for another.
-func (f *Forwarding) begin(tx storage.Tx, st *state, session, offerID string) error {
+func (OutboundPeer) begin(tx storage.Tx, st *state, f *Forwarding, session, offerID string) error {
 	st.Remote |= outward
 	f.Phase = Held
 	if err := st.leaseRelay(tx, session, ""); err != nil {
@@ -34,7 +34,7 @@ func (f *Forwarding) begin(tx storage.Tx, st *state, session, offerID string) er
 }
 
 // hold marks a new run as forwarded that is parked. It gets its relay when it continues.
-func (f *Forwarding) hold(tx storage.Tx, st *state) error {
+func (OutboundPeer) hold(tx storage.Tx, st *state, f *Forwarding) error {
 	st.Remote |= outward
 	f.Phase = Held
 	return f.save(tx, st.keys)
@@ -118,7 +118,7 @@ type offerArgs struct {
 
 // evalOffer records that a run is about to be sent to a target, or queues the run here if this cluster is the target. A retry is
 // harmless, even if the offer has been withdrawn since.
-func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err error) {
+func (c *OutboundCommands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err error) {
 	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
 		if f.OfferID == a.EventID {
 			return nil
@@ -156,7 +156,7 @@ type withdrawArgs struct {
 
 // evalWithdraw withdraws an offer that has definitely not been taken, so that the next target can be asked, or the run queued
 // here. If every target has permanently refused, the run ends.
-func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, err error) {
+func (c *OutboundCommands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, err error) {
 	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
 		if f.Phase == Held && f.Attempt == a.Attempt {
 			return nil
@@ -186,7 +186,7 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 
 // proceed leaves a held run to its relay, which offers it to the next target, or queues it here if this cluster is the next target. If
 // the run can't be executed here, it goes on to the following target, and ends if there is none. proceed saves f.
-func (c *Commands) proceed(tx storage.Tx, st *state, f *Forwarding, eventID string) error {
+func (c *OutboundCommands) proceed(tx storage.Tx, st *state, f *Forwarding, eventID string) error {
 	left := true
 	if t := f.Target(); t.Local {
 		err := c.executeHere(tx, st, f)
@@ -212,7 +212,7 @@ func (c *Commands) proceed(tx storage.Tx, st *state, f *Forwarding, eventID stri
 // other run of this cluster, with the agent's defaults for the options that its request left open. Its quota slot, journal and
 // idempotency key already exist here. If it returns an error other than fault.Internal, the run is refused here
 // and nothing has been written.
-func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
+func (c *OutboundCommands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 	rec, err := readRecord(tx, st.keys)
 	if err != nil {
 		return err
@@ -220,7 +220,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 	args := createArgs{
 		TenantID: st.tenantID, AgentID: st.AgentID, Options: *rec.Options, Given: f.Given, PolicyContext: tenancy.PolicyContext{Region: st.Region},
 	}
-	options, err := c.admissible(tx, &args)
+	options, err := c.runs.admissible(tx, &args)
 	if err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
 	}
 	if st.Remote.in() { // the origin's time limit is all that it has
 		options.TimeoutMS = min(options.TimeoutMS, st.DeadlineMS-st.CreatedMS)
-		if limit, err = c.agentLimit(tx, args); err != nil { // a peer's limits don't replace the agent's
+		if limit, err = c.runs.agentLimit(tx, args); err != nil { // a peer's limits don't replace the agent's
 			return err
 		}
 	}

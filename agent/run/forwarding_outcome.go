@@ -11,7 +11,7 @@ import (
 // kept until it is in the journal, which the executor writes.
 
 // sendOutcome keeps the outcome of a call for the run's relay, which sends it.
-func (st *state) sendOutcome(tx storage.Tx, c *storedCall, o Resolution, _ string) error {
+func (OutboundPeer) sendOutcome(tx storage.Tx, st *state, c *storedCall, o Resolution) error {
 	f, err := readForwarding(tx, st.keys)
 	if err == nil {
 		err = f.ruleOutReplacement(tx, st.keys, gotAnswer) // an approval has done so already
@@ -76,7 +76,7 @@ func evalReopen(tx storage.Tx, a reopenArgs) (none struct{}, err error) {
 }
 
 // ReopenCall lets a call of a forwarded run wait again, because the executor has refused the outcome that it was given here.
-func (s *Service) ReopenCall(ctx context.Context, l Lease, callID string, why *CallError) error {
+func (s *OutboundService) ReopenCall(ctx context.Context, l Lease, callID string, why *CallError) error {
 	_, _, err := s.commands.reopen.Do(ctx, s.store, "", reopenArgs{Lease: l, CallID: callID, Why: why})
 	return err
 }

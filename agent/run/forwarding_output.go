@@ -13,7 +13,7 @@ import (
 
 // CheckOutput returns an *event.Rejection unless the payload of a run.completed event from another
 // organisation has an answer that fits schema, which may be empty.
-func (s *Service) CheckOutput(schema json.RawMessage, payload []byte) error {
+func (s *OutboundService) CheckOutput(schema json.RawMessage, payload []byte) error {
 	if len(schema) == 0 || s.values == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (s *Service) CheckOutput(schema json.RawMessage, payload []byte) error {
 }
 
 // OutputFits is CheckOutput for a run of the tenant. It reports true if there is no such run.
-func (s *Service) OutputFits(ctx context.Context, tenantID, runID string, payload []byte) (bool, error) {
+func (s *OutboundService) OutputFits(ctx context.Context, tenantID, runID string, payload []byte) (bool, error) {
 	var schema json.RawMessage
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
 		rec, err := readRecord(r, keys{tenantID, runID})

@@ -8,9 +8,9 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// peer is another organisation that works on a run. What the run's lease stands for here is a relay: it occupies no worker, brings back
+// OutboundPeer is another organisation that works on a run. What the run's lease stands for here is a relay: it occupies no worker, brings back
 // the peer's events, and stays until the peer has been told how the run ended.
-type peer struct{}
+type OutboundPeer struct{}
 
 // toldWithin is how long a peer that can't be reached is waited for until it has been told that a run was canceled, or how a run of a deleted tenant
 // ended: long enough for a restart, an upgrade and most failures of a network. A peer that isn't told stops at the run's deadline.
@@ -18,7 +18,7 @@ const toldWithin = time.Hour
 
 // cancel ends the run if nobody has it yet. Otherwise the relay passes the cancel on, and the journal mentions it only once the peer
 // knows.
-func (peer) cancel(tx storage.Tx, st *state, eventID string) error {
+func (OutboundPeer) cancel(tx storage.Tx, st *state, eventID string) error {
 	f, err := readForwarding(tx, st.keys)
 	if err != nil {
 		return err
@@ -38,13 +38,13 @@ func (peer) cancel(tx storage.Tx, st *state, eventID string) error {
 	return nil
 }
 
-func (peer) released(tx storage.Tx, st *state, former, _ string) error {
+func (OutboundPeer) released(tx storage.Tx, st *state, former, _ string) error {
 	return st.leaseRelay(tx, "", former)
 }
 
 // overdue ends the run at its deadline if nobody has it, otherwise after its part of the grace period: the peer ends the run by itself,
 // and the result only has to come back. A canceled run isn't waited for that long.
-func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) error {
+func (OutboundPeer) overdue(tx storage.Tx, st *state, eventID string, a Grace) error {
 	f, err := readForwarding(tx, st.keys)
 	if err != nil {
 		return err
@@ -84,11 +84,11 @@ func (peer) overdue(tx storage.Tx, st *state, eventID string, a *overrunArgs) er
 	return st.endFailed(tx, eventID, f.errNotTaken(st))
 }
 
-// ended keeps a relay if the peer has to be told how the run ended. A silent origin must not keep two
+// endRelay keeps a relay if the peer has to be told how the run ended. A silent origin must not keep two
 // others from their receipt, so only a peer without the feature settlement is told after the report of the
 // run's own origin, or when the wait for that ends (tellExecutor). Even that one is told at once if the run
 // ends while it waits: the peer would go on waiting.
-func (peer) ended(tx storage.Tx, st *state) error {
+func (st *state) endRelay(tx storage.Tx) error {
 	tells := st.Remote.owes()
 	if tells && st.Remote.awaits() && st.phase() != awaitingCalls {
 		f, err := readForwarding(tx, st.keys)

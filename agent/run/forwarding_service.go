@@ -71,7 +71,7 @@ func (f *Forward) Options() agent.RunDefaults {
 
 // LoadForward reads what a relay needs from this node's copy of the store. The error is fault.Conflict if l is no longer the
 // run's lease, or if there is nothing left to do for the run.
-func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
+func (s *OutboundService) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 	f := new(Forward)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, fwd, err := readRelayed(r, l)
@@ -135,7 +135,7 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 		return err
 	})
 	if err == nil && f.Waited && !f.Ended && (f.Phase == Offered || f.Waits || len(f.Outcomes) > 0) {
-		if f.Auth, err = s.Reauthorize(ctx, &f.Assignment); fault.Is(err, fault.Forbidden) {
+		if f.Auth, err = s.runs.Reauthorize(ctx, &f.Assignment); fault.Is(err, fault.Forbidden) {
 			f.Forbidden, err = fault.Of(err), nil
 		} else if errors.Is(err, ErrGrantClosed) && f.Phase == Accepted {
 			f.GrantClosed, err = true, nil
@@ -149,7 +149,7 @@ func (s *Service) LoadForward(ctx context.Context, l Lease) (*Forward, error) {
 // Offer records that a run is about to be sent to the target with this index, at its node stackID ("" for the one that the target
 // names). Send nothing before Offer has returned. Retrying with the same offerID is harmless. If the tenant's policy
 // doesn't let the run leave, Offer fails the run instead.
-func (s *Service) Offer(ctx context.Context, l Lease, target int, stackID, offerID string) error {
+func (s *OutboundService) Offer(ctx context.Context, l Lease, target int, stackID, offerID string) error {
 	redaction, failed, err := s.screenHeld(ctx, l, target)
 	if err != nil || failed {
 		return err
@@ -160,7 +160,7 @@ func (s *Service) Offer(ctx context.Context, l Lease, target int, stackID, offer
 }
 
 // Withdraw withdraws an offer that has definitely not been taken, and records why.
-func (s *Service) Withdraw(ctx context.Context, l Lease, attempt uint64, why Refusal) error {
+func (s *OutboundService) Withdraw(ctx context.Context, l Lease, attempt uint64, why Refusal) error {
 	args := withdrawArgs{Lease: l, Attempt: attempt, Why: why, EventID: id.New(id.Event)}
 	_, _, err := s.commands.withdraw.Do(ctx, s.store, "", args)
 	return err
@@ -168,13 +168,13 @@ func (s *Service) Withdraw(ctx context.Context, l Lease, attempt uint64, why Ref
 
 // Relay adds events from the executor to the journal and returns the journal's last sequence number. fault.Conflict has the same
 // meaning as for Append.
-func (s *Service) Relay(ctx context.Context, r Relay) (last uint64, err error) {
+func (s *OutboundService) Relay(ctx context.Context, r Relay) (last uint64, err error) {
 	last, _, err = s.commands.relay.Do(ctx, s.store, "", r)
 	return last, err
 }
 
 // GiveUp ends a run whose executor is lost (failure is nil) or no longer trustworthy.
-func (s *Service) GiveUp(ctx context.Context, l Lease, attempt uint64, failure *fault.Error) error {
+func (s *OutboundService) GiveUp(ctx context.Context, l Lease, attempt uint64, failure *fault.Error) error {
 	args := giveUpArgs{Lease: l, Attempt: attempt, EventID: id.New(id.Event)}
 	if failure != nil {
 		args.Failure = &Error{Code: string(failure.Code), Message: failure.Message, Details: failure.Details}
@@ -191,14 +191,14 @@ func (s *Service) GiveUp(ctx context.Context, l Lease, attempt uint64, failure *
 
 // RecordAck records that the executor of a run has been told how the run ended, or can't be told. late is the executor's own result,
 // if the run had been given up as lost but ended there after all.
-func (s *Service) RecordAck(ctx context.Context, l Lease, late *LateResult) error {
-	_, _, err := s.commands.ack.Do(ctx, s.store, "", ackArgs{Lease: l, Late: late})
+func (s *OutboundService) RecordAck(ctx context.Context, l Lease, late *LateResult) error {
+	_, _, err := s.commands.ackEnd.Do(ctx, s.store, "", ackArgs{Lease: l, Late: late})
 	return err
 }
 
 // RecordNoLine is RecordAck for an executor that will send no line for the run: it can no longer be
 // reached, or has said that the run never arrived.
-func (s *Service) RecordNoLine(ctx context.Context, l Lease, neverArrived bool) error {
-	_, _, err := s.commands.ack.Do(ctx, s.store, "", ackArgs{Lease: l, NoLine: true, NeverArrived: neverArrived})
+func (s *OutboundService) RecordNoLine(ctx context.Context, l Lease, neverArrived bool) error {
+	_, _, err := s.commands.ackEnd.Do(ctx, s.store, "", ackArgs{Lease: l, NoLine: true, NeverArrived: neverArrived})
 	return err
 }

@@ -27,9 +27,9 @@ var (
 )
 
 // mustForwarding creates a world whose runs go to targets, and returns its service as well.
-func mustForwarding(t *testing.T, targets ...run.Target) (*world, *run.Service) {
+func mustForwarding(t *testing.T, targets ...run.Target) (*world, *services) {
 	t.Helper()
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer, o.Grace = forwarding(targets), time.Second })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer, o.Grace = forwarding(targets), time.Second })
 	return w, w.runs
 }
 
@@ -44,7 +44,7 @@ func mustNext(t *testing.T, leases <-chan run.Lease) run.Lease {
 	}
 }
 
-func mustForward(t *testing.T, s *run.Service, l run.Lease) *run.Forward {
+func mustForward(t *testing.T, s *services, l run.Lease) *run.Forward {
 	t.Helper()
 	f, err := s.LoadForward(t.Context(), l)
 	if err != nil {
@@ -289,7 +289,7 @@ func (a live) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 // TestForward_OfferedAtOnce checks that a run that its node can send immediately is created and offered in one command. Only the
 // holder of the lease from that command knows that nobody has sent the run.
 func TestForward_OfferedAtOnce(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer, o.Grace = live{globex, initech}, time.Second })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer, o.Grace = live{globex, initech}, time.Second })
 	s, node := w.runs, w.mustOpen(t, "stk_first", 2)
 	waitFor(t, func() bool { return node.ID() != "" })
 	create := func(session string) (*run.Run, run.Lease) {
@@ -359,7 +359,7 @@ func (h here) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 }
 
 func TestCreate_AtANode(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = here("stk_second") })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = here("stk_second") })
 	first, second := w.mustOpen(t, "stk_first", 5), w.mustOpen(t, "stk_second", 2)
 	waitFor(t, func() bool { return first.ID() != "" && second.ID() != "" })
 	for i, want := range []string{"stk_second", "stk_second", "stk_first"} { // the third run finds no free worker there

@@ -22,11 +22,11 @@ import (
 
 // agreeToWait leaves the runs of f waiting only where both sides support it. One that has come from
 // another organisation waits beyond this one only if every organisation on its path relays waits.
-func (s *Service) agreeToWait(ctx context.Context, f *Forwarding, multiHop bool) error {
+func (s *OutboundScreener) agreeToWait(ctx context.Context, f *Forwarding, multiHop bool) error {
 	if !f.mayWait() {
 		return nil
 	}
-	yes, err := s.waitsAbroad(ctx)
+	yes, err := remoteWaitsEnabled(ctx, s.store)
 	for i := range f.Targets {
 		t := &f.Targets[i]
 		t.Waiting = t.Waiting && yes && (len(f.Via) == 0 || multiHop && t.MultiHop)
@@ -276,7 +276,7 @@ func evalLetGo(tx storage.Tx, a letGoArgs) (gone bool, err error) {
 }
 
 // LetGo ends the relay of a run that waits at its executor and whose journal ends after after, unless there is something left to do for it.
-func (s *Service) LetGo(ctx context.Context, l Lease, after uint64) (gone bool, err error) {
+func (s *OutboundService) LetGo(ctx context.Context, l Lease, after uint64) (gone bool, err error) {
 	gone, _, err = s.commands.letGo.Do(ctx, s.store, "", letGoArgs{Lease: l, After: after})
 	return gone, err
 }
@@ -291,7 +291,7 @@ func (st *state) look(tx storage.Tx) error {
 
 // Notify leases the relays of runs again that have gone on at their executor, as the peering's other side says. It must be part of a command
 // that has authenticated the sender. Runs that this organisation doesn't execute are passed over. It returns how many runs it has found.
-func (c *Commands) Notify(tx storage.Tx, peeringID string, news []News) (found int, err error) {
+func (c *OutboundCommands) Notify(tx storage.Tx, peeringID string, news []News) (found int, err error) {
 	for i := range news {
 		n := &news[i]
 		st, err := readState(tx, keys{n.TenantID, n.RunID})
@@ -326,7 +326,7 @@ func (c *Commands) Notify(tx storage.Tx, peeringID string, news []News) (found i
 
 // Deadline returns the deadline of a forwarded run as the cluster's leader has it: this node's copy of the store may not know yet that the run has
 // waited.
-func (s *Service) Deadline(ctx context.Context, l Lease) (at time.Time, err error) {
+func (s *OutboundService) Deadline(ctx context.Context, l Lease) (at time.Time, err error) {
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
 		st, err := readState(r, keys{l.TenantID, l.RunID})
 		if err == nil {

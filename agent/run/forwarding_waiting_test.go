@@ -31,10 +31,10 @@ type remoteWait struct {
 func mustWaitThere(t *testing.T, needs string, target run.Target, o run.RunOptions) *remoteWait {
 	t.Helper()
 	target.Waiting = true
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = forwarding{target} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = forwarding{target} })
 	r := &remoteWait{world: w, t: t, began: time.Now().Add(-time.Hour).Truncate(time.Millisecond)}
 	r.notify = storage.Define(w.reg, "test.notify", func(tx storage.Tx, news []run.News) (int, error) {
-		return w.commands.Notify(tx, globex.PeeringID, news)
+		return w.commands.Outbound.Notify(tx, globex.PeeringID, news)
 	})
 	node := w.mustOpen(t, stackID, 2)
 	r.leases = node.Relays()

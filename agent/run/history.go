@@ -34,7 +34,7 @@ type History struct {
 
 // WholeHistory is like Work.History, but includes what earlier model calls have left out. It is for
 // a model with a larger context than theirs.
-func (s *Service) WholeHistory(ctx context.Context, a *Assignment) (h History, err error) {
+func (s *HistoryService) WholeHistory(ctx context.Context, a *Assignment) (h History, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, err := readLeased(r, a.Lease)
 		if err == nil {

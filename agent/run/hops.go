@@ -54,7 +54,7 @@ func (a *Assignment) inheritHops(c *Constraints) {
 // takeMaxHops turns the max_hops of a peer's request into constraints. It leaves the request, so
 // that the agent's own default applies as well, and so that a retry has the same hash at a node of
 // an earlier release.
-func (s *Service) takeMaxHops(ctx context.Context, a *Arrival) error {
+func (s *InboundService) takeMaxHops(ctx context.Context, a *Arrival) error {
 	asked := a.Request.Options.MaxHops
 	if a.Request.Options.MaxHops = nil; asked == nil && !a.Meta.MultiHopWaiting {
 		return nil

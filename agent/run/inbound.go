@@ -150,7 +150,7 @@ type Arrival struct {
 }
 
 // PrepareInbound validates an arrival, and completes and returns its Inbound for Commands.Accept.
-func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, error) {
+func (s *InboundService) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, error) {
 	if !id.Valid(a.RunID) {
 		return nil, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
@@ -171,15 +171,15 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if err := s.takeMaxHops(ctx, a); err != nil {
 		return nil, err
 	}
-	args, err := s.prepare(a.By, a.AgentID, &a.Request, a.Meta)
+	args, err := s.runs.prepare(a.By, a.AgentID, &a.Request, a.Meta)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkConversations(ctx, args); err != nil {
+	if err := s.runs.checkConversations(ctx, args); err != nil {
 		return nil, err
 	}
 	if a.Waiting {
-		if a.Waiting, err = s.waitsAbroad(ctx); err != nil {
+		if a.Waiting, err = remoteWaitsEnabled(ctx, s.store); err != nil {
 			return nil, err
 		}
 	}
@@ -191,7 +191,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if s.session != nil {
 		args.Session = s.session.ID()
 	}
-	if err := s.place(ctx, args, a.By.Auth, &a.Request, &a.Meta, false); err != nil {
+	if err := s.runs.place(ctx, args, a.By.Auth, &a.Request, &a.Meta, false); err != nil {
 		if fault.Is(err, fault.UnsupportedCapability) { // others must not learn where else our runs could go, and why not
 			err = fault.New(fault.UnsupportedCapability, "None of the permitted targets can execute this run.").Because(err)
 		}

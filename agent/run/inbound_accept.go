@@ -13,7 +13,7 @@ import (
 // Accept accepts a run from another organisation, recognises one that was accepted before, or records a refusal. It must be part of
 // a command that has authenticated and authorised the sender. A refusal must not undo the command's other writes, so it is
 // returned as a value, not as an error.
-func (c *Commands) Accept(tx storage.Tx, in Inbound) (InboundResult, error) {
+func (c *InboundCommands) Accept(tx storage.Tx, in Inbound) (InboundResult, error) {
 	key := in.Origin.knownKey(in.Create.RunID)
 	k, err := findRecord[knownRun](tx, key)
 	if err != nil {
@@ -51,7 +51,7 @@ func errForeignRun() *fault.Error {
 
 // Refuse records a refusal, unless the run is already here: its acceptance can't be undone, whatever has changed since. The same
 // command must not have written anything of the run before.
-func (c *Commands) Refuse(tx storage.Tx, o *Origin, runID string, attempt uint64, why error) (InboundResult, error) {
+func (c *InboundCommands) Refuse(tx storage.Tx, o *Origin, runID string, attempt uint64, why error) (InboundResult, error) {
 	key := o.knownKey(runID)
 	k, err := findRecord[knownRun](tx, key)
 	switch {
@@ -87,7 +87,7 @@ func (in *Inbound) again(r storage.Reader, k *knownRun) (InboundResult, error) {
 }
 
 // admitInbound creates the run. It makes all checks that may refuse the run before it writes anything.
-func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
+func (c *InboundCommands) admitInbound(tx storage.Tx, in *Inbound) error {
 	a := &in.Create
 	tenant, err := c.tenants.Tenant(tx, a.TenantID)
 	switch {
@@ -98,7 +98,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	case tenant.Status != tenancy.Active:
 		return errDisabled()
 	}
-	options, err := c.admissible(tx, a)
+	options, err := c.runs.admissible(tx, a)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if in.Waiting && (a.Forwarding == nil || a.Forwarding.mayWait()) {
 		st.Remote |= patient
 	}
-	return a.write(tx, st, &options)
+	return a.write(tx, st, &options, OutboundPeer{})
 }
 
 // prefix applies the journal that came with the run to st.
@@ -185,7 +185,7 @@ const maxPrefix = 256
 
 // CancelInbound cancels a run at the request of the organisation that it came from. If the run has not arrived yet, the cancel is
 // recorded and the run will be refused. by is the other organisation's principal.
-func (c *Commands) CancelInbound(tx storage.Tx, o Origin, tenantID, runID, eventID, by, correlationID string) error {
+func (c *InboundCommands) CancelInbound(tx storage.Tx, o Origin, tenantID, runID, eventID, by, correlationID string) error {
 	key := o.knownKey(runID)
 	k, err := findRecord[knownRun](tx, key)
 	if err != nil {
@@ -202,7 +202,9 @@ func (c *Commands) CancelInbound(tx storage.Tx, o Origin, tenantID, runID, event
 	} else if !foreign || !origin.Owns(o) {
 		return errNoRun()
 	}
-	err = cancelRun(tx, cancelArgs{TenantID: tenantID, RunID: runID, EventID: eventID, By: by, CorrelationID: correlationID, Peer: o.TrustDomain})
+	err = cancelRun(tx, cancelArgs{
+		TenantID: tenantID, RunID: runID, EventID: eventID, By: by, CorrelationID: correlationID, Peer: o.TrustDomain,
+	}, OutboundPeer{})
 	if fault.Is(err, fault.Conflict) {
 		return nil // it has ended; the origin will learn how
 	}

@@ -11,7 +11,7 @@ import (
 
 // unreported marks the end of a run as superseded whose origin has not reported its own within the grace period: as far as this
 // cluster can know, the run was given up there. If there is still time, unreported schedules the next check.
-func (st *state) unreported(tx storage.Tx, a *overrunArgs) error {
+func (st *state) unreported(tx storage.Tx, a Grace) error {
 	if late := max(st.DeadlineMS, st.CompletedMS, a.ListeningMS) + a.GraceMS; tx.Now().UnixMilli() < late {
 		st.watch(tx, late)
 		return nil
@@ -106,7 +106,7 @@ type Concluded struct {
 // Conclude records how another organisation's run ended at its origin. It must be part of a command that has authenticated the
 // sender. If the run ended differently there, the local result is superseded. A run that has not arrived yet will be refused.
 // Calling Conclude again with the same values changes nothing.
-func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
+func (c *InboundCommands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 	done := Concluded{RunID: a.RunID, Superseded: true}
 	key := a.Origin.knownKey(a.RunID)
 	k, err := findRecord[knownRun](tx, key)
@@ -148,7 +148,7 @@ func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 	}
 	if a.Stop && !st.Status.Final() {
 		cancel := cancelArgs{TenantID: a.TenantID, RunID: a.RunID, EventID: a.EventID, By: a.By, CorrelationID: a.CorrelationID, Peer: a.Origin.TrustDomain}
-		if err := st.cancel(tx, &cancel); err != nil {
+		if err := st.cancel(tx, &cancel, OutboundPeer{}); err != nil {
 			return done, err
 		}
 	}

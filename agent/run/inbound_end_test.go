@@ -22,10 +22,10 @@ type judged struct {
 	node     *queue.Sessions
 }
 
-func mustJudged(t *testing.T, quotas tenancy.Quotas, change ...func(*run.Options)) *judged {
+func mustJudged(t *testing.T, quotas tenancy.Quotas, change ...func(*run.WiringOptions)) *judged {
 	t.Helper()
 	w := &judged{accepting: newAccepting(t, quotas, change...)}
-	w.conclude = storage.Define(w.reg, "test.conclude", w.commands.Conclude)
+	w.conclude = storage.Define(w.reg, "test.conclude", w.commands.Inbound.Conclude)
 	w.node = w.mustOpen(t, stackID, 10)
 	waitFor(t, func() bool { return w.node.ID() != "" })
 	return w
@@ -257,7 +257,7 @@ func (w *judged) mustPass(t *testing.T, runID string) (run.Lease, *run.Forward) 
 	return l, mustForward(t, w.s, l)
 }
 
-func tellsGlobex(o *run.Options) {
+func tellsGlobex(o *run.WiringOptions) {
 	tells := globex
 	tells.FinalAck = true
 	o.Placer = forwarding{tells}

@@ -213,7 +213,7 @@ type Lifted struct {
 
 // FindLifted returns the call that callID stands for, or nil if callID is a call of the run itself
 // or the run has ended. The error is fault.NotFound if there is no such call.
-func (s *Service) FindLifted(ctx context.Context, tenantID, runID, callID string) (found *Lifted, err error) {
+func (s *InboundService) FindLifted(ctx context.Context, tenantID, runID, callID string) (found *Lifted, err error) {
 	if !id.Valid(runID) || !id.Valid(callID) {
 		return nil, errNoCall()
 	}

@@ -38,8 +38,8 @@ func (a *Arrival) inboundTooling() *inboundTooling {
 }
 
 // narrow reduces a partner's request, whose complete options are o, to what the partner may ask for.
-func (c *Commands) narrow(r storage.Reader, in *Inbound, o *RunOptions) error {
-	own, err := c.runDefaults(r, &in.Create)
+func (c *InboundCommands) narrow(r storage.Reader, in *Inbound, o *RunOptions) error {
+	own, err := c.runs.runDefaults(r, &in.Create)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 // accepting has a store command around Commands.Accept, like package peer/forward.
 type accepting struct {
 	*world
-	s    *run.Service
+	s    *services
 	take storage.Call[run.Inbound, run.InboundResult]
 	stop storage.Call[cancelInbound, struct{}]
 }
@@ -30,12 +30,12 @@ type cancelInbound struct {
 	Event  string
 }
 
-func newAccepting(t *testing.T, quotas tenancy.Quotas, change ...func(*run.Options)) *accepting {
+func newAccepting(t *testing.T, quotas tenancy.Quotas, change ...func(*run.WiringOptions)) *accepting {
 	t.Helper()
 	w := &accepting{world: mustWorld(t, quotas, change...)}
-	w.take = storage.Define(w.reg, "test.take", w.commands.Accept)
+	w.take = storage.Define(w.reg, "test.take", w.commands.Inbound.Accept)
 	w.stop = storage.Define(w.reg, "test.cancel", func(tx storage.Tx, c cancelInbound) (none struct{}, err error) {
-		return none, w.commands.CancelInbound(tx, c.Origin, tenantID, c.RunID, c.Event, "usr_one@acme.example", "corr_1")
+		return none, w.commands.Inbound.CancelInbound(tx, c.Origin, tenantID, c.RunID, c.Event, "usr_one@acme.example", "corr_1")
 	})
 	w.s = w.runs
 	return w
@@ -88,7 +88,7 @@ func (nowhere) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 
 // TestPrepareInbound_Nowhere checks that the refusal of another organisation's run doesn't reveal where our own runs could go.
 func TestPrepareInbound_Nowhere(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = nowhere{} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = nowhere{} })
 	_, err := w.runs.PrepareInbound(t.Context(), arrival("run_1", 1))
 	if f := fault.Of(err); f.Code != fault.UnsupportedCapability || len(f.Details) != 0 || strings.Contains(f.Message, "secret") {
 		t.Errorf("refused with %+v", f)

@@ -52,16 +52,16 @@ func (st *state) notifyOrigin(tx storage.Tx, t event.Type) error {
 	return nil
 }
 
-// waitsAbroad reports whether all members of this cluster know runs that cross organisations and wait.
-func (s *Service) waitsAbroad(ctx context.Context) (yes bool, err error) {
-	if err = feature.RemoteWaiting.Check(ctx, s.store, storage.Read{}); fault.Is(err, fault.UnsupportedCapability) {
+// remoteWaitsEnabled reports whether all members of this cluster know runs that cross organisations and wait.
+func remoteWaitsEnabled(ctx context.Context, store storage.Store) (yes bool, err error) {
+	if err = feature.RemoteWaiting.Check(ctx, store, storage.Read{}); fault.Is(err, fault.UnsupportedCapability) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
 // ListNews returns what origins have to be told, by peering and at most MaxNews for each.
-func (s *Service) ListNews(ctx context.Context) (map[string][]News, error) {
+func (s *InboundService) ListNews(ctx context.Context) (map[string][]News, error) {
 	all := make(map[string][]News)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		span := storage.Prefix(NewsKeys)
@@ -109,11 +109,11 @@ func evalTold(tx storage.Tx, a toldArgs) (none struct{}, err error) {
 }
 
 // DropNews forgets what an origin has been told, or can't be told.
-func (s *Service) DropNews(ctx context.Context, peeringID string, told []News) error {
+func (s *InboundService) DropNews(ctx context.Context, peeringID string, told []News) error {
 	a := toldArgs{Told: make(map[string]uint64, len(told))}
 	for i := range told {
 		a.Told[told[i].key(peeringID)] = told[i].Sequence
 	}
-	_, _, err := s.commands.told.Do(ctx, s.store, "", a)
+	_, _, err := s.commands.dropNotifications.Do(ctx, s.store, "", a)
 	return err
 }

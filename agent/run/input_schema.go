@@ -11,7 +11,7 @@ import (
 // one that the route has pinned for a partner's. A missing agent is left to the create command. If
 // this node's copy of the agent is outdated, the run's worker finds the misfit.
 func (s *Service) checkInput(ctx context.Context, a *createArgs, in *Input, placed *Placed) error {
-	if s.inputValue == nil || a.Peer != "" && !placed.Local { // a partner must not see a supplier's schema
+	if s.checks.InputValue == nil || a.Peer != "" && !placed.Local { // a partner must not see a supplier's schema
 		return nil
 	}
 	schema := placed.InputSchema
@@ -30,6 +30,6 @@ func (s *Service) checkInput(ctx context.Context, a *createArgs, in *Input, plac
 	if len(schema) == 0 {
 		return nil
 	}
-	_, err := s.inputValue(schema, in.Text)
+	_, err := s.checks.InputValue(schema, in.Text)
 	return err
 }

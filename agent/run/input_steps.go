@@ -46,7 +46,7 @@ func (in *Input) HasToolCalls() bool {
 }
 
 // InputMessages is Input.ForModel with the steps of the runs that have ended with the input's tool calls.
-func (s *Service) InputMessages(ctx context.Context, a *Assignment) (messages []model.Message, err error) {
+func (s *HistoryService) InputMessages(ctx context.Context, a *Assignment) (messages []model.Message, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		steps := stepReader{r, a.TenantID, a.AgentID, a.Origin, a.Request.Context.UserID, &a.Auth}
 		messages, err = steps.restore(a.Request.Input.ForModel())

@@ -20,7 +20,7 @@ type Journal struct {
 }
 
 // Journal reads a run and its journal up to an event. The error is fault.NotFound if the run has been deleted.
-func (s *Service) Journal(ctx context.Context, tenantID, runID string, last uint64) (*Journal, error) {
+func (s *QueryService) Journal(ctx context.Context, tenantID, runID string, last uint64) (*Journal, error) {
 	k, j := keys{tenantID, runID}, new(Journal)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, err := readState(r, k)

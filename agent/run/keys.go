@@ -11,7 +11,7 @@ import (
 	"github.com/nexixai/agentos/storage/leader"
 )
 
-// The prefixes of keys outside the tenants' own. declareKinds lists all keys of runs.
+// The prefixes of keys outside the tenants' own. DeclareKeys lists the keys of runs.
 const (
 	deadlineKeys = "deadline/"
 	waitKeys     = "relay-wait/"

@@ -8,8 +8,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// declareKinds declares the keys of runs. Lists are ordered by {ms}, a Unix time in milliseconds.
-func declareKinds(reg *storage.Registry) {
+// DeclareExports declares the keys of runs that are part of a tenant's export.
+func DeclareExports(reg *storage.Registry) {
 	const t = "tenant/{tenant}/"
 	tenancy.DeclareExported(reg, "run", t+"runs/{run}", func(e tenancy.Entry) (any, error) {
 		return read(e.Reader, keys{e.TenantID, e.Parts[0]}, true)
@@ -23,6 +23,12 @@ func declareKinds(reg *storage.Registry) {
 		}{ID: e.Parts[0]}
 		return &c, json.Unmarshal(e.Value, &c.conversation)
 	})
+}
+
+// DeclareKeys declares the keys of runs that are not exported. Lists are ordered by {ms}, a Unix
+// time in milliseconds.
+func DeclareKeys(reg *storage.Registry) {
+	const t = "tenant/{tenant}/"
 	tenancy.Derived.Declare(reg,
 		t+"runs/{run}/state",
 		t+"runs/{run}/waiting",       // what the run waits for, if its worker has to wait long
@@ -34,6 +40,7 @@ func declareKinds(reg *storage.Registry) {
 		t+"runs/{run}/account",       // what the run has reserved in the counters above it, and its price
 		t+"runs/{run}/tool-sessions", // its sessions with MCP servers, until the run ends
 		t+"runs/{run}/caller",        // the call of a model API that waits for its answer
+		t+"runs/{run}/charges",       // the prices that it holds for calls of outside agents
 		t+"runs/{run}/ended-calls/{call}",
 		t+"run-chat/{dialogue}/{number}", // by which retries of such calls find their runs
 		t+"run-list/{ms}/{run}",
@@ -58,6 +65,8 @@ func declareKinds(reg *storage.Registry) {
 		toolCallKeys+"{tenant}/reserved/{worker}/{ms}/{run}/{call}",
 		toolWorkerKeys+"{tenant}/{worker}",
 		toolWorkerDue+"{ms}/{tenant}/{worker}",
+		taskPollKeys+"{ms}/{tenant}/{run}/{call}",
+		taskPollKeys+"{ms}/{tenant}/{run}/{call}/cancel",
 	)
 	tenancy.Platform.Declare(reg,
 		inboundCount+"{trust domain}/{cluster}",

@@ -82,11 +82,11 @@ func (st *state) release(tx storage.Tx) (*queue.Session, error) {
 }
 
 // vacate ends the lease of a run that its worker has left, and saves st.
-func (st *state) vacate(tx storage.Tx, eventID string) error {
+func (st *state) vacate(tx storage.Tx, eventID string, peer Executor) error {
 	former := st.Session
 	_, err := st.release(tx)
 	if err == nil && (!st.Status.Final() || st.Remote.owes()) {
-		err = st.executor().released(tx, st, former, eventID)
+		err = st.executor(peer).released(tx, st, former, eventID)
 	}
 	if err == nil {
 		st.save(tx)
@@ -120,7 +120,7 @@ func (c *Commands) evalRelease(tx storage.Tx, a releaseArgs) (none struct{}, err
 		if s != nil && s.Workers == 0 { // the node is draining: the missing progress is not the run's fault
 			st.Stalled = max(st.Stalled-1, 0)
 		}
-		if err := st.vacate(tx, a.EventIDs[i]); err != nil {
+		if err := st.vacate(tx, a.EventIDs[i], c.peer); err != nil {
 			return none, err
 		}
 	}
@@ -137,7 +137,7 @@ type reclaimArgs struct {
 
 // evalReclaim ends leases of an ended session, and deletes the session with its last lease. It
 // returns whether some are left.
-func (c *Commands) evalReclaim(tx storage.Tx, a reclaimArgs) (more bool, err error) {
+func evalReclaim(tx storage.Tx, a reclaimArgs) (more bool, err error) {
 	s, err := queue.GetSession(tx, a.SessionID)
 	if err != nil || s == nil || !s.Ended {
 		return false, err
@@ -156,7 +156,7 @@ func (c *Commands) evalReclaim(tx storage.Tx, a reclaimArgs) (more bool, err err
 		case err == nil && st.Session != l.SessionID:
 			_, err = queue.Release(tx, l)
 		case err == nil:
-			err = st.vacate(tx, a.EventIDs[i])
+			err = st.vacate(tx, a.EventIDs[i], OutboundPeer{})
 		}
 		if err != nil {
 			return false, err
@@ -180,7 +180,7 @@ type dispatchArgs struct {
 }
 
 // evalDispatch leases waiting runs to free workers, and returns whether there may be more to do.
-func (c *Commands) evalDispatch(tx storage.Tx, a dispatchArgs) (more bool, err error) {
+func evalDispatch(tx storage.Tx, a dispatchArgs) (more bool, err error) {
 	orphans := false
 	err = queue.EachSession(tx, func(s *queue.Session) bool {
 		orphans = s.Ended && s.Leased+s.Relays > 0 && !slices.Contains(a.Reclaimed, s.ID)

@@ -80,11 +80,11 @@ type admission struct {
 // admitLimits determines the limits of a peer's run: the smallest of its slice, the grant's and the
 // agent's. It sets them in options, and refuses the run if the grant's budget has no room for it. The
 // result is nil for a run without limits. It writes nothing.
-func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *RunOptions) (*admission, error) {
+func (c *InboundCommands) admitLimits(tx storage.Tx, in *Inbound, options *RunOptions) (*admission, error) {
 	asked, host := in.Create.Options.limit(), options.limit()
 	if asked != noLimit() { // it has hidden the agent's defaults
 		var err error
-		if host, err = c.agentLimit(tx, in.Create); err != nil {
+		if host, err = c.runs.agentLimit(tx, in.Create); err != nil {
 			return nil, err
 		}
 	}

@@ -80,17 +80,20 @@ func (p *Purchase) usage(o Owed) *quota.Usage {
 	}
 }
 
-// Release ends the purchase's reservation unspent. p may be nil, and may still be settled later.
-func (p *Purchase) Release(tx storage.Tx) error {
+// release ends the purchase's reservation unspent. p may be nil, and may still be settled later.
+func (p *Purchase) release(tx storage.Tx) error {
 	if p == nil {
 		return nil
 	}
 	return quota.Settle(tx, p.TenantID, quota.Settlement{ReservationID: p.Reservation.ID})
 }
 
-// Settle books the amount of a run that its buyer has ended, and makes it the run's cost. It must be
+// ReleasePurchase ends a purchase's reservation unspent. p may be nil, and may still be settled later.
+func ReleasePurchase(tx storage.Tx, p *Purchase) error { return p.release(tx) }
+
+// SettlePurchase books the amount of a run that its buyer has ended, and makes it the run's cost. It must be
 // called at most once.
-func (p *Purchase) Settle(tx storage.Tx, o Owed) error {
+func SettlePurchase(tx storage.Tx, p *Purchase, o Owed) error {
 	if deleted, err := tenancy.Deleting(tx, p.TenantID); deleted || err != nil {
 		return err
 	}
@@ -118,7 +121,7 @@ func (st *state) deferPurchase(tx storage.Tx, a *account, ending Ending) error {
 	a.Bought, a.Slice.Reservation = &purchase{Terms: p.Terms}, nil
 	if ending == EndedByBuyer {
 		a.Bought.Open = p
-	} else if err := p.Release(tx); err != nil {
+	} else if err := p.release(tx); err != nil {
 		return err
 	}
 	return st.setCharge(tx, 0)

@@ -19,10 +19,10 @@ func (s *sale) price() bill.Price {
 }
 
 // buyersLimits returns which limits of an admitted run are the buyer's. options are the run's.
-func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *RunOptions, ad *admission) (bill.Buyer, error) {
+func (c *InboundCommands) buyersLimits(r storage.Reader, in *Inbound, options *RunOptions, ad *admission) (bill.Buyer, error) {
 	asked, unasked := &in.Create, in.Create
 	unasked.Given = 0
-	own, err := c.admissible(r, &unasked)
+	own, err := c.runs.admissible(r, &unasked)
 	binds := func(option given, value, buyers, sellers int64) bool { // a supplier says if its own limit was lower
 		return asked.Given&option != 0 && value >= buyers && (asked.Forwarding != nil || value < sellers)
 	}

@@ -114,7 +114,7 @@ func sliceRefused(err error) bool {
 }
 
 // skipTarget moves on from a target that the run can't afford, or ends the run if it was the last.
-func (c *Commands) skipTarget(tx storage.Tx, st *state, f *Forwarding, why *fault.Error, eventID string) error {
+func (c *OutboundCommands) skipTarget(tx storage.Tx, st *state, f *Forwarding, why *fault.Error, eventID string) error {
 	t := f.Target()
 	f.OfferID = eventID // so that a retry of the command is recognised
 	if f.refuse(Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true}) {
@@ -207,7 +207,7 @@ func (st *state) enforceSlice(tx storage.Tx) error {
 		return nil
 	}
 	// A peer has the run, so this appends no event.
-	return st.cancel(tx, &cancelArgs{By: tenancy.NodePrincipal})
+	return st.cancel(tx, &cancelArgs{By: tenancy.NodePrincipal}, OutboundPeer{})
 }
 
 // abandonSlice settles the slice of a run that ends without its executor's final event.

@@ -174,7 +174,7 @@ func TestLimit_PricedRun(t *testing.T) {
 			}
 			quotas := tenancy.Quotas{Models: tenancy.ModelQuotas{TokenBudget: &tenancy.TokenBudget{Window: "month", MaxCostUSD: &budget}}}
 			synctest.Test(t, func(t *testing.T) {
-				w := mustWorld(t, quotas, func(o *run.Options) { o.Placer = forwarding{target} })
+				w := mustWorld(t, quotas, func(o *run.WiringOptions) { o.Placer = forwarding{target} })
 				r := w.endPriced(t, w.mustLease(t, limited(run.RunOptions{MaxCostUSD: c.maxCost})), c.events, c.then)
 				if !r.Status.Final() || r.Usage.CostUSD != c.cost || c.then == "fail" && r.Error.Code != "quota_exceeded" {
 					t.Errorf("the run is %s with %+v and %+v", r.Status, r.Usage, r.Error)
@@ -209,7 +209,7 @@ func TestLimit_BoughtTokens(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				target := globex
 				target.Terms = &negotiation.Terms{Fee: 1, Cap: 1}
-				w := mustWorld(t, quotas, func(o *run.Options) { o.Placer = forwarding{target} })
+				w := mustWorld(t, quotas, func(o *run.WiringOptions) { o.Placer = forwarding{target} })
 				w.endPriced(t, w.mustLease(t, text("hi")), []event.Draft{
 					draft(event.RunStarted, `{}`), draft(event.ModelCompleted, `{"usage":{"output_tokens":5000}}`), done(),
 				}, "")
@@ -240,7 +240,7 @@ func TestLimit_InboundFallback(t *testing.T) {
 		"a price":        func(a *run.Arrival) { a.Terms = &negotiation.Terms{Fee: 1, Cap: negotiation.Dollar} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newAccepting(t, tenancy.Quotas{}, func(o *run.Options) { o.Placer = forwarding{initech, own} })
+			w := newAccepting(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = forwarding{initech, own} })
 			capped := agent.Agent{ID: agentID, RunDefaults: json.RawMessage(`{"max_cost_usd":0.000001}`)}
 			if _, _, _, err := w.catalog.PutAgent(t.Context(), actor(tenantID), capped); err != nil {
 				t.Fatal(err)

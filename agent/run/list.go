@@ -110,18 +110,20 @@ func (f *Filter) index(tenantID string) (walk list, also []list) {
 	return lists[0], lists[1:]
 }
 
-// Limits of one page. After examining maxLooked entries, or with more than maxPage bytes of outputs, the page ends early, with a
-// cursor to continue.
+// maxLooked is how many entries of an index one read examines at most.
+const maxLooked = 20_000
+
+// Limits of one page. After examining maxLooked entries, or with more than maxPage bytes of outputs,
+// the page ends early, with a cursor to continue.
 const (
 	lookAhead = 128 // entries read at once, and firstLook after entries were skipped
 	firstLook = 8
-	maxLooked = 20_000
 	maxPage   = 4 << 20 // bytes of outputs
 )
 
 // List returns a tenant's runs, newest first, beginning after cursor; next is "" at the end. A page may be shorter than limit
 // even if there are more runs. A cursor that belongs to another list is refused with fault.InvalidRequest.
-func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f Filter, cursor string, limit int) (list []Run, next string, index uint64, err error) {
+func (s *QueryService) List(ctx context.Context, r storage.Read, tenantID string, f Filter, cursor string, limit int) (list []Run, next string, index uint64, err error) {
 	if limit, err = tenancy.PageLimit(limit); err != nil {
 		return nil, "", 0, err
 	}

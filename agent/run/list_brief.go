@@ -19,7 +19,7 @@ type Brief struct {
 
 // ListBriefs returns the newest limit runs that f selects, newest first. Unlike List it reads neither
 // requests nor outputs, so that limit may be in the thousands. It leaves out runs that were replaced.
-func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, limit int) (list []Brief, err error) {
+func (s *QueryService) ListBriefs(ctx context.Context, tenantID string, f Filter, limit int) (list []Brief, err error) {
 	if err := f.validate(); err != nil {
 		return nil, err
 	}

@@ -7,16 +7,54 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
-// Everything that leaves for another organisation is checked against the tenant's deny rules. A
-// run is checked before each offer, while no peer can have it, and the outcome of a call when
-// somebody gives it. Redaction is in outbound_redact.go.
+// ScreenerOptions configure the OutboundScreener.
+type ScreenerOptions struct {
+	Store     storage.Store
+	Tenants   *tenancy.Commands
+	Agents    *agent.Commands
+	ClusterID string
+	// Rulesets, if set, are applied to everything that is sent to another organisation.
+	Rulesets *policy.Engine
+	Files    Files
+}
+
+// OutboundScreener checks everything that leaves for another organisation against the tenant's deny rules:
+// a run before each offer, while no peer can have it, and the outcome of a call when it is given.
+type OutboundScreener struct {
+	store     storage.Store
+	tenants   *tenancy.Commands
+	agents    *agent.Commands
+	clusterID string
+	rulesets  *policy.Engine
+	files     Files
+}
+
+// NewScreener returns the OutboundScreener.
+func NewScreener(o ScreenerOptions) *OutboundScreener {
+	return &OutboundScreener{
+		store: o.Store, tenants: o.Tenants, agents: o.Agents, clusterID: o.ClusterID, rulesets: o.Rulesets, files: o.Files,
+	}
+}
+
+// planForwarding returns the forwarding of a new run that has been placed at other organisations.
+func (s *OutboundScreener) planForwarding(ctx context.Context, c *Constraints, asked *Placing, placed *Placed) (*Forwarding, error) {
+	f := &Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
+	f.prepareReceipts(s.clusterID)
+	if placed.Replace {
+		f.Failover = &Failover{Restrictions: &restrictions{asked.Selector, asked.Features, asked.StepsAt}}
+	}
+	f.forwardHops(c, asked, placed)
+	return f, s.agreeToWait(ctx, f, c.MultiHopWaiting)
+}
 
 // outboundRules are the rulesets that apply to what a run sends to another organisation.
 type outboundRules struct {
@@ -30,21 +68,21 @@ func (o *outboundRules) empty() bool { return len(o.blocking) == 0 && o.redactin
 
 // outboundRules returns the tenant's default ruleset, that of the local agent with this id if there
 // is one, and the ruleset named redact. The error is fault.NotFound if one of them doesn't exist.
-func (s *Service) outboundRules(ctx context.Context, tenantID, agentID, redact string) (*outboundRules, error) {
+func (s *OutboundScreener) outboundRules(ctx context.Context, tenantID, agentID, redact string) (*outboundRules, error) {
 	o := new(outboundRules)
 	if s.rulesets == nil {
 		return o, nil
 	}
 	ids := []string{redact}
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
-		tenant, err := s.commands.tenants.Tenant(r, tenantID)
+		tenant, err := s.tenants.Tenant(r, tenantID)
 		if err != nil {
 			return err
 		}
 		if ids = append(ids, tenant.DefaultPolicyID); redact != "" {
 			o.pseudonymKey = pseudonymKey(tenant)
 		}
-		local, err := s.commands.agents.Agent(r, tenantID, agentID)
+		local, err := s.agents.Agent(r, tenantID, agentID)
 		if err == nil {
 			ids = append(ids, local.PolicyID)
 		} else if !fault.Is(err, fault.NotFound) {
@@ -90,7 +128,7 @@ func (o *outboundRules) check(what string, texts []string, documents ...json.Raw
 }
 
 // screenRun returns fault.PolicyBlocked if the rules deny any part of the request for f.
-func (s *Service) screenRun(ctx context.Context, o *outboundRules, f *Forward) error {
+func (s *OutboundScreener) screenRun(ctx context.Context, o *outboundRules, f *Forward) error {
 	if err := checkSchema(o.redacting, f.Request.OutputSchema); err != nil && !f.Target().Local {
 		return err
 	}
@@ -144,7 +182,7 @@ func (in *Input) texts() []string {
 
 // screenFile checks a file's name and text. Rules can't read images and PDFs, so a ruleset says
 // whether those may pass at all.
-func (s *Service) screenFile(ctx context.Context, o *outboundRules, tenantID, fileID string) error {
+func (s *OutboundScreener) screenFile(ctx context.Context, o *outboundRules, tenantID, fileID string) error {
 	f, err := s.files.Describe(ctx, tenantID, fileID)
 	if err != nil {
 		return err
@@ -165,21 +203,21 @@ func (s *Service) screenFile(ctx context.Context, o *outboundRules, tenantID, fi
 
 // mayOfferAtOnce reports whether no rule applies to a new run, so that it can be offered by the
 // command that creates it. Otherwise its relay screens it first.
-func (s *Service) mayOfferAtOnce(ctx context.Context, a *createArgs) bool {
+func (s *OutboundScreener) mayOfferAtOnce(ctx context.Context, a *createArgs) bool {
 	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, a.Forwarding.Redact)
 	return err == nil && o.empty()
 }
 
 // Screen fails a held run if the tenant's policy doesn't let it leave, and reports whether it has.
 // Offer does the same; Screen is for a run that can't be offered yet.
-func (s *Service) Screen(ctx context.Context, l Lease) (failed bool, err error) {
+func (s *OutboundService) Screen(ctx context.Context, l Lease) (failed bool, err error) {
 	_, failed, err = s.screenHeld(ctx, l, -1)
 	return failed, err
 }
 
 // screenHeld is Screen for the target with an index, or the current one if that is negative. It also
 // returns the redaction to record with the offer, or nil.
-func (s *Service) screenHeld(ctx context.Context, l Lease, target int) (_ *Redaction, failed bool, err error) {
+func (s *OutboundService) screenHeld(ctx context.Context, l Lease, target int) (_ *Redaction, failed bool, err error) {
 	if s.rulesets == nil {
 		return nil, false, nil
 	}
@@ -204,7 +242,7 @@ func (s *Service) screenHeld(ctx context.Context, l Lease, target int) (_ *Redac
 }
 
 // screenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
-func (s *Service) screenOutcome(ctx context.Context, k keys, needs Needs, r *Resolve) error {
+func (s *OutboundScreener) screenOutcome(ctx context.Context, k keys, needs Needs, r *Resolve) error {
 	var st *state
 	var f *Forwarding
 	err := storage.Find(ctx, s.store, storage.Read{}, func(v storage.Snapshot) (err error) {
@@ -242,7 +280,7 @@ func (s *Service) screenOutcome(ctx context.Context, k keys, needs Needs, r *Res
 
 // ScreenMessage returns fault.PolicyBlocked if the rules deny a message that a run of the agent is
 // about to send to an outside agent.
-func (s *Service) ScreenMessage(ctx context.Context, tenantID, agentID, text string) error {
+func (s *OutboundScreener) ScreenMessage(ctx context.Context, tenantID, agentID, text string) error {
 	o, err := s.outboundRules(ctx, tenantID, agentID, "")
 	if err != nil {
 		return err
@@ -251,7 +289,7 @@ func (s *Service) ScreenMessage(ctx context.Context, tenantID, agentID, text str
 }
 
 // dryRunOutbound returns what the policy would do to a run that goes to another organisation.
-func (s *Service) dryRunOutbound(ctx context.Context, a *createArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error) {
+func (s *OutboundScreener) dryRunOutbound(ctx context.Context, a *createArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error) {
 	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, placed.Redact)
 	if err != nil {
 		return nil, err

@@ -105,7 +105,7 @@ func (st *state) suspend(tx storage.Tx, pause time.Duration) error {
 	if err := st.yieldSlot(tx, false); err != nil {
 		return err
 	}
-	return workers{}.ended(tx, st)
+	return st.freeWorker(tx)
 }
 
 // expire ends a call whose time has come, and wakes a run whose wait for its model or for a slot may

@@ -383,8 +383,8 @@ func TestService_ResolveCall_late(t *testing.T) {
 
 // Only the answer to a question is checked against the schema in the call's input. The input of another tool may have such a member too.
 func TestService_ResolveCall_schema(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) {
-		o.CheckAnswer = func(json.RawMessage, json.RawMessage) error {
+	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) {
+		o.Checks.CheckAnswer = func(json.RawMessage, json.RawMessage) error {
 			return fault.Invalid("resolve.output", "It doesn't fit.")
 		}
 	})

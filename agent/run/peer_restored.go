@@ -27,8 +27,8 @@ type restoration struct {
 
 // EndRestored fails all open runs between this organisation and others. A restored cluster calls
 // it before it executes or relays anything.
-func (s *Service) EndRestored(ctx context.Context) error {
-	runs, err := s.toReview(ctx)
+func (rv *Reviewer) EndRestored(ctx context.Context) error {
+	runs, err := rv.toReview(ctx)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (s *Service) EndRestored(ctx context.Context) error {
 			args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event)}
 			args.Restored = &restoration{Origin: true, Executor: true}
 			wg.Go(func() { // concurrent commands share a synced write
-				if _, _, err := s.commands.review.Do(ctx, s.store, "", args); err != nil && !unreadable(err) {
+				if _, _, err := rv.commands.review.Do(ctx, rv.store, "", args); err != nil && !unreadable(err) {
 					failures[i] = fmt.Errorf("run: end %s of %s: %w", k.runID, k.tenantID, err)
 				}
 			})
@@ -54,12 +54,12 @@ func (s *Service) EndRestored(ctx context.Context) error {
 
 // findRestoration returns which of a run's peers have been reattached to another cluster, or nil.
 // A held run continues while it has a target that hasn't.
-func (s *Service) findRestoration(r storage.Reader, st *state) (*restoration, error) {
+func (rv *Reviewer) findRestoration(r storage.Reader, st *state) (*restoration, error) {
 	var found restoration
 	if st.Remote.in() {
 		in, err := readInbound(r, st.keys)
 		if err == nil {
-			found.Origin, err = s.peerings.Replaced(r, in.PeeringID, in.ClusterID)
+			found.Origin, err = rv.peerings.Replaced(r, in.PeeringID, in.ClusterID)
 		}
 		if err != nil {
 			return nil, err
@@ -74,7 +74,7 @@ func (s *Service) findRestoration(r storage.Reader, st *state) (*restoration, er
 			if i != f.Next%len(f.Targets) && (f.Phase != Held || f.Refusals[i].Permanent) {
 				continue
 			}
-			if found.Executor, err = s.peerings.Replaced(r, t.PeeringID, t.ClusterID); err != nil {
+			if found.Executor, err = rv.peerings.Replaced(r, t.PeeringID, t.ClusterID); err != nil {
 				return nil, err
 			} else if !found.Executor {
 				break

@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"encoding/json"
-	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
@@ -173,21 +172,14 @@ func (s *Service) place(ctx context.Context, a *createArgs, by *tenancy.Auth, re
 		a.Wanted = placed.StackID
 		return nil
 	}
-	a.Forwarding = &Forwarding{
-		Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact, Given: a.Given,
-	}
-	a.Forwarding.prepareReceipts(s.clusterID)
-	if placed.Replace {
-		a.Forwarding.Failover = &Failover{Restrictions: &restrictions{asked.Selector, asked.Features, stepsAt}}
-	}
-	a.Forwarding.forwardHops(&meta.Constraints, &asked, placed)
-	if err := s.agreeToWait(ctx, a.Forwarding, meta.MultiHopWaiting); err != nil {
+	if a.Forwarding, err = s.screener.planForwarding(ctx, &meta.Constraints, &asked, placed); err != nil {
 		return err
 	}
+	a.Forwarding.Given = a.Given
 	if s.session != nil {
 		a.Session = s.session.ID() // a relay occupies no worker
 	}
-	if placed.Live && a.Session != "" && s.mayOfferAtOnce(ctx, a) {
+	if placed.Live && a.Session != "" && s.screener.mayOfferAtOnce(ctx, a) {
 		a.OfferID = id.New(id.Event)
 	}
 	return nil

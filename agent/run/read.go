@@ -12,7 +12,7 @@ import (
 )
 
 // Get returns one run with its input, or fault.NotFound.
-func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, runID string) (*Run, uint64, error) {
+func (s *QueryService) Get(ctx context.Context, r storage.Read, tenantID, runID string) (*Run, uint64, error) {
 	var out *Run
 	var index uint64
 	err := storage.Find(ctx, s.store, r, func(v storage.Snapshot) (err error) {
@@ -27,7 +27,7 @@ func (s *Service) Get(ctx context.Context, r storage.Read, tenantID, runID strin
 }
 
 // GetForPeer is like Get, for the organisation that the run comes from: of our quotas it learns only what ErrorForPeer says.
-func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runID string) (*Run, uint64, error) {
+func (s *QueryService) GetForPeer(ctx context.Context, r storage.Read, tenantID, runID string) (*Run, uint64, error) {
 	out, index, err := s.Get(ctx, r, tenantID, runID)
 	if err == nil {
 		out.ParentRunID, out.Children, out.TotalUsage = "", nil, nil // our runs above and below are none of its business
@@ -50,7 +50,7 @@ func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runI
 }
 
 // ErrorForPeer returns the part of err that the organisation that a run comes from may see.
-func (s *Service) ErrorForPeer(err error) *fault.Error {
+func (s *QueryService) ErrorForPeer(err error) *fault.Error {
 	return event.ErrorForPeer(fault.Of(err), s.org)
 }
 

@@ -35,7 +35,7 @@ func ExpectEnd(tx storage.Tx, peeringID, tenantID, runID string) error {
 func (st *state) expectNoLine(tx storage.Tx, f *Forwarding, arrived bool) error {
 	a, err := st.readAccount(tx)
 	if err == nil && a.Bought != nil {
-		err = a.Bought.Open.Release(tx)
+		err = a.Bought.Open.release(tx)
 	}
 	if err != nil || arrived || f.Phase == Accepted || st.Remote&receiptOut == 0 || !feature.Settlement.Enabled(tx) {
 		return err

@@ -112,7 +112,7 @@ func (f *Forward) DigestInput(in *Input, files []file.Description) (salt []byte,
 }
 
 // prepareReceipt digests the input of an arrival whose origin wants a receipt.
-func (s *Service) prepareReceipt(ctx context.Context, a *Arrival) error {
+func (s *InboundService) prepareReceipt(ctx context.Context, a *Arrival) error {
 	switch {
 	case len(a.Salt) == 0 || a.AgentID == CheckAgent:
 		return nil

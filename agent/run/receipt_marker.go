@@ -127,8 +127,8 @@ func OpenAtOrigin(r storage.Reader, tenantID, runID string) (bool, error) {
 // awaitsLine reports whether a run that has ended still has a marker.
 func (st *state) awaitsLine(r storage.Reader) (bool, error) {
 	for _, side := range st.sides() {
-		if due, err := HasMarker(r, st.tenantID, st.runID, side); due || err != nil {
-			return due, err
+		if marker, err := r.Get(st.marker(side)); marker != nil || err != nil {
+			return marker != nil, err
 		}
 	}
 	return false, nil

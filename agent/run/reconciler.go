@@ -11,67 +11,89 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
-	"github.com/nexixai/agentos/tenancy"
 )
 
-// reconciler runs the leader's tasks for runs: it reclaims the runs of ended sessions, leases
-// waiting runs when workers become free, and ends overdue runs. It also checks on tool workers
-// (fetch_silent.go) and deletes expired runs (retention.go).
-type reconciler struct {
+// ReconcileCommands are the store commands of the leader's tasks.
+type ReconcileCommands struct {
+	agents *agent.Commands
+
+	reclaim  storage.Call[reclaimArgs, bool]
+	dispatch storage.Call[dispatchArgs, bool]
+	overrun  storage.Call[overrunArgs, overrunAnswer]
+	review   storage.Call[reviewArgs, struct{}]
+	polled   storage.Call[polledArgs, struct{}]
+}
+
+// DefineReconcile adds the commands to reg. agents must belong to the same registry.
+func DefineReconcile(reg *storage.Registry, agents *agent.Commands) *ReconcileCommands {
+	return &ReconcileCommands{
+		agents:   agents,
+		reclaim:  storage.Define(reg, "run.take_back", evalReclaim),
+		dispatch: storage.Define(reg, "run.dispatch", evalDispatch),
+		overrun:  storage.Define(reg, "run.overrun", evalOverrun),
+		review:   storage.Define(reg, "run.review", evalReview),
+		polled:   storage.Define(reg, "run.task_polled", evalPolled),
+	}
+}
+
+// ReconcileOptions configure a Reconciler. All fields are required.
+type ReconcileOptions struct {
+	Store         storage.Store
+	Commands      *ReconcileCommands
+	QueueCommands *queue.Commands
+	// Grace is how long after its deadline a leased run is left to its worker.
+	Grace time.Duration
+	// Resumed returns the end of this process's last pause (package running).
+	Resumed func() time.Time
+	Logger  *zap.Logger
+}
+
+// Reconciler runs the leader's tasks for leases and deadlines: it reclaims the runs of ended
+// sessions, leases waiting runs when workers become free, and ends overdue runs.
+type Reconciler struct {
 	store    storage.Store
-	commands *Commands
+	commands *ReconcileCommands
 	expirer  *queue.SessionExpirer
 	graceMS  int64
 	resumed  func() time.Time
 	log      *zap.Logger
 
-	sessions, deadlines, toolWorkers, retention *leader.Task
-
-	restored atomic.Bool              // whether restorePostponed has run in this leadership
-	searches map[string]*expirySearch // by tenant
+	sessions, deadlines *leader.Task
+	restored            atomic.Bool // whether restorePostponed has run in this leadership
 }
 
-func newReconciler(o *Options) *reconciler {
-	r := &reconciler{store: o.Store, commands: o.Commands, graceMS: o.Grace.Milliseconds(), resumed: o.Resumed, log: o.Logger}
+// NewReconcile registers the tasks with the store, which must not have been started.
+func NewReconcile(o ReconcileOptions) *Reconciler {
+	r := &Reconciler{store: o.Store, commands: o.Commands, graceMS: o.Grace.Milliseconds(), resumed: o.Resumed, log: o.Logger}
 	start := func(task leader.Options) *leader.Task {
 		task.Store, task.Logger = o.Store, o.Logger
 		return leader.Start(task)
 	}
-	r.sessions = start(leader.Options{Name: "run_leases", Pass: r.reclaimAndDispatch})
+	r.sessions = start(leader.Options{Name: "run_leases", Pass: r.ReclaimAndDispatch})
 	r.deadlines = start(leader.Options{
 		Name: "run_deadlines", Pass: r.enforceDeadlines, Queue: deadlines, Begin: func() { r.restored.Store(false) },
 	})
-	r.toolWorkers = start(leader.Options{Name: "tool_workers", Pass: r.checkToolWorkers, Queue: toolWorkerChecks})
-	r.retention = start(leader.Options{
-		Name: "run_retention", Pass: r.deleteExpiredRuns, Watch: []string{tenancy.RetentionKeys}, MaxBackoff: time.Hour,
-		End: func() { r.searches = nil },
-	})
-	start(leader.Options{Name: "inbound_notes", Pass: r.deleteExpiredNotes}) // it watches nothing, so there is nothing to close
+	start(leader.Options{Name: "inbound_notes", Pass: r.DeleteExpiredNotes}) // it watches nothing, so there is nothing to close
 	r.expirer = queue.NewSessionExpirer(queue.ExpirerOptions{
 		Store: o.Store, Commands: o.QueueCommands, Logger: o.Logger, Changed: r.sessions.Wake,
 	})
 	return r
 }
 
-func (r *reconciler) close() {
+// Close stops watching the store. The tasks end with the store.
+func (r *Reconciler) Close() {
 	r.deadlines.Close()
-	r.toolWorkers.Close()
-	r.retention.Close()
 	r.expirer.Close()
 }
 
 const never = int64(math.MaxInt64)
 
-// listeningMS returns since when a task's node could record what others report, in Unix milliseconds.
-func (r *reconciler) listeningMS(t *leader.Task) int64 {
-	return max(t.Began().UnixMilli(), r.resumed().UnixMilli())
-}
-
-// reclaimAndDispatch reclaims the runs of ended sessions, and leases waiting runs.
-func (r *reconciler) reclaimAndDispatch(ctx context.Context) (time.Duration, error) {
+// ReclaimAndDispatch reclaims the runs of ended sessions, and leases waiting runs.
+func (r *Reconciler) ReclaimAndDispatch(ctx context.Context) (time.Duration, error) {
 	var ended []string
 	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		return queue.EachSession(r, func(s *queue.Session) bool {
@@ -91,7 +113,7 @@ func (r *reconciler) reclaimAndDispatch(ctx context.Context) (time.Duration, err
 }
 
 // reclaim ends the leases of an ended session. One that fails stays, and is retried with backoff.
-func (r *reconciler) reclaim(ctx context.Context, session string) error {
+func (r *Reconciler) reclaim(ctx context.Context, session string) error {
 	var leases []Lease
 	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) (err error) {
 		leases, err = queue.ListLeases(v, session, math.MaxInt)
@@ -128,7 +150,7 @@ func (r *reconciler) reclaim(ctx context.Context, session string) error {
 const deadlinesPerTenant = 8
 
 // enforceDeadlines handles one batch of runs whose entry in the deadline index is due.
-func (r *reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error) {
+func (r *Reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error) {
 	if !r.restored.Load() {
 		r.deadlines.Go("postponed deadlines", func() error { return r.restorePostponed(ctx) })
 	}
@@ -144,21 +166,24 @@ func (r *reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error
 	for i := range entries {
 		due[i] = entries[i].Key
 	}
-	out, err := r.overrun(ctx, due)
+	out, err := r.Overrun(ctx, due)
 	r.deadlines.Record(due, out)
 	return 0, err
 }
 
-func (r *reconciler) overrun(ctx context.Context, keys []string) (leader.Outcome, error) {
+// Overrun handles the entries of the deadline index that have these keys.
+func (r *Reconciler) Overrun(ctx context.Context, keys []string) (leader.Outcome, error) {
+	listening := max(r.deadlines.Began().UnixMilli(), r.resumed().UnixMilli())
 	answer, _, err := r.commands.overrun.Do(ctx, r.store, "", overrunArgs{
-		Keys: keys, EventIDs: newEventIDs(len(keys)), GraceMS: r.graceMS, ListeningMS: r.listeningMS(r.deadlines),
+		Keys: keys, EventIDs: newEventIDs(len(keys)),
+		Grace: Grace{GraceMS: r.graceMS, ListeningMS: listening},
 	})
 	return answer.Outcome, err
 }
 
 // restorePostponed finds the entries that a leader of an earlier release has moved an hour ahead
 // because their runs didn't fit into its command, and has them moved back.
-func (r *reconciler) restorePostponed(ctx context.Context) error {
+func (r *Reconciler) restorePostponed(ctx context.Context) error {
 	var postponed []string
 	now := time.Now()
 	span := storage.Range{From: deadlines.Key(now.UnixMilli()), To: deadlines.Key(now.Add(time.Hour + time.Minute).UnixMilli())}
@@ -172,15 +197,15 @@ func (r *reconciler) restorePostponed(ctx context.Context) error {
 	})
 	for part := range slices.Chunk(postponed, batch) {
 		if err == nil {
-			_, err = r.overrun(ctx, part)
+			_, err = r.Overrun(ctx, part)
 		}
 	}
 	r.restored.Store(err == nil)
 	return err
 }
 
-// deleteExpiredNotes deletes expired notes about other organisations' runs (inbound_known.go).
-func (r *reconciler) deleteExpiredNotes(ctx context.Context) (time.Duration, error) {
+// DeleteExpiredNotes deletes expired notes about other organisations' runs.
+func (r *Reconciler) DeleteExpiredNotes(ctx context.Context) (time.Duration, error) {
 	answer, _, err := r.commands.overrun.Do(ctx, r.store, "", overrunArgs{})
 	if len(answer.Failed) > 0 {
 		err = errors.New(answer.Failed[0])

@@ -75,7 +75,7 @@ func (b *busy) Do(ctx context.Context, cmd storage.Command) (any, uint64, error)
 func TestReconciler_DeadlinesUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &busy{}
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { b.Store, o.Store = o.Store, b })
+		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { b.Store, o.Store = o.Store, b })
 		short := text("hello")
 		short.Options.TimeoutMS = 5_000
 		var first *run.Run

@@ -161,7 +161,7 @@ func (st *state) replace(tx storage.Tx, f *Forwarding, plan *replacementPlan, ru
 	if err := heir.append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
 		return err
 	}
-	return a.write(tx, heir, &options)
+	return a.write(tx, heir, &options, OutboundPeer{})
 }
 
 // replacementArgs returns the request for the replacement of st, whose record is rec. The idempotency

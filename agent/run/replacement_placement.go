@@ -29,7 +29,7 @@ type replacementPlan struct {
 
 // planReplacement places the replacement of a run that is about to be given up as lost. It returns
 // nil if the run's route didn't replace runs when it was placed.
-func (s *Service) planReplacement(ctx context.Context, l Lease) (*replacementPlan, error) {
+func (s *OutboundService) planReplacement(ctx context.Context, l Lease) (*replacementPlan, error) {
 	var a Assignment
 	var f *Forwarding
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
@@ -58,7 +58,7 @@ func (s *Service) planReplacement(ctx context.Context, l Lease) (*replacementPla
 }
 
 // placeAgain returns the forwarding of a new run like a, whose own is f.
-func (s *Service) placeAgain(ctx context.Context, a *Assignment, f *Forwarding) (*Forwarding, error) {
+func (s *OutboundService) placeAgain(ctx context.Context, a *Assignment, f *Forwarding) (*Forwarding, error) {
 	asked := Placing{Auth: &a.Auth, AgentID: a.AgentID, Request: &a.Request, Hops: f.Hops + 1, Lost: f.Target()}
 	if r := f.Failover.Restrictions; r != nil {
 		asked.Selector, asked.Features, asked.StepsAt = r.Selector, r.Features, r.StepsAt

@@ -41,7 +41,7 @@ func mustFailover(t *testing.T, req run.Request, targets ...run.Target) *failove
 func mustFailoverUnder(t *testing.T, quotas tenancy.Quotas, req run.Request, targets ...run.Target) *failover {
 	t.Helper()
 	quotas.Runs.MaxConcurrentRuns = new(int64(1))
-	f := &failover{t: t, world: mustWorld(t, quotas, func(o *run.Options) { o.Placer = replacing(targets) })}
+	f := &failover{t: t, world: mustWorld(t, quotas, func(o *run.WiringOptions) { o.Placer = replacing(targets) })}
 	node := f.mustOpen(t, stackID, 2)
 	f.leases = node.Relays()
 	waitFor(t, func() bool { return node.ID() != "" })

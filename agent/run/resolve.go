@@ -96,6 +96,16 @@ func (s *Service) ResolveCall(ctx context.Context, by tenancy.Actor, runID, call
 	return &done, index, nil
 }
 
+// RefuseCall ends a call with fault.Forbidden, in the name of this node.
+func (s *Service) RefuseCall(ctx context.Context, tenantID, runID, callID, why string) error {
+	refusal := CallError{Code: string(fault.Forbidden), Message: why}
+	_, _, err := s.commands.resolve.Do(ctx, s.store, "", Resolving{
+		By:    tenancy.By{TenantID: tenantID, Principal: tenancy.NodePrincipal},
+		RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: Resolve{Error: &refusal},
+	})
+	return err
+}
+
 // PrepareResolve checks an outcome for a call and returns it for Commands.Resolve. fromOrigin says that it comes from the organisation that the
 // run came from.
 func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, callID string, r Resolve, fromOrigin bool) (*Resolving, error) {
@@ -135,7 +145,7 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	if err := s.prepareApproval(ctx, k, stored, &r); err != nil {
 		return nil, err
 	}
-	if err := s.screenOutcome(ctx, k, needs, &r); err != nil {
+	if err := s.screener.screenOutcome(ctx, k, needs, &r); err != nil {
 		return nil, err
 	}
 	if r.Output != nil {
@@ -144,8 +154,8 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 			return nil, fault.Invalid("resolve.output", "The output isn't JSON.")
 		}
 		r.Output = line.Bytes()
-		if s.answers != nil && stored.Needs == NeedsAnswer { // only a question says what fits it
-			if err := s.answers(stored.Input, r.Output); err != nil {
+		if s.checks.CheckAnswer != nil && stored.Needs == NeedsAnswer { // only a question says what fits it
+			if err := s.checks.CheckAnswer(stored.Input, r.Output); err != nil {
 				return nil, err
 			}
 		}
@@ -166,9 +176,11 @@ type Resolving struct {
 }
 
 // Resolve gives a call its outcome. If another organisation executes the run, the outcome is kept until it is there.
-func (c *Commands) Resolve(tx storage.Tx, a Resolving) (Call, error) { return evalResolve(tx, a) }
+func (c *Commands) Resolve(tx storage.Tx, a Resolving) (Call, error) {
+	return resolveCall(tx, a, c.peer)
+}
 
-func evalResolve(tx storage.Tx, a Resolving) (Call, error) {
+func resolveCall(tx storage.Tx, a Resolving, peer Peer) (Call, error) {
 	st, err := readState(tx, keys{a.By.TenantID, a.RunID})
 	if err != nil {
 		return Call{}, err
@@ -197,11 +209,12 @@ func evalResolve(tx storage.Tx, a Resolving) (Call, error) {
 	}
 	o := Resolution{By: a.By.Principal, Decision: r.Decision, Reason: r.Reason, Output: r.Output, Error: r.Error, Input: r.Input}
 	c.Attachments.Images, c.Attachments.SessionLost = a.Attachments.Images, c.Attachments.SessionLost || a.Attachments.SessionLost
-	resolve := st.resolve
 	if st.Remote.out() {
-		resolve = st.sendOutcome
+		err = peer.sendOutcome(tx, st, c, o)
+	} else {
+		err = st.resolve(tx, c, o, a.EventID)
 	}
-	if err := resolve(tx, c, o, a.EventID); err != nil {
+	if err != nil {
 		return Call{}, err
 	}
 	st.save(tx)

@@ -43,7 +43,7 @@ type periods struct {
 // maxHeld is how long a receiver outside of the cluster can hold up the deletion of runs.
 const maxHeld = 7 * 24 * time.Hour
 
-func (c *Commands) periods(r storage.Reader, tenantID string) (p periods, err error) {
+func (c *RetentionCommands) periods(r storage.Reader, tenantID string) (p periods, err error) {
 	t, err := c.tenants.Tenant(r, tenantID)
 	if err != nil {
 		return p, err
@@ -92,7 +92,7 @@ func (p *periods) interval() time.Duration {
 const pagesInTurn = 10
 
 // deleteExpiredRuns gives each tenant that has a retention period one turn.
-func (r *reconciler) deleteExpiredRuns(ctx context.Context) (wait time.Duration, err error) {
+func (r *RetentionService) deleteExpiredRuns(ctx context.Context) (wait time.Duration, err error) {
 	former := r.searches
 	r.searches = map[string]*expirySearch{}
 	err = r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
@@ -105,7 +105,7 @@ func (r *reconciler) deleteExpiredRuns(ctx context.Context) (wait time.Duration,
 	wait = leader.Idle
 	for _, tenantID := range slices.Sorted(maps.Keys(r.searches)) {
 		s := r.searches[tenantID]
-		if r.retention.Try(tenantID, func() error { return r.deleteExpiredOf(ctx, s) }) {
+		if r.task.Try(tenantID, func() error { return r.deleteExpiredOf(ctx, s) }) {
 			wait = min(wait, time.Until(s.again))
 		}
 	}
@@ -114,7 +114,7 @@ func (r *reconciler) deleteExpiredRuns(ctx context.Context) (wait time.Duration,
 
 // deleteExpiredOf continues the search of a tenant, or begins one if it is time or the periods have
 // changed. It deletes the expired runs that it finds, and sets s.again.
-func (r *reconciler) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
+func (r *RetentionService) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 	var p periods
 	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) (err error) {
 		p, err = r.commands.periods(v, s.tenantID)
@@ -156,7 +156,7 @@ func (r *reconciler) deleteExpiredOf(ctx context.Context, s *expirySearch) error
 }
 
 // deletePage deletes the next expired runs of a search. One that can't be deleted is left behind.
-func (r *reconciler) deletePage(ctx context.Context, s *expirySearch) error {
+func (r *RetentionService) deletePage(ctx context.Context, s *expirySearch) error {
 	if err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error { return s.look(v) }); err != nil {
 		*s = expirySearch{tenantID: s.tenantID}
 		return err

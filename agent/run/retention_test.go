@@ -215,7 +215,7 @@ func TestRetention_LateReader(t *testing.T) {
 func TestRetention_Inbound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &judged{accepting: newAccepting(t, tenancy.Quotas{})}
-		w.conclude = storage.Define(w.reg, "test.conclude", w.commands.Conclude)
+		w.conclude = storage.Define(w.reg, "test.conclude", w.commands.Inbound.Conclude)
 		w.store.Start()
 		w.session.id, w.session.free = w.mustSession(t, stackID, 10), 1
 		accept := func(runID string) run.Lease {

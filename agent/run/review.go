@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -15,26 +17,40 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// The leader reviews all unfinished runs when it takes over, and when a key, a tenant or a
-// peering changes.
+// Reviewer is the leader's task that reviews all unfinished runs when it takes over, and when a key,
+// a tenant or a peering changes.
+//
 // A local run needs no review, because its rights are looked up when it continues. But a run that
 // waits at a peer continues there without asking, and one of a revoked peering should not wait on.
-
-func (s *Service) startReview() *leader.Task {
-	watch := tenancy.IdentityKeys()
-	if s.peerings != nil {
-		watch = append(watch, s.peerings.Prefix())
-	}
-	return leader.Start(leader.Options{Store: s.store, Name: "run_review", Pass: s.reviewAll, Watch: watch, Logger: s.log})
+type Reviewer struct {
+	store    storage.Store
+	commands *ReconcileCommands
+	runs     *Service
+	peerings Peerings
+	task     *leader.Task
 }
 
+// NewReviewer registers the task with store, which must not have been started. peerings may be nil.
+func NewReviewer(store storage.Store, c *ReconcileCommands, runs *Service, peerings Peerings, log *zap.Logger) *Reviewer {
+	rv := &Reviewer{store: store, commands: c, runs: runs, peerings: peerings}
+	watch := tenancy.IdentityKeys()
+	if peerings != nil {
+		watch = append(watch, peerings.Prefix())
+	}
+	rv.task = leader.Start(leader.Options{Store: store, Name: "run_review", Pass: rv.reviewAll, Watch: watch, Logger: log})
+	return rv
+}
+
+// Close stops watching the store.
+func (rv *Reviewer) Close() { rv.task.Close() }
+
 // reviewAll is one pass of the review. It ends with a pause, because any tenant can wake it at will.
-func (s *Service) reviewAll(ctx context.Context) (time.Duration, error) {
+func (rv *Reviewer) reviewAll(ctx context.Context) (time.Duration, error) {
 	began, wait, lost := time.Now(), leader.Idle, map[string]bool{}
-	runs, err := s.toReview(ctx)
+	runs, err := rv.toReview(ctx)
 	for _, k := range runs {
-		s.review.Try(k.tenantID+"/"+k.runID, func() error {
-			again, err := s.reviewRun(ctx, k, lost)
+		rv.task.Try(k.tenantID+"/"+k.runID, func() error {
+			again, err := rv.reviewRun(ctx, k, lost)
 			if again {
 				wait = time.Second
 			}
@@ -47,25 +63,25 @@ func (s *Service) reviewAll(ctx context.Context) (time.Duration, error) {
 
 // EndWaiting fails the waiting runs that came by a peering which is about to be revoked, while their
 // origin can still learn of that. Those that it misses are ended by the review.
-func (s *Service) EndWaiting(ctx context.Context, peeringID string) {
-	runs, _ := s.toReview(ctx)
+func (rv *Reviewer) EndWaiting(ctx context.Context, peeringID string) {
+	runs, _ := rv.toReview(ctx)
 	for _, k := range runs {
 		var from Origin
-		_ = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		_ = rv.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
 			from, _, err = OriginOf(r, k.tenantID, k.runID)
 			return err
 		})
 		if from.PeeringID == peeringID {
 			args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event), Revoked: true}
-			_, _, _ = s.commands.review.Do(ctx, s.store, "", args)
+			_, _, _ = rv.commands.review.Do(ctx, rv.store, "", args)
 		}
 	}
 }
 
 // toReview returns the unfinished runs that cross organisations, or have no entry in the deadline
 // index: release 7bed3b09 removed that of a run with a timer for the year 1970.
-func (s *Service) toReview(ctx context.Context) (runs []keys, err error) {
-	err = s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+func (rv *Reviewer) toReview(ctx context.Context) (runs []keys, err error) {
+	err = rv.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		tenants, err := tenancy.TenantIDs(r)
 		for _, tenantID := range tenants {
 			open, err := openRuns(r, tenantID, math.MaxInt)
@@ -88,14 +104,14 @@ func (st *state) unscheduled() bool { return st.WatchMS == 0 && st.phase() != aw
 
 // reviewRun acts on a run that has lost its rights or its deadline. again is set for one that has
 // lost its rights, and has to be reviewed until it has ended. lost caches that by creator.
-func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (again bool, err error) {
+func (rv *Reviewer) reviewRun(ctx context.Context, k keys, lost map[string]bool) (again bool, err error) {
 	var st *state
 	var sent *Assignment
 	args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event)}
-	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		if st, err = readState(r, k); err == nil && s.peerings != nil {
-			if args.Restored, err = s.findRestoration(r, st); err == nil {
-				sent, err = s.inspect(r, st, &args)
+	err = rv.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		if st, err = readState(r, k); err == nil && rv.peerings != nil {
+			if args.Restored, err = rv.findRestoration(r, st); err == nil {
+				sent, err = rv.inspect(r, st, &args)
 			}
 		}
 		return err
@@ -107,7 +123,7 @@ func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (
 			creator = k.tenantID + "/" + k.runID
 		}
 		if _, known := lost[creator]; !known {
-			if _, err = s.Reauthorize(ctx, sent); errors.Is(err, ErrGrantClosed) {
+			if _, err = rv.runs.Reauthorize(ctx, sent); errors.Is(err, ErrGrantClosed) {
 				err = nil
 			}
 			if err == nil || fault.Is(err, fault.Forbidden) {
@@ -117,7 +133,7 @@ func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (
 		again = lost[creator]
 	}
 	if err == nil && (st.unscheduled() || args.Limit != nil || args.Restored != nil || again && st.phase() != active) {
-		_, _, err = s.commands.review.Do(ctx, s.store, "", args)
+		_, _, err = rv.commands.review.Do(ctx, rv.store, "", args)
 	}
 	if unreadable(err) {
 		err = nil
@@ -127,7 +143,7 @@ func (s *Service) reviewRun(ctx context.Context, k keys, lost map[string]bool) (
 
 // inspect compares a run with its peering, and notes the result in a. It returns the assignment of
 // a run that this organisation has sent.
-func (s *Service) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignment, error) {
+func (rv *Reviewer) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignment, error) {
 	if st.Remote.in() {
 		in, err := readInbound(r, st.keys)
 		if err != nil {
@@ -137,12 +153,12 @@ func (s *Service) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignme
 		if err != nil {
 			return nil, err
 		}
-		if limit, err := s.peerings.Limit(r, &in.Origin, st.tenantID); err != nil {
+		if limit, err := rv.peerings.Limit(r, &in.Origin, st.tenantID); err != nil {
 			return nil, err
 		} else if limit != g.Limit {
 			a.Limit = &limit
 		}
-		if a.Revoked, err = s.peerings.Revoked(r, in.PeeringID); err != nil || a.Revoked {
+		if a.Revoked, err = rv.peerings.Revoked(r, in.PeeringID); err != nil || a.Revoked {
 			return nil, err
 		}
 	}
@@ -153,7 +169,7 @@ func (s *Service) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignme
 	if err != nil || f.Phase == Held { // its relay looks up the rights before it sends the run
 		return nil, err
 	}
-	if a.Revoked, err = s.peerings.Revoked(r, f.Target().PeeringID); err != nil {
+	if a.Revoked, err = rv.peerings.Revoked(r, f.Target().PeeringID); err != nil {
 		return nil, err
 	}
 	sent, err := st.assignment(r)

@@ -45,7 +45,7 @@ func (*limitedPeerings) Renew(_ storage.Reader, _ *run.Origin, _ string, auth te
 func TestReview_GrantWithdrawn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peerings := new(limitedPeerings)
-		w := newAccepting(t, tenancy.Quotas{}, func(o *run.Options) { o.Peerings = peerings })
+		w := newAccepting(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Peerings = peerings })
 		touch := storage.Define(w.reg, "test.touch", func(tx storage.Tx, _ int) (int, error) {
 			tx.Set(peerings.Prefix()+"prg_a", nil)
 			return 0, nil
@@ -92,7 +92,7 @@ func (p *revokedKeys) Renew(_ context.Context, auth tenancy.Auth) (tenancy.Auth,
 func TestReview_Unsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keys := new(revokedKeys)
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) {
+		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) {
 			o.Placer, o.Principals, o.Peerings = forwarding{globex}, keys, new(limitedPeerings)
 		})
 		w.mustCreate(t, turnOf("a", run.Enqueue))

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -122,7 +121,7 @@ type QueuedCall struct {
 
 // dropForbidden removes the calls from a fetch that waited for their tool worker while their runs
 // lost the right to make them, and ends them with an error.
-func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetched) (err error) {
+func (s *ToolqueueService) dropForbidden(ctx context.Context, tenantID string, got *Fetched) (err error) {
 	got.Calls = slices.DeleteFunc(got.Calls, func(c FetchedCall) bool {
 		if err != nil {
 			return false
@@ -131,11 +130,7 @@ func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetch
 		if why, err = s.whyForbidden(ctx, keys{tenantID, c.RunID}, c.ID); why == "" || err != nil {
 			return false
 		}
-		refusal := CallError{Code: string(fault.Forbidden), Message: why}
-		_, _, err = s.commands.resolve.Do(ctx, s.store, "", Resolving{
-			By:    tenancy.By{TenantID: tenantID, Principal: tenancy.NodePrincipal},
-			RunID: c.RunID, CallID: c.ID, EventID: id.New(id.Event), Resolve: Resolve{Error: &refusal},
-		})
+		err = s.runs.RefuseCall(ctx, tenantID, c.RunID, c.ID, why)
 		if fault.Is(err, fault.Conflict) || unreadable(err) { // it has just ended
 			err = nil
 		}
@@ -145,7 +140,7 @@ func (s *Service) dropForbidden(ctx context.Context, tenantID string, got *Fetch
 }
 
 // whyForbidden returns why a call may no longer be given to a tool worker, or "" if it may.
-func (s *Service) whyForbidden(ctx context.Context, k keys, callID string) (string, error) {
+func (s *ToolqueueService) whyForbidden(ctx context.Context, k keys, callID string) (string, error) {
 	var a Assignment
 	var c *storedCall
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
@@ -159,7 +154,7 @@ func (s *Service) whyForbidden(ctx context.Context, k keys, callID string) (stri
 		return err
 	})
 	if err == nil {
-		a.Auth, err = s.Reauthorize(ctx, &a)
+		a.Auth, err = s.runs.Reauthorize(ctx, &a)
 	}
 	switch {
 	case fault.Is(err, fault.Forbidden), errors.Is(err, ErrGrantClosed), unreadable(err),

@@ -48,7 +48,7 @@ func mustTwoTenants(t *testing.T) *twoTenants {
 		t.Fatal(err)
 	}
 	w := &twoTenants{t: t, after: func(string) {}}
-	w.world = mustWorld(t, quotas, func(o *run.Options) { o.Store = observed{o.Store, w} })
+	w.world = mustWorld(t, quotas, func(o *run.WiringOptions) { o.Store = observed{o.Store, w} })
 	w.set = storage.Define(w.reg, "test.set", func(tx storage.Tx, kv [2]string) (string, error) {
 		former, err := tx.Get(kv[0])
 		tx.Set(kv[0], []byte(kv[1]))

@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // A call of an outside agent waits for that agent's task. The leader polls the task (task_poller.go)
@@ -49,15 +48,6 @@ type task struct {
 type abandonedTask struct {
 	ToolID string          `json:"tool_id"`
 	State  json.RawMessage `json:"state"`
-}
-
-func (c *Commands) defineTasks(reg *storage.Registry) {
-	c.polled = storage.Define(reg, "run.task_polled", evalPolled)
-	tenancy.Derived.Declare(reg,
-		taskPollKeys+"{ms}/{tenant}/{run}/{call}",
-		taskPollKeys+"{ms}/{tenant}/{run}/{call}/cancel",
-		"tenant/{tenant}/runs/{run}/charges",
-	)
 }
 
 // pollAt moves the call's entry in taskPolls to ms; 0 removes it. The call has to be saved.

@@ -32,13 +32,13 @@ const (
 // TaskPoller is the leader's task that polls and cancels the tasks of outside agents.
 type TaskPoller struct {
 	store    storage.Store
-	commands *Commands
+	commands *ReconcileCommands
 	agents   OutsideAgents
 	task     *leader.Task
 }
 
 // NewTaskPoller registers the task with store, which must not have been started. It must be closed.
-func NewTaskPoller(store storage.Store, commands *Commands, agents OutsideAgents, log *zap.Logger) *TaskPoller {
+func NewTaskPoller(store storage.Store, commands *ReconcileCommands, agents OutsideAgents, log *zap.Logger) *TaskPoller {
 	p := &TaskPoller{store: store, commands: commands, agents: agents}
 	p.task = leader.Start(leader.Options{Store: store, Name: "a2a_tasks", Queue: taskPolls, Pass: p.pass, Logger: log})
 	return p

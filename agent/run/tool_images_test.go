@@ -15,7 +15,7 @@ import (
 // One command ends a run and deletes its images, so their number must not grow with its steps.
 func TestService_SaveToolImages_KeepsLatest(t *testing.T) {
 	var files struct{ run.Files }
-	w, ctx := mustWorld(t, tenancy.Quotas{}, func(o *run.Options) { o.Files = &files }), t.Context()
+	w, ctx := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Files = &files }), t.Context()
 	files.Files = file.New(file.Options{Store: w.store, Commands: w.files})
 	l := w.mustLeaseOf(t, 1, text("browses"))
 	var saved []model.File

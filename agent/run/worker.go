@@ -181,7 +181,7 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 			}
 			w.Terms = in.Terms
 		}
-		if w.Withheld, err = s.withheld(r, st); err != nil {
+		if w.Withheld, err = s.queries.withheld(r, st); err != nil {
 			return err
 		}
 		if w.PrivateMemory, err = st.privateMemory(r); err != nil {

@@ -31,15 +31,72 @@ type world struct {
 	store    *mem.Store
 	tenants  *tenancy.Directory
 	catalog  *agent.Catalog
-	runs     *run.Service
+	runs     *services
 	hub      *event.Hub
 	queue    *queue.Commands
-	commands *run.Commands
+	commands *run.WiringCommands
 	session  *fakeSession
 	ahead    atomic.Int64 // the store clock's lead over the real time
 	// group executes many commands as one group, like an engine's writer.
 	group   storage.Call[[]storage.Command, struct{}]
 	writing time.Duration // spent in group
+}
+
+// services has the methods of all parts, since most tests follow a run through several of them.
+type services struct {
+	*run.Parts
+	*changes
+	*queries
+	*histories
+	*toolQueue
+	*relays
+	*arrivals
+	*deleter
+	*chats
+	*run.Reviewer
+	store storage.Store
+}
+
+type (
+	changes   = run.Service
+	queries   = run.QueryService
+	histories = run.HistoryService
+	toolQueue = run.ToolqueueService
+	relays    = run.OutboundService
+	arrivals  = run.InboundService
+	deleter   = run.RetentionService
+	chats     = run.ChatService
+)
+
+func newServices(o run.WiringOptions) *services {
+	p := run.NewWiring(o)
+	return &services{p, p.Service, p.Query, p.History, p.ToolQueue, p.Outbound, p.Inbound, p.Retention, p.Chat, p.Reviewer, o.Store}
+}
+
+func (s *services) Close() { s.Parts.Close() }
+
+// Sweep runs the leader's task for sessions once.
+func (s *services) Sweep(ctx context.Context) error {
+	_, err := s.Reconciler.ReclaimAndDispatch(ctx)
+	return err
+}
+
+// Overrun runs the leader's tasks for deadlines and for notes once, by the store's clock.
+func (s *services) Overrun(ctx context.Context) error {
+	var first []string
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		return r.Scan(storage.Prefix("deadline/"), func(key string, _ []byte) bool {
+			first = append(first, key)
+			return len(first) < 64
+		})
+	})
+	if err == nil && len(first) > 0 {
+		_, err = s.Reconciler.Overrun(ctx, first)
+	}
+	if err == nil {
+		_, err = s.Reconciler.DeleteExpiredNotes(ctx)
+	}
+	return err
 }
 
 // fakeSession is a session whose node does nothing on its own.
@@ -53,14 +110,14 @@ func (f *fakeSession) Free() int  { return f.free }
 
 // mustWorld creates a world with one tenant (with the given quotas) and one agent. The store's leader tasks don't run until
 // Start.
-func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*run.Options)) *world {
+func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*run.WiringOptions)) *world {
 	tb.Helper()
 	w := &world{reg: storage.NewRegistry(), session: &fakeSession{}}
 	tenantCommands := tenancy.Define(w.reg)
 	agentCommands := agent.Define(w.reg)
 	w.queue = queue.Define(w.reg)
 	w.files = file.Define(w.reg)
-	w.commands = run.Define(w.reg, tenantCommands, agentCommands)
+	w.commands = run.DefineWiring(w.reg, tenantCommands, agentCommands)
 	w.group = storage.Define(w.reg, "test.group", func(tx storage.Tx, cmds []storage.Command) (none struct{}, err error) {
 		began := time.Now()
 		defer func() { w.writing += time.Since(began) }()
@@ -75,14 +132,14 @@ func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*run.Options
 	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands})
 	w.hub = event.New(event.Options{Store: w.store})
-	o := run.Options{
+	o := run.WiringOptions{
 		Store: w.store, Commands: w.commands, QueueCommands: w.queue,
 		StackID: stackID, Organization: "acme", Region: "usw2", Session: w.session,
 	}
 	for _, f := range change {
 		f(&o)
 	}
-	w.runs = run.New(o)
+	w.runs = newServices(o)
 	tb.Cleanup(func() {
 		w.store.Close()
 		w.runs.Close()

@@ -101,7 +101,7 @@ func newCrowd(t *testing.T) *crowd {
 	})
 	c.store = mem.New(mem.Options{Registry: reg})
 	directory := tenancy.New(tenancy.Options{Store: c.store, Commands: tenants})
-	c.Service = schedule.New(schedule.Options{Store: c.store, Commands: commands, Runs: c.runs, Principals: c.runs})
+	c.Service = schedule.New(schedule.Options{Store: c.store, Commands: commands, Runs: c.runs, Queries: c.runs, Principals: c.runs})
 	c.store.Start()
 	t.Cleanup(func() {
 		c.Close()

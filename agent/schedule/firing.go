@@ -187,9 +187,9 @@ func (s *Service) before(ctx context.Context, by tenancy.Actor, v *stored, at ti
 	if v.LastRunID == "" || v.Overlap == allow {
 		return false, nil
 	}
-	last, _, err := s.o.Runs.Get(ctx, storage.Read{}, v.TenantID, v.LastRunID)
+	last, _, err := s.o.Queries.Get(ctx, storage.Read{}, v.TenantID, v.LastRunID)
 	for err == nil && last.ReplacedBy != "" {
-		last, _, err = s.o.Runs.Get(ctx, storage.Read{}, v.TenantID, last.ReplacedBy)
+		last, _, err = s.o.Queries.Get(ctx, storage.Read{}, v.TenantID, last.ReplacedBy)
 	}
 	if err != nil || last.Status.Final() {
 		if fault.Is(err, fault.NotFound) {

@@ -107,7 +107,7 @@ func begin(t *testing.T, r *runs, v schedule.Schedule) (get func() *schedule.Sch
 		must(err)
 	}
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
-	s := schedule.New(schedule.Options{Store: store, Commands: commands, Runs: r, Principals: r})
+	s := schedule.New(schedule.Options{Store: store, Commands: commands, Runs: r, Queries: r, Principals: r})
 	r.service = s
 	store.Start()
 	t.Cleanup(func() {

@@ -20,8 +20,12 @@ import (
 type Runs interface {
 	Create(ctx context.Context, by tenancy.Actor, agentID string, req run.Request, meta run.Meta) (*run.Run, bool, uint64, error)
 	DryRun(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) (*run.DryRun, error)
-	Get(ctx context.Context, r storage.Read, tenantID, runID string) (*run.Run, uint64, error)
 	Cancel(ctx context.Context, by tenancy.Actor, runID string) (*run.Run, bool, uint64, error)
+}
+
+// Queries reads runs. A *run.QueryService is one.
+type Queries interface {
+	Get(ctx context.Context, r storage.Read, tenantID, runID string) (*run.Run, uint64, error)
 }
 
 // Principals knows who may do what. A *tenancy.Directory does.
@@ -35,6 +39,7 @@ type Options struct {
 	Store      storage.Store
 	Commands   *Commands
 	Runs       Runs
+	Queries    Queries
 	Principals Principals
 	Logger     *zap.Logger
 }

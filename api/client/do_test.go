@@ -119,6 +119,7 @@ func (r refusing) Authenticate(context.Context, string, tenancy.Source) (*tenanc
 func refuseAll(store storage.Store, err error) api.Options {
 	return api.Options{
 		Store: store, Tenants: refusing{err: err}, Runs: new(run.Service), Events: new(event.Hub), Catalog: new(agent.Catalog),
+		RunQueries: new(run.QueryService), History: new(run.HistoryService), ToolQueue: new(run.ToolqueueService), Chats: new(run.ChatService),
 		Memory: new(memory.Store), Models: new(model.Gateway), Backends: new(backend.Backends), Rulesets: new(policy.Rulesets), Prices: new(meter.Prices), AuditRetention: new(audit.Retention),
 		Checks: struct{ api.Checks }{}, MCP: struct{ api.MCP }{}, Anthropic: struct{ api.Anthropic }{}, Responses: struct{ api.Responses }{},
 		Cluster: struct{ api.Cluster }{}, Peers: struct{ api.Peers }{}, Peerings: struct{ api.Peerings }{}, Routes: new(placement.Routes), Placement: new(placement.Placer), OpenAI: struct{ api.OpenAI }{}, A2A: struct{ api.A2A }{},

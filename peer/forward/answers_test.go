@@ -60,7 +60,7 @@ func loseAnswers(t *testing.T, a toGlobex) {
 			t.Errorf("the journals of %s differ:\n%s\n%s", r.ID, strings.Join(ours, "\n"), strings.Join(theirs, "\n"))
 		}
 	}
-	list, _, _, err := p.globex.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "", 500)
+	list, _, _, err := p.globex.runs.Query.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "", 500)
 	if err != nil || len(list) != len(runs) {
 		t.Errorf("%d runs there, of %d keys here; %v", len(list), len(runs), err)
 	}

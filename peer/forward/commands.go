@@ -18,11 +18,13 @@ import (
 // Commands are the executor's store commands. Each uses up a token, and must therefore be called with a command id: if the store
 // retries the command, the second evaluation must not fail because of the token used by the first.
 type Commands struct {
-	runs   *run.Commands
-	ledger LedgerCheck // may be nil
-	accept storage.Call[acceptArgs, run.InboundResult]
-	refuse storage.Call[refuseArgs, run.InboundResult]
-	cancel storage.Call[cancelArgs, struct{}]
+	runs     *run.Commands
+	outbound *run.OutboundCommands
+	inbound  *run.InboundCommands
+	ledger   LedgerCheck // may be nil
+	accept   storage.Call[acceptArgs, run.InboundResult]
+	refuse   storage.Call[refuseArgs, run.InboundResult]
+	cancel   storage.Call[cancelArgs, struct{}]
 	// conclude records how a run ended at its origin.
 	conclude storage.Call[concludeArgs, concluded]
 	ingest   storage.Call[ingestArgs, []run.Verdict]
@@ -30,9 +32,9 @@ type Commands struct {
 	resolve  storage.Call[resolveArgs, run.Call]
 }
 
-// Define adds the commands to reg. runs must belong to the same registry.
-func Define(reg *storage.Registry, runs *run.Commands) *Commands {
-	c := &Commands{runs: runs}
+// Define adds the commands to reg. The other arguments must belong to the same registry.
+func Define(reg *storage.Registry, runs *run.Commands, out *run.OutboundCommands, in *run.InboundCommands) *Commands {
+	c := &Commands{runs: runs, outbound: out, inbound: in}
 	c.accept = storage.Define(reg, "forward.take", c.evalAccept)
 	c.refuse = storage.Define(reg, "forward.refuse", c.evalRefuse)
 	c.cancel = storage.Define(reg, "forward.cancel", c.evalCancel)
@@ -123,7 +125,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 		ok = false
 	}
 	if err := allowed(ok, &grant, in.Create.AgentID, in.Create.PolicyContext.DataClassification); err != nil {
-		return c.runs.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
+		return c.inbound.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
 	}
 	in.MaxRuns = grant.MaxRuns()
 	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
@@ -135,9 +137,9 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 	if fault.Is(err, fault.Internal) {
 		return run.InboundResult{}, err
 	} else if err != nil {
-		return c.runs.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
+		return c.inbound.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
 	}
-	return c.runs.Accept(tx, *in)
+	return c.inbound.Accept(tx, *in)
 }
 
 // allowed returns an error unless a grant permits a run of the agent with this class of data.
@@ -184,9 +186,9 @@ func (c *Commands) evalRefuse(tx storage.Tx, a refuseArgs) (run.InboundResult, e
 	}
 	// The reason may describe the agent, such as its input schema or its route.
 	if grant, ok := p.Export(a.Origin.TenantID); ok && a.AgentID != "" && !covers(&grant, a.AgentID) {
-		return c.runs.Refuse(tx, &a.Origin, a.RunID, a.Attempt, errNoAgent())
+		return c.inbound.Refuse(tx, &a.Origin, a.RunID, a.Attempt, errNoAgent())
 	}
-	return c.runs.Refuse(tx, &a.Origin, a.RunID, a.Attempt, &fault.Error{Code: fault.Code(a.Why.Code), Message: a.Why.Message, Details: a.Why.Details})
+	return c.inbound.Refuse(tx, &a.Origin, a.RunID, a.Attempt, &fault.Error{Code: fault.Code(a.Why.Code), Message: a.Why.Message, Details: a.Why.Details})
 }
 
 type cancelArgs struct {
@@ -203,7 +205,7 @@ func (c *Commands) evalCancel(tx storage.Tx, a cancelArgs) (none struct{}, err e
 	if _, err := admit(tx, a.Origin.PeeringID, &a.Token); err != nil {
 		return none, err
 	}
-	return none, c.runs.CancelInbound(tx, a.Origin, a.TenantID, a.RunID, a.EventID, a.By, a.CorrelationID)
+	return none, c.inbound.CancelInbound(tx, a.Origin, a.TenantID, a.RunID, a.EventID, a.By, a.CorrelationID)
 }
 
 type concludeArgs struct {
@@ -222,11 +224,11 @@ func (c *Commands) evalConclude(tx storage.Tx, a concludeArgs) (done concluded, 
 	if _, err := admit(tx, a.End.Origin.PeeringID, &a.Token); err != nil {
 		return done, err
 	}
-	if done.Concluded, err = c.runs.Conclude(tx, a.End); err != nil {
+	if done.Concluded, err = c.inbound.Conclude(tx, a.End); err != nil {
 		return done, err
 	}
 	for _, end := range a.Also {
-		one, err := c.runs.Conclude(tx, end)
+		one, err := c.inbound.Conclude(tx, end)
 		switch {
 		case err == nil:
 			done.Also = append(done.Also, one)

@@ -21,7 +21,7 @@ func isConclude(c forward.Call) bool { return strings.HasSuffix(c.Path, ":conclu
 // whole returns a run as the executor shows it to the origin.
 func (c *cell) whole(t *testing.T, runID string) *run.Run {
 	t.Helper()
-	r, _, err := c.runs.GetForPeer(t.Context(), storage.Read{}, tenantID, runID)
+	r, _, err := c.runs.Query.GetForPeer(t.Context(), storage.Read{}, tenantID, runID)
 	if err != nil {
 		t.Fatal(err)
 	}

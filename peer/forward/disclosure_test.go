@@ -48,7 +48,7 @@ func TestResolvedForPeer_HostPolicy(t *testing.T) {
 			until(t, func() bool { return len(p.globex.journal(t, r.ID)) == 2 })
 			for _, code := range []fault.Code{fault.PolicyBlocked, fault.NotFound} {
 				refused := fault.New(code, "See pol_secret.").With("policy_id", "pol_secret")
-				_, err := p.globex.runs.ResolvedForPeer(t.Context(), tenantID, r.ID, new(run.Call), refused)
+				_, err := p.globex.runs.Query.ResolvedForPeer(t.Context(), tenantID, r.ID, new(run.Call), refused)
 				got := fault.Of(err)
 				if got.Code != fault.PolicyBlocked || strings.Contains(got.Message, "pol_secret") || len(got.Details) > 0 {
 					t.Errorf("journal %s: %s is passed on as %v, with %v", journal, code, got, got.Details)

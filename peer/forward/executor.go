@@ -40,6 +40,9 @@ type ExecutorOptions struct {
 	Store    storage.Store
 	Commands *Commands
 	Runs     *run.Service
+	Queries  *run.QueryService
+	Inbound  *run.InboundService
+	Outbound *run.OutboundService
 	// ClusterID is the id of this cluster.
 	ClusterID string
 }
@@ -69,7 +72,7 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 	if err != nil {
 		return nil, false, 0, notTaken{err}
 	}
-	in, err := e.o.Runs.PrepareInbound(ctx, a)
+	in, err := e.o.Inbound.PrepareInbound(ctx, a)
 	why := err // its cause is for this side only, and not recorded
 	var taken run.InboundResult
 	switch {
@@ -82,19 +85,19 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 			Why: run.Error{Code: string(f.Code), Message: f.Message, Details: f.Details},
 		})
 	default:
-		return nil, false, 0, notTaken{e.o.Runs.ErrorForPeer(err)}
+		return nil, false, 0, notTaken{e.o.Queries.ErrorForPeer(err)}
 	}
 	if err != nil {
-		return nil, false, index, e.o.Runs.ErrorForPeer(err)
+		return nil, false, index, e.o.Queries.ErrorForPeer(err)
 	}
 	if taken.Received != nil {
 		return nil, false, index, notTaken{errFilesMissing(taken.Received)}
 	}
 	if no := taken.Refused; no != nil {
 		f := &fault.Error{Code: fault.Code(no.Error.Code), Message: no.Error.Message, Details: no.Error.Details}
-		return nil, false, index, e.o.Runs.ErrorForPeer(f).With("refused_attempt", no.Attempt).Because(errors.Unwrap(why))
+		return nil, false, index, e.o.Queries.ErrorForPeer(f).With("refused_attempt", no.Attempt).Because(errors.Unwrap(why))
 	}
-	now, at, err := e.o.Runs.GetForPeer(ctx, storage.Read{MinIndex: index}, by.Auth.TenantID, taken.RunID)
+	now, at, err := e.o.Queries.GetForPeer(ctx, storage.Read{MinIndex: index}, by.Auth.TenantID, taken.RunID)
 	if err != nil {
 		return nil, false, index, err
 	}

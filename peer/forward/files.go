@@ -21,7 +21,7 @@ type Files interface {
 	ReadPiece(ctx context.Context, tenantID string, f *run.OutgoingFile, offset int64) ([]byte, error)
 }
 
-var _ Files = (*run.Service)(nil)
+var _ Files = (*run.OutboundService)(nil)
 
 // filesMissing is the reason with which an executor asks for the bytes of a run's files.
 const filesMissing = "files_missing"
@@ -38,7 +38,7 @@ func errFilesMissing(received []int64) error {
 // ReceivePiece stores the piece at offset of a file that the caller's run has announced, and returns
 // how many bytes of the file are there.
 func (e *Executor) ReceivePiece(ctx context.Context, by *Caller, runID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
-	return e.o.Runs.ReceivePiece(ctx, by.origin(), by.Auth.TenantID, runID, fileID, offset, piece)
+	return e.o.Inbound.ReceivePiece(ctx, by.origin(), by.Auth.TenantID, runID, fileID, offset, piece)
 }
 
 // loadFiles reads the descriptions of the run's files.

@@ -32,7 +32,7 @@ func TestRelay_SilentDuringUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t, toGlobex{})
 		p.acme = newCell(t, "acme", orHere{toGlobex{lostAfterMS: 60_000}})
-		p.runs, p.files = &counted{Service: p.acme.runs}, oneFile{}
+		p.runs, p.files = &counted{Runs: p.acme.runs.Outbound}, oneFile{}
 		if _, _, _, err := p.acme.catalog.PutAgent(t.Context(), actor(), agent.Agent{ID: agentID}); err != nil {
 			t.Fatal(err)
 		}

@@ -122,7 +122,7 @@ func (r *relay) back() {
 }
 
 func (r *relay) recordWait(what run.WaitsFor) bool {
-	err := r.f.o.Runs.RecordWait(r.ctx, run.Wait{Lease: r.lease, After: r.it.Last, For: what})
+	err := r.f.o.Holder.RecordWait(r.ctx, run.Wait{Lease: r.lease, After: r.it.Last, For: what})
 	if err != nil && r.ctx.Err() == nil {
 		r.log().Info("the reason why a run waits could not be recorded", zap.Error(err))
 	}

@@ -181,7 +181,7 @@ func TestForwarder_Cancel(t *testing.T) {
 		p.execute(t, func(w *worker) {
 			w.add(event.RunStarted, `{"status":"running","stack_id":"stk_globex_1","attempt":1}`)
 			until(t, func() bool {
-				work, err := w.c.runs.Load(t.Context(), w.lease)
+				work, err := w.c.runs.Service.Load(t.Context(), w.lease)
 				return err != nil || work.Journal[len(work.Journal)-1].Type == event.CancelRequested
 			})
 			w.add(event.RunCanceled, `{"status":"canceled","by":"usr_one@acme.example"}`)
@@ -197,7 +197,7 @@ func TestForwarder_Cancel(t *testing.T) {
 		r := p.create(t, "")
 		until(t, func() bool { return p.acme.get(t, r.ID).Status == run.Running })
 		away.Store(true)
-		if _, _, _, err := p.acme.runs.Cancel(t.Context(), actor(), r.ID); err != nil {
+		if _, _, _, err := p.acme.runs.Service.Cancel(t.Context(), actor(), r.ID); err != nil {
 			t.Fatal(err)
 		}
 		if got := p.acme.get(t, r.ID); got.Status != run.Running || got.CancelRequestedAt == nil {

@@ -24,16 +24,20 @@ type Runs interface {
 	Withdraw(ctx context.Context, l run.Lease, attempt uint64, why run.Refusal) error
 	Relay(ctx context.Context, r run.Relay) (last uint64, err error)
 	GiveUp(ctx context.Context, l run.Lease, attempt uint64, failure *fault.Error) error
-	RecordWait(ctx context.Context, w run.Wait) error
 	RecordAck(ctx context.Context, l run.Lease, late *run.LateResult) error
 	RecordNoLine(ctx context.Context, l run.Lease, neverArrived bool) error
 	LetGo(ctx context.Context, l run.Lease, after uint64) (gone bool, err error)
 	Deadline(ctx context.Context, l run.Lease) (time.Time, error)
 	ReopenCall(ctx context.Context, l run.Lease, callID string, why *run.CallError) error
-	Release(ctx context.Context, leases ...run.Lease) error
 }
 
-var _ Runs = (*run.Service)(nil)
+var _ Runs = (*run.OutboundService)(nil)
+
+// Holder is what a relay does like any other holder of a lease. A *run.Service is one.
+type Holder interface {
+	RecordWait(ctx context.Context, w run.Wait) error
+	Release(ctx context.Context, leases ...run.Lease) error
+}
 
 // Leases provides the relays that are leased to this node.
 type Leases interface {
@@ -59,6 +63,7 @@ type Observer interface {
 // Options configure a Forwarder.
 type Options struct {
 	Runs   Runs
+	Holder Holder
 	Leases Leases
 	Peers  Peers
 	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
@@ -172,7 +177,7 @@ func (f *Forwarder) Close() {
 	f.relays.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTime)
 	defer cancel()
-	if err := f.o.Runs.Release(ctx, leases...); err != nil {
+	if err := f.o.Holder.Release(ctx, leases...); err != nil {
 		f.log.Warn("relays could not be released; other nodes take them over when the session has expired", zap.Int("relays", len(leases)), zap.Error(err))
 	}
 }

@@ -33,7 +33,7 @@ func TestRelay_Home(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newPair(t, toGlobex{})
 				p.acme = newCell(t, "acme", orHere{toGlobex{live: name != "away"}})
-				p.runs = &counted{Service: p.acme.runs}
+				p.runs = &counted{Runs: p.acme.runs.Outbound}
 				if _, _, _, err := p.acme.catalog.PutAgent(t.Context(), actor(), agent.Agent{ID: agentID}); err != nil {
 					t.Fatal(err)
 				}

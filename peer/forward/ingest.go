@@ -85,7 +85,7 @@ func (c *Commands) evalIngest(tx storage.Tx, a ingestArgs) ([]run.Verdict, error
 	if _, err := admit(tx, a.PeeringID, a.Token); err != nil {
 		return nil, err
 	}
-	return c.runs.Ingest(tx, run.Pusher{PeeringID: a.PeeringID, TenantID: a.TenantID, TheirTenant: a.TheirTenant, Only: a.Only}, a.Events)
+	return c.outbound.Ingest(tx, run.Pusher{PeeringID: a.PeeringID, TenantID: a.TenantID, TheirTenant: a.TheirTenant, Only: a.Only}, a.Events)
 }
 
 // part limits the events that go into one command, in bytes.
@@ -116,7 +116,7 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 		}
 		pushed[i], ids[i] = run.Pushed{RunID: string(v.RunID), Raw: raw}, string(v.ID)
 		if by != nil && event.Type(v.Type) == event.RunCompleted && id.Valid(pushed[i].RunID) {
-			fits, err := e.o.Runs.OutputFits(ctx, tenantID, pushed[i].RunID, v.Payload)
+			fits, err := e.o.Outbound.OutputFits(ctx, tenantID, pushed[i].RunID, v.Payload)
 			if err != nil {
 				return nil, 0, err
 			}

@@ -30,7 +30,7 @@ func (c *Commands) evalNotify(tx storage.Tx, a notifyArgs) (found int, err error
 	if _, err := admit(tx, a.PeeringID, nil); err != nil {
 		return 0, err
 	}
-	return c.runs.Notify(tx, a.PeeringID, a.Runs)
+	return c.outbound.Notify(tx, a.PeeringID, a.Runs)
 }
 
 // Notify lets this organisation look at runs that it has forwarded over a peering and that have gone on after they had waited. It returns how many
@@ -55,7 +55,7 @@ type News interface {
 	DropNews(ctx context.Context, peeringID string, told []run.News) error
 }
 
-var _ News = (*run.Service)(nil)
+var _ News = (*run.InboundService)(nil)
 
 // NotifierOptions configure a Notifier.
 type NotifierOptions struct {

@@ -38,12 +38,12 @@ func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string
 		// Without a scope, origins take 403 for a withdrawn grant and send the approval again and again.
 		err = fault.Of(err).With("scope", string(tenancy.CallsApprove))
 	}
-	call, err = e.o.Runs.ResolvedForPeer(ctx, by.Auth.TenantID, runID, call, err)
+	call, err = e.o.Queries.ResolvedForPeer(ctx, by.Auth.TenantID, runID, call, err)
 	return call, index, err
 }
 
 func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
-	lifted, err := e.o.Runs.FindLifted(ctx, by.Auth.TenantID, runID, callID)
+	lifted, err := e.o.Inbound.FindLifted(ctx, by.Auth.TenantID, runID, callID)
 	if err != nil {
 		return nil, 0, err
 	}

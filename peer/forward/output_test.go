@@ -60,7 +60,7 @@ func TestForwarder_ChecksOutput(t *testing.T) {
 func (p *pair) createWithSchema(t *testing.T, output string) (*run.Run, []json.RawMessage) {
 	t.Helper()
 	request := run.Request{Input: run.Input{Text: "hi"}, OutputSchema: json.RawMessage(`{"type":"object","required":["total"]}`)}
-	r, _, _, err := p.acme.runs.Create(t.Context(), actor(), agentID, request, run.Meta{Traceparent: traceparent})
+	r, _, _, err := p.acme.runs.Service.Create(t.Context(), actor(), agentID, request, run.Meta{Traceparent: traceparent})
 	if err != nil {
 		t.Fatal(err)
 	}

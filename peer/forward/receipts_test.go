@@ -145,7 +145,7 @@ func (p *pair) awaitTokens(t *testing.T, runID string) {
 
 func (c *cell) cancel(t *testing.T, runID string) {
 	t.Helper()
-	if _, _, _, err := c.runs.Cancel(t.Context(), actor(), runID); err != nil {
+	if _, _, _, err := c.runs.Service.Cancel(t.Context(), actor(), runID); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -312,14 +312,14 @@ func TestReceipts_KeepTheRun(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-time.After(10 * time.Second)
-			if left, err := c.runs.EndAll(t.Context(), tenantID, time.Now()); left != 1 || err != nil {
+			if left, err := c.runs.Retention.EndAll(t.Context(), tenantID, time.Now()); left != 1 || err != nil {
 				t.Errorf("a deletion at %s waits for %d runs: %v", c.name, left, err)
 			}
 			if f := c.facts(t); f.Damaged || !c.clear(t, f.Marker) {
 				t.Fatalf("%s has deleted the run before its line: %+v", c.name, f)
 			}
 			until(t, func() bool {
-				_, _, err := c.runs.Get(t.Context(), storage.Read{}, tenantID, runID)
+				_, _, err := c.runs.Query.Get(t.Context(), storage.Read{}, tenantID, runID)
 				return fault.Is(err, fault.NotFound)
 			})
 		}

@@ -118,7 +118,7 @@ func TestForwarder_CancelRefused(t *testing.T) {
 		no.Store(fault.New(fault.Forbidden, "There is no grant."))
 		p.wire.drop()
 		began := time.Now()
-		if _, _, _, err := p.acme.runs.Cancel(t.Context(), actor(), r.ID); err != nil {
+		if _, _, _, err := p.acme.runs.Service.Cancel(t.Context(), actor(), r.ID); err != nil {
 			t.Fatal(err)
 		}
 		if got := p.ended(t, r.ID); got.Status != run.Canceled || time.Since(began) > 10*time.Second {

@@ -30,7 +30,7 @@ func (w *worker) leave(needs run.Needs) {
 	}
 	w.add(event.RunStarted, `{"status":"running","stack_id":"stk_globex_1","attempt":1}`)
 	call := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: needs, Input: json.RawMessage(`{}`)}
-	_, err := w.c.runs.Append(w.t.Context(), run.Append{Lease: w.lease, After: w.last, Open: []run.OpenCall{call}, Park: true, Events: []event.Draft{{
+	_, err := w.c.runs.Service.Append(w.t.Context(), run.Append{Lease: w.lease, After: w.last, Open: []run.OpenCall{call}, Park: true, Events: []event.Draft{{
 		ID: id.New(id.Event), Type: event.RunWaiting, Payload: json.RawMessage(`{"calls":[{"tool_call_id":"` + call.ID + `","tool_id":"tool.ask","needs":"` + string(needs) + `"}]}`),
 	}}})
 	if err != nil {
@@ -90,11 +90,11 @@ func TestForwarder_Waiting(t *testing.T) {
 		away.Store(true)
 		answer := run.Resolve{Output: json.RawMessage(`"yes"`)}
 		for range 2 {
-			if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, answer); err != nil {
+			if _, _, err := p.acme.runs.Service.ResolveCall(t.Context(), actor(), r.ID, callID, answer); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, run.Resolve{Output: json.RawMessage(`"no"`)}); !fault.Is(err, fault.Conflict) {
+		if _, _, err := p.acme.runs.Service.ResolveCall(t.Context(), actor(), r.ID, callID, run.Resolve{Output: json.RawMessage(`"no"`)}); !fault.Is(err, fault.Conflict) {
 			t.Errorf("another answer: %v", err)
 		}
 		until(t, func() bool { return tries.Load() > 20 }) // longer than the route lets a peer be silent
@@ -124,14 +124,14 @@ func TestForwarder_WaitingElsewhere(t *testing.T) {
 		first, second := p.create(t, ""), p.create(t, "")
 		p.waits(t, first.ID)
 		p.waits(t, second.ID)
-		if _, _, _, err := p.globex.runs.Cancel(t.Context(), actor(), first.ID); err != nil {
+		if _, _, _, err := p.globex.runs.Service.Cancel(t.Context(), actor(), first.ID); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
 		if got := p.ended(t, first.ID); got.Status != run.Canceled || time.Since(began) > 10*time.Second {
 			t.Errorf("ended as %s after %v", got.Status, time.Since(began))
 		}
-		if _, _, _, err := p.acme.runs.Cancel(t.Context(), actor(), second.ID); err != nil {
+		if _, _, _, err := p.acme.runs.Service.Cancel(t.Context(), actor(), second.ID); err != nil {
 			t.Fatal(err)
 		}
 		if got := p.ended(t, second.ID); got.Status != run.Canceled || p.globex.get(t, second.ID).Status != run.Canceled {
@@ -161,7 +161,7 @@ func refusedFurtherOn(t *testing.T, response error) {
 		case strings.HasSuffix(c.Path, ":resolve"):
 			return answer(struct{}{}, response)
 		case c.Method == http.MethodGet && id.Valid(runID):
-			r, _, err := p.globex.runs.Get(t.Context(), storage.Read{}, tenantID, runID)
+			r, _, err := p.globex.runs.Query.Get(t.Context(), storage.Read{}, tenantID, runID)
 			return answer(map[string]*run.Run{"run": r}, err)
 		}
 		return nil
@@ -169,7 +169,7 @@ func refusedFurtherOn(t *testing.T, response error) {
 	p.node(t, "stk_acme_1")
 	r := p.create(t, "")
 	callID := p.waits(t, r.ID)
-	if _, _, err := p.acme.runs.ResolveCall(t.Context(), actor(), r.ID, callID, run.Resolve{Decision: run.Approve}); err != nil {
+	if _, _, err := p.acme.runs.Service.ResolveCall(t.Context(), actor(), r.ID, callID, run.Resolve{Decision: run.Approve}); err != nil {
 		t.Fatal(err)
 	}
 	until(t, func() bool { return p.acme.get(t, r.ID).Waiting.For == run.ForCall })

@@ -230,7 +230,7 @@ func (w *wire) stream(ctx context.Context, by *forward.Caller, runID, query stri
 		return answer(nil, err)
 	}
 	if w.filtered {
-		cursor.Filter(w.to.runs.OriginFilter(tenantID, runID))
+		cursor.Filter(w.to.runs.Query.OriginFilter(tenantID, runID))
 	}
 	out, in := io.Pipe()
 	w.mu.Lock()

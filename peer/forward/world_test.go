@@ -35,7 +35,7 @@ type cell struct {
 	store    *mem.Store
 	tenants  *tenancy.Directory
 	catalog  *agent.Catalog
-	runs     *run.Service
+	runs     *run.Parts
 	hub      *event.Hub
 	queue    *queue.Commands
 	commands *forward.Commands
@@ -48,7 +48,7 @@ type cell struct {
 
 // counted counts the offers that needed a separate command, and lets the first ones fail, as many as faults says.
 type counted struct {
-	*run.Service
+	forward.Runs
 	offers, faults atomic.Int64
 }
 
@@ -57,7 +57,7 @@ func (c *counted) Offer(ctx context.Context, l run.Lease, target int, stackID, o
 	if c.faults.Add(-1) >= 0 {
 		return errors.New("something is broken")
 	}
-	return c.Service.Offer(ctx, l, target, stackID, offerID)
+	return c.Runs.Offer(ctx, l, target, stackID, offerID)
 }
 
 // asked is the session of the node that receives create requests; there is none until one is set.
@@ -135,8 +135,8 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	c := &cell{name: name}
 	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg)
 	c.queue = queue.Define(reg)
-	runCommands := run.Define(reg, tenantCommands, agentCommands)
-	c.commands = forward.Define(reg, runCommands)
+	runCommands := run.DefineWiring(reg, tenantCommands, agentCommands)
+	c.commands = forward.Define(reg, runCommands.Runs, runCommands.Outbound, runCommands.Inbound)
 	c.put = storage.Define(reg, "test.put", func(tx storage.Tx, kv [2]string) (struct{}, error) {
 		tx.Set(kv[0], []byte(kv[1]))
 		return struct{}{}, nil
@@ -150,7 +150,7 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	if a, ok := placer.(toGlobex); ok && a.grace != 0 {
 		grace = a.grace
 	}
-	c.runs = run.New(run.Options{
+	c.runs = run.NewWiring(run.WiringOptions{
 		Store: c.store, Commands: runCommands, QueueCommands: c.queue, StackID: "stk_" + name + "_1", Organization: name, Region: "r1",
 		Session: &c.asked, Placer: placer, Grace: grace, CheckValue: checkValue, ClusterID: "clu_" + name,
 		Peerings: forward.Grants{},
@@ -158,7 +158,7 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	c.executor = c.through(c.store)
 	away := new(peers)
 	away.set(true)
-	notifier := forward.NewNotifier(forward.NotifierOptions{Store: c.store, News: c.runs, Peers: away, Wire: &c.origin})
+	notifier := forward.NewNotifier(forward.NotifierOptions{Store: c.store, News: c.runs.Inbound, Peers: away, Wire: &c.origin})
 	t.Cleanup(func() {
 		c.store.Close()
 		notifier.Close()
@@ -181,7 +181,10 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 
 // through returns an executor of the cell that uses s, which wraps the cell's store.
 func (c *cell) through(s storage.Store) *forward.Executor {
-	return forward.NewExecutor(forward.ExecutorOptions{Store: s, Commands: c.commands, Runs: c.runs, ClusterID: "clu_" + c.name})
+	return forward.NewExecutor(forward.ExecutorOptions{
+		Store: s, Commands: c.commands, ClusterID: "clu_" + c.name,
+		Runs: c.runs.Service, Queries: c.runs.Query, Inbound: c.runs.Inbound, Outbound: c.runs.Outbound,
+	})
 }
 
 // keep writes a peering to the cell's store.
@@ -229,7 +232,7 @@ func newPair(t *testing.T, a toGlobex) *pair {
 	if _, _, _, err := p.globex.catalog.PutAgent(t.Context(), actor(), agent.Agent{ID: agentID}); err != nil {
 		t.Fatal(err)
 	}
-	p.runs = &counted{Service: p.acme.runs}
+	p.runs = &counted{Runs: p.acme.runs.Outbound}
 	p.wire = &wire{to: p.globex}
 	p.globex.origin.at.Store(p.acme.executor)
 	p.peers.set(true)
@@ -244,8 +247,9 @@ func (p *pair) node(t *testing.T, name string) (stop func()) {
 		Store: p.acme.store, Commands: p.acme.queue, StackID: name, Region: "r1", Workers: 1, TTL: time.Second, Boot: func() time.Duration { return time.Since(began) },
 	})
 	f := forward.New(forward.Options{
-		Runs: p.runs, Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: p.wire, ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
-		CheckOutput: p.acme.runs.CheckOutput, Files: p.files, Confirm: p.confirm,
+		Runs: p.runs, Holder: p.acme.runs.Service,
+		Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: p.wire, ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
+		CheckOutput: p.acme.runs.Outbound.CheckOutput, Files: p.files, Confirm: p.confirm,
 	})
 	p.acme.asked.at.Store(sessions)
 	sessions.Start()
@@ -283,14 +287,14 @@ type worker struct {
 // add appends an event, and reports whether that was still possible.
 func (w *worker) add(kind event.Type, payload string) bool {
 	if w.last == 0 {
-		work, err := w.c.runs.Load(context.Background(), w.lease)
+		work, err := w.c.runs.Service.Load(context.Background(), w.lease)
 		if err != nil {
 			return false
 		}
 		w.last = uint64(len(work.Journal))
 	}
 	a := run.Append{Lease: w.lease, After: w.last, Events: []event.Draft{{ID: id.New(id.Event), Type: kind, Payload: json.RawMessage(payload)}}}
-	last, err := w.c.runs.Append(context.Background(), a)
+	last, err := w.c.runs.Service.Append(context.Background(), a)
 	var f *fault.Error
 	if errors.As(err, &f) && f.Details["last_sequence"] != nil {
 		w.last = 0
@@ -319,7 +323,7 @@ func (p *pair) create(t *testing.T, key string) *run.Run {
 // createWithin creates a run with the time limit d; 0 means the default.
 func (p *pair) createWithin(t *testing.T, key string, d time.Duration) *run.Run {
 	t.Helper()
-	r, _, _, err := p.acme.runs.Create(t.Context(), actor(), agentID, run.Request{
+	r, _, _, err := p.acme.runs.Service.Create(t.Context(), actor(), agentID, run.Request{
 		Input: run.Input{Type: "text", Text: "hi"}, IdempotencyKey: key, Options: run.RunOptions{TimeoutMS: d.Milliseconds()},
 	}, run.Meta{Traceparent: traceparent, CorrelationID: "corr_1"})
 	if err != nil {
@@ -330,7 +334,7 @@ func (p *pair) createWithin(t *testing.T, key string, d time.Duration) *run.Run 
 
 func (c *cell) get(t *testing.T, runID string) *run.Run {
 	t.Helper()
-	r, _, err := c.runs.Get(t.Context(), storage.Read{}, tenantID, runID)
+	r, _, err := c.runs.Query.Get(t.Context(), storage.Read{}, tenantID, runID)
 	if err != nil {
 		t.Fatalf("%s: %v", c.name, err)
 	}

@@ -83,9 +83,9 @@ func (c *Commands) correctUsage(tx storage.Tx, e *entry, to correction) {
 		case e.Estimate != nil:
 			return c.runs.CorrectCharge(tx, e.Estimate, to.Amount)
 		case to.Owed != nil:
-			return e.Purchase.Settle(tx, *to.Owed)
+			return run.SettlePurchase(tx, e.Purchase, *to.Owed)
 		}
-		return e.Purchase.Release(tx)
+		return run.ReleasePurchase(tx, e.Purchase)
 	})
 }
 

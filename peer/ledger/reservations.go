@@ -42,7 +42,7 @@ func (s *Service) releaseReservations(ctx context.Context, l *Ledger) error {
 func evalRelease(tx storage.Tx, purchases []*run.Purchase) (none struct{}, err error) {
 	for _, p := range purchases {
 		// One tenant's damaged records must not stop the ledger of all.
-		_ = storage.Attempt(tx, func() error { return p.Release(tx) })
+		_ = storage.Attempt(tx, func() error { return run.ReleasePurchase(tx, p) })
 	}
 	return none, nil
 }
