@@ -130,7 +130,7 @@ func (t *tenantMetrics) add(f *tenantFigures, r storage.Reader, tenant *tenancy.
 	if exhausted {
 		f.exhausted++
 	}
-	size, err := t.n.w.replica.Size(run.Keys(tenant.ID))
+	size, err := t.n.w.replica.Size(run.KeyRange(tenant.ID))
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, paged bo
 		tenants, next, _, err := n.w.directory.ListTenants(ctx, storage.Read{Consistency: storage.Stale}, cursor, 200)
 		for i := 0; i < len(tenants) && err == nil; i++ {
 			one := cluster.TenantRuns{TenantID: tenants[i].ID}
-			one.Bytes, err = n.w.replica.Size(run.Keys(one.TenantID))
+			one.Bytes, err = n.w.replica.Size(run.KeyRange(one.TenantID))
 			if s.Bytes += one.Bytes; tenants[i].RunRetentionMS == nil {
 				s.KeptForEver = append(s.KeptForEver, one)
 			}

@@ -24,7 +24,7 @@ const SeparateApprover = "separate_approver"
 
 // prepareApproval checks what an approval says about the call's input. Afterwards r.Input is nil
 // unless it is an edit.
-func (s *Service) prepareApproval(ctx context.Context, k keys, c *storedCall, r *Resolve) error {
+func (s *Service) prepareApproval(ctx context.Context, k Keys, c *CallRecord, r *Resolve) error {
 	if r.Decision != Approve || string(r.Input) == "null" {
 		r.Input = nil
 	}
@@ -34,7 +34,7 @@ func (s *Service) prepareApproval(ctx context.Context, k keys, c *storedCall, r 
 	if err := approval.CheckArguments(r.Unknown, c.Input); err != nil || r.Input == nil {
 		return err
 	}
-	_, known := c.asks(r)
+	_, known := c.Expects(r)
 	if (known == nil || known.Input == nil) && approval.SameInput(r.Input, c.Input) {
 		r.Input = nil
 		return nil
@@ -51,16 +51,16 @@ func (s *Service) prepareApproval(ctx context.Context, k keys, c *storedCall, r 
 	}
 	var forwarded bool
 	err := s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) (err error) {
-		forwarded, err = k.checkEditable(v)
+		forwarded, err = k.CheckEditable(v)
 		return err
 	})
 	if err != nil || forwarded || s.checks.CheckToolInput == nil { // only the executor has the tool's schema
 		return err
 	}
-	if err := s.checks.CheckToolInput(ctx, k.tenantID, c.ToolID, r.Input); err != nil {
+	if err := s.checks.CheckToolInput(ctx, k.TenantID, c.ToolID, r.Input); err != nil {
 		return err
 	}
-	return s.screenEdit(ctx, k.tenantID, c.AgentID, r.Input)
+	return s.screenEdit(ctx, k.TenantID, c.AgentID, r.Input)
 }
 
 // screenEdit applies the deny rules of the agent's ruleset to an edited input. The model reads the
@@ -96,17 +96,17 @@ func (s *Service) screenEdit(ctx context.Context, tenantID, agentID string, inpu
 	return nil
 }
 
-// checkEditable returns fault.UnsupportedCapability if a member of this cluster or the run's next
+// CheckEditable returns fault.UnsupportedCapability if a member of this cluster or the run's next
 // organisation would ignore an edited input.
-func (k keys) checkEditable(r storage.Reader) (forwarded bool, err error) {
+func (k Keys) CheckEditable(r storage.Reader) (forwarded bool, err error) {
 	if err := feature.EditedApprovals.Require(r); err != nil {
 		return false, err
 	}
-	st, err := readState(r, k)
-	if err != nil || !st.Remote.out() {
+	st, err := ReadState(r, k)
+	if err != nil || !st.Remote.ToPeer() {
 		return false, err
 	}
-	f, err := readForwarding(r, k)
+	f, err := ReadForwarding(r, k)
 	if err != nil || f.Target().EditedApprovals {
 		return true, err
 	}
@@ -117,9 +117,9 @@ func (k keys) checkEditable(r storage.Reader) (forwarded bool, err error) {
 
 // checkApprover refuses a principal who has asked for the call: the creator of its run, whom all runs
 // of a tree share, or the author of the schedule that the creator has triggered.
-func (st *state) checkApprover(r storage.Reader, principal string) error {
+func checkApprover(r storage.Reader, st *State, principal string) error {
 	for {
-		rec, err := readRecord(r, st.keys)
+		rec, err := ReadRecord(r, st.Keys)
 		if err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func (st *state) checkApprover(r storage.Reader, principal string) error {
 		if st.ParentID == "" {
 			return nil
 		}
-		if st, err = readState(r, keys{st.tenantID, st.ParentID}); err != nil {
+		if st, err = ReadState(r, KeysOf(st.TenantID, st.ParentID)); err != nil {
 			return err
 		}
 	}
@@ -149,13 +149,13 @@ func (s *Service) AwaitVerdict(ctx context.Context, a *Resolving, index uint64) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, verdictWait)
 	defer cancel()
-	k := keys{a.By.TenantID, a.RunID}
+	k := KeysOf(a.By.TenantID, a.RunID)
 	for {
 		var pending bool
 		var refusal error
 		// The approval is stored, so a failed read is no reason to report an error.
 		_ = s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(r storage.Snapshot) error {
-			pending, refusal = k.verdict(r, a)
+			pending, refusal = readVerdict(r, k, a)
 			return nil
 		})
 		if !pending {
@@ -169,10 +169,10 @@ func (s *Service) AwaitVerdict(ctx context.Context, a *Resolving, index uint64) 
 	}
 }
 
-// verdict reports whether an approval is still on its way to the executor, or else why it had no effect.
-func (k keys) verdict(r storage.Reader, a *Resolving) (pending bool, refusal error) {
-	st, err := readState(r, k)
-	if err != nil || !st.Remote.out() {
+// readVerdict reports whether an approval is still on its way to the executor, or else why it had no effect.
+func readVerdict(r storage.Reader, k Keys, a *Resolving) (pending bool, refusal error) {
+	st, err := ReadState(r, k)
+	if err != nil || !st.Remote.ToPeer() {
 		return false, nil
 	}
 	if st.Status.Final() { // its calls are forgotten
@@ -182,20 +182,20 @@ func (k keys) verdict(r storage.Reader, a *Resolving) (pending bool, refusal err
 		}
 		return false, nil
 	}
-	switch c, err := k.readCall(r, a.CallID); {
-	case err != nil, c.open() && c.Refused == nil:
+	switch c, err := k.ReadCall(r, a.CallID); {
+	case err != nil, c.IsOpen() && c.Refused == nil:
 		return false, nil
-	case c.open():
-		return false, c.Refused.refusal()
-	case c.Journaled && !c.Resolved.same(&a.Resolve): // somebody at the executor was first
-		return false, errResolved(c.Resolved.how(), c.Resolved.By)
+	case c.IsOpen():
+		return false, c.Refused.Refusal()
+	case c.Journaled && !c.Resolved.Matches(&a.Resolve): // somebody at the executor was first
+		return false, errResolved(c.Resolved.Describe(), c.Resolved.By)
 	default:
 		return !c.Journaled, nil
 	}
 }
 
-// refusal returns the error for an edited approval that the executor has refused with e.
-func (e *CallError) refusal() error {
+// Refusal returns the error for an edited approval that the executor has refused with e.
+func (e *CallError) Refusal() error {
 	code := fault.Code(e.Code)
 	if code == fault.InvalidRequest || code == fault.PayloadTooLarge {
 		return fault.New(code, "%s", e.Message).With("field", "resolve.input")

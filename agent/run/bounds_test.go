@@ -39,7 +39,7 @@ func TestService_Get_Bounds(t *testing.T) {
 	}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[run.Request]()) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "" || name == "idempotency_key" || name == "conversation" { // the run has its conversation_id
+		if name == "-" || name == "idempotency_key" || name == "conversation" { // the run has its conversation_id
 			continue
 		}
 		if want[name] == nil {

@@ -92,10 +92,10 @@ type WaitingCall struct {
 	Task bool `json:"-"`
 }
 
-// storedCall is a Call as stored. It is at runs/{run}/calls/{call} while it is open or has to be
+// CallRecord is a Call as stored. It is at runs/{run}/calls/{call} while it is open or has to be
 // continued, and then at runs/{run}/ended-calls/{call} until its run ends, so that an outcome can
 // be repeated. Commands scan only the former, so their cost doesn't grow with the run.
-type storedCall struct {
+type CallRecord struct {
 	Call
 	// StepID and SpanID are those of the event that ends the call; empty for a call that has not begun.
 	StepID string `json:"step_id,omitempty"`
@@ -129,75 +129,79 @@ type storedCall struct {
 	// OutputHash stands for Resolved.Output in an ended call. The journal has the output itself.
 	OutputHash string `json:"output_hash,omitempty"`
 	// Task is set while an outside agent may have an open task for the call.
-	Task *task `json:"task,omitempty"`
+	Task *Task `json:"task,omitempty"`
 
-	polled *polledArgs // the poll that ends the call
+	polled *PollResult // the poll that ends the call
 }
 
-// answered reports whether the call goes on because of its outcome, which is the answer to a question of its tool.
-func (c *storedCall) answered() bool {
+// Answered reports whether the call goes on because of its outcome, which is the answer to a question of its tool.
+func (c *CallRecord) Answered() bool {
 	return c.Question != nil && c.Resolved != nil && c.Resolved.Output != nil
 }
 
-// asks returns what r is an answer to: what the call needs, or the approval that it has had.
-func (c *storedCall) asks(r *Resolve) (Needs, *Resolution) {
+// Expects returns what r is an answer to: what the call needs, or the approval that it has had.
+func (c *CallRecord) Expects(r *Resolve) (Needs, *Resolution) {
 	if r.Decision != "" && c.Approved != nil {
 		return NeedsApproval, c.Approved
 	}
 	return c.Needs, c.Resolved
 }
 
-// open reports whether the call still waits.
-func (c *storedCall) open() bool { return c.Resolved == nil }
+// IsOpen reports whether the call still waits.
+func (c *CallRecord) IsOpen() bool { return c.Resolved == nil }
 
-// dueMS returns when the call ends by itself, in Unix milliseconds. It is positive for any time,
+// DueMS returns when the call ends by itself, in Unix milliseconds. It is positive for any time,
 // because 0 means that a run isn't in the deadline index.
-func (c *storedCall) dueMS() int64 {
+func (c *CallRecord) DueMS() int64 {
 	switch {
-	case c.Task != nil: // see schedulePoll
+	case c.Task != nil: // see SchedulePoll
 	case c.Until != nil:
 		return max(c.Until.UnixMilli(), 1)
 	case c.Needs == NeedsTimer: // until the zero time
 		return 1
 	}
-	return never
+	return Never
 }
 
-// listKey returns the call's key in the list of calls that wait.
-func (c *storedCall) listKey(tenantID string) string {
-	return callList(tenantID) + sortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
+// ListKey returns the call's key in the list of calls that wait.
+func (c *CallRecord) ListKey(tenantID string) string {
+	return CallListPrefix(tenantID) + SortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
 }
 
-func callList(tenantID string) string { return tenancy.TenantKey(tenantID, "run-call", "") }
+// CallListPrefix returns the prefix of the index of a tenant's waiting calls.
+func CallListPrefix(tenantID string) string { return tenancy.TenantKey(tenantID, "run-call", "") }
 
-func (k keys) call(callID string) string { return k.join("/runs/", "/calls/"+callID) }
+// CallKey returns the key of a call that is open or has to be continued.
+func (k Keys) CallKey(callID string) string { return k.join("/runs/", "/calls/"+callID) }
 
-func (k keys) endedCall(callID string) string { return k.join("/runs/", "/ended-calls/"+callID) }
+// EndedCallKey returns the key of an archived call.
+func (k Keys) EndedCallKey(callID string) string { return k.join("/runs/", "/ended-calls/"+callID) }
 
-func errNoCall() error {
+// ErrNoCall returns the error for a call that doesn't exist or doesn't wait.
+func ErrNoCall() error {
 	return fault.New(fault.NotFound, "There is no such call that waits; see GET /v1/calls for those there are.")
 }
 
-// readCall reads one call of a run, or returns fault.NotFound.
-func (k keys) readCall(r storage.Reader, callID string) (*storedCall, error) {
-	for _, key := range [...]string{k.call(callID), k.endedCall(callID)} {
-		if c, err := findRecord[storedCall](r, key); err != nil || c != nil {
+// ReadCall reads one call of a run, or returns fault.NotFound.
+func (k Keys) ReadCall(r storage.Reader, callID string) (*CallRecord, error) {
+	for _, key := range [...]string{k.CallKey(callID), k.EndedCallKey(callID)} {
+		if c, err := FindRecord[CallRecord](r, key); err != nil || c != nil {
 			return c, err
 		}
 	}
-	return nil, errNoCall()
+	return nil, ErrNoCall()
 }
 
-// readCalls returns the run's calls that are not archived, in no particular order.
-func (st *state) readCalls(r storage.Reader) (calls []*storedCall, err error) {
+// ReadCalls returns the run's calls that are not archived, in no particular order.
+func (st *State) ReadCalls(r storage.Reader) (calls []*CallRecord, err error) {
 	if !st.HasCalls {
 		return nil, nil
 	}
 	var damaged error
-	err = r.Scan(storage.Prefix(st.call("")), func(_ string, raw []byte) bool {
-		c := new(storedCall)
+	err = r.Scan(storage.Prefix(st.CallKey("")), func(_ string, raw []byte) bool {
+		c := new(CallRecord)
 		if err := json.Unmarshal(raw, c); err != nil {
-			damaged = broken("call", st.keys, err)
+			damaged = ErrDamaged("call", st.Keys, err)
 			return false
 		}
 		calls = append(calls, c)
@@ -206,30 +210,31 @@ func (st *state) readCalls(r storage.Reader) (calls []*storedCall, err error) {
 	return calls, cmp.Or(err, damaged)
 }
 
-// openCalls returns the run's calls that have no outcome yet.
-func (st *state) openCalls(r storage.Reader) ([]*storedCall, error) {
-	calls, err := st.readCalls(r)
-	return slices.DeleteFunc(calls, func(c *storedCall) bool { return !c.open() }), err
+// OpenCalls returns the run's calls that have no outcome yet.
+func (st *State) OpenCalls(r storage.Reader) ([]*CallRecord, error) {
+	calls, err := st.ReadCalls(r)
+	return slices.DeleteFunc(calls, func(c *CallRecord) bool { return !c.IsOpen() }), err
 }
 
-// waitingCalls describes the run's calls that have no outcome yet.
-func (st *state) waitingCalls(r storage.Reader) (waiting []WaitingCall, err error) {
-	calls, err := st.openCalls(r)
+// WaitingCalls describes the run's calls that have no outcome yet.
+func (st *State) WaitingCalls(r storage.Reader) (waiting []WaitingCall, err error) {
+	calls, err := st.OpenCalls(r)
 	for _, c := range calls {
-		waiting = append(waiting, c.waiting())
+		waiting = append(waiting, c.Waiting())
 	}
 	return waiting, err
 }
 
-// uncertain reports whether a tool worker or an outside agent has a call of the run that must not be made again.
-func (st *state) uncertain(r storage.Reader) (bool, error) {
-	calls, err := st.openCalls(r)
-	return slices.ContainsFunc(calls, func(c *storedCall) bool {
+// HasUncertainCall reports whether a tool worker or an outside agent has a call of the run that must not be made again.
+func (st *State) HasUncertainCall(r storage.Reader) (bool, error) {
+	calls, err := st.OpenCalls(r)
+	return slices.ContainsFunc(calls, func(c *CallRecord) bool {
 		return c.WorkerID != "" && !c.Repeatable || c.Task != nil && !c.Task.canceled()
 	}), err
 }
 
-func (c *storedCall) waiting() WaitingCall {
+// Waiting returns the call as run.waiting lists it.
+func (c *CallRecord) Waiting() WaitingCall {
 	w := WaitingCall{ID: c.ID, ToolID: c.ToolID, Needs: c.Needs, Until: c.Until, ChildRunID: c.ChildRunID, Peer: c.Elsewhere}
 	if w.Task = c.Task != nil; c.Question != nil {
 		w.Input = c.Input
@@ -237,78 +242,81 @@ func (c *storedCall) waiting() WaitingCall {
 	return w
 }
 
-func (k keys) saveCall(tx storage.Tx, c *storedCall) error { return k.writeCall(tx, k.call(c.ID), c) }
+// SaveCall stores a call that is open or has to be continued.
+func (k Keys) SaveCall(tx storage.Tx, c *CallRecord) error {
+	return k.writeCall(tx, k.CallKey(c.ID), c)
+}
 
-// archiveCall stores a call that is over, with a hash of its output. It keeps the input only if
+// ArchiveCall stores a call that is over, with a hash of its output. It keeps the input only if
 // somebody may repeat the outcome, whose response shows it.
-func (k keys) archiveCall(tx storage.Tx, c *storedCall) error {
-	if err := c.abandonTask(tx, k.tenantID); err != nil {
+func (k Keys) ArchiveCall(tx storage.Tx, c *CallRecord) error {
+	if err := c.abandonTask(tx, k.TenantID); err != nil {
 		return err
 	}
 	ended, o := *c, *c.Resolved
 	if o.Output != nil {
-		ended.OutputHash, o.Output = hashOf(string(o.Output)), nil
+		ended.OutputHash, o.Output = Hash(string(o.Output)), nil
 	}
 	if c.Needs == NeedsRun || o.By == tenancy.NodePrincipal || c.Question != nil {
 		ended.Input = json.RawMessage("{}")
 	}
 	ended.Resolved, ended.Question = &o, nil
-	tx.Delete(k.call(c.ID))
-	return k.writeCall(tx, k.endedCall(c.ID), &ended)
+	tx.Delete(k.CallKey(c.ID))
+	return k.writeCall(tx, k.EndedCallKey(c.ID), &ended)
 }
 
-// archiveContinued archives the calls that were approved or answered. They are over once the model
+// ArchiveContinued archives the calls that were approved or answered. They are over once the model
 // is called again. Release 7bed3b09 leaves any number of them, so what doesn't fit stays until then.
-func (st *state) archiveContinued(tx storage.Tx) error {
-	calls, err := st.readCalls(tx)
+func (st *State) ArchiveContinued(tx storage.Tx) error {
+	calls, err := st.ReadCalls(tx)
 	room := MaxPayload
 	for _, c := range calls {
-		if err == nil && room > 0 && !c.open() && (c.Resolved.Decision == Approve || c.answered()) {
+		if err == nil && room > 0 && !c.IsOpen() && (c.Resolved.Decision == Approve || c.Answered()) {
 			room -= len(c.Input) + len(c.Resolved.Input) + len(c.Resolved.Reason) + 1<<10
-			err = st.archiveCall(tx, c)
+			err = st.ArchiveCall(tx, c)
 		}
 	}
 	return err
 }
 
-func (k keys) writeCall(tx storage.Tx, key string, c *storedCall) error {
+func (k Keys) writeCall(tx storage.Tx, key string, c *CallRecord) error {
 	raw, err := storage.Encode(c)
 	if err != nil {
 		return err
 	}
 	tx.Set(key, raw)
-	c.assign(tx, k.tenantID, false)
-	if c.open() && c.Elsewhere == "" {
-		tx.Set(c.listKey(k.tenantID), nil)
+	c.assign(tx, k.TenantID, false)
+	if c.IsOpen() && c.Elsewhere == "" {
+		tx.Set(c.ListKey(k.TenantID), nil)
 	} else {
-		tx.Delete(c.listKey(k.tenantID))
+		tx.Delete(c.ListKey(k.TenantID))
 	}
 	return nil
 }
 
 // forgetCalls deletes the calls of a run that has ended.
-func (st *state) forgetCalls(tx storage.Tx) error {
-	calls, err := st.readCalls(tx)
+func (st *State) forgetCalls(tx storage.Tx) error {
+	calls, err := st.ReadCalls(tx)
 	if err != nil || !st.HasCalls {
 		return err
 	}
 	for _, c := range calls {
-		if err := c.abandonTask(tx, st.tenantID); err != nil {
+		if err := c.abandonTask(tx, st.TenantID); err != nil {
 			return err
 		}
-		c.abandon(tx, st.tenantID)
-		tx.Delete(st.call(c.ID))
-		tx.Delete(c.listKey(st.tenantID))
-		c.assign(tx, st.tenantID, true)
+		c.abandon(tx, st.TenantID)
+		tx.Delete(st.CallKey(c.ID))
+		tx.Delete(c.ListKey(st.TenantID))
+		c.assign(tx, st.TenantID, true)
 	}
 	// A range keeps the command small, but costs the engine more than a few keys.
 	var ended []string
-	span := storage.Prefix(st.endedCall(""))
+	span := storage.Prefix(st.EndedCallKey(""))
 	err = tx.Scan(span, func(key string, _ []byte) bool {
 		ended = append(ended, strings.Clone(key))
-		return len(ended) <= batch
+		return len(ended) <= BatchSize
 	})
-	if len(ended) > batch {
+	if len(ended) > BatchSize {
 		tx.DeleteRange(span)
 		return err
 	}

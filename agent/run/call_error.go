@@ -27,9 +27,9 @@ func EndedFirst(needs Needs, repeatable bool) *payload.Error {
 	return &shown
 }
 
-// journaled returns the status of a call that failed with e, and the error that the journal has and the model reads. repeatable is set if the
+// ForJournal returns the status of a call that failed with e, and the error that the journal has and the model reads. repeatable is set if the
 // tool recognises a repetition.
-func (e *CallError) journaled(needs Needs, repeatable bool) (status string, out *payload.Error) {
+func (e *CallError) ForJournal(needs Needs, repeatable bool) (status string, out *payload.Error) {
 	status = "error"
 	f := fault.New(fault.InvalidRequest, "%s", e.Message) // making the same call again would not help
 	code := fault.Code(e.Code)

@@ -47,7 +47,7 @@ func (s *QueryService) ListCalls(ctx context.Context, r storage.Read, tenantID s
 		return nil, "", 0, err
 	}
 	filter := string(f.Needs) + "/" + f.RunID + "/" + f.AgentID
-	span := storage.Prefix(callList(tenantID))
+	span := storage.Prefix(CallListPrefix(tenantID))
 	if cursor != "" {
 		after, err := tenancy.ParseCursor(cursor, tenantID, "calls", filter)
 		if err != nil {
@@ -84,8 +84,8 @@ func (s *QueryService) readCalls(v storage.Snapshot, tenantID string, f CallFilt
 		if len(part) != 3 {
 			continue
 		}
-		c, err := keys{tenantID, part[1]}.readCall(v, part[2])
-		if unreadable(err) {
+		c, err := KeysOf(tenantID, part[1]).ReadCall(v, part[2])
+		if Unreadable(err) {
 			s.log.Error("call can't be read, and is left out of a list", zap.Error(err))
 			continue
 		}
@@ -98,66 +98,66 @@ func (s *QueryService) readCalls(v storage.Snapshot, tenantID string, f CallFilt
 		if size += len(c.Input); len(list) == limit || size > maxPage && len(list) > 0 {
 			return list, entries[i-1], nil
 		}
-		if err := c.setDeadline(v, keys{tenantID, part[1]}, ends); err != nil {
+		if err := setCallDeadline(v, c, KeysOf(tenantID, part[1]), ends); err != nil {
 			return nil, "", err
 		}
 		list = append(list, c.Call)
 	}
-	if len(entries) == maxLooked {
-		next = entries[maxLooked-1]
+	if len(entries) == MaxScanned {
+		next = entries[MaxScanned-1]
 	}
 	return list, next, nil
 }
 
-// callEntries returns up to maxLooked entries of the list of calls in span. With a runID, it reads
+// callEntries returns up to MaxScanned entries of the list of calls in span. With a runID, it reads
 // only the calls of that run and of those below it.
 func callEntries(r storage.Reader, tenantID, runID string, span storage.Range) (entries []string, err error) {
 	add := func(key string, _ []byte) bool {
-		entries = append(entries, strings.Clone(key[len(callList(tenantID)):]))
-		return len(entries) < maxLooked
+		entries = append(entries, strings.Clone(key[len(CallListPrefix(tenantID)):]))
+		return len(entries) < MaxScanned
 	}
 	if runID == "" {
 		err = r.Scan(span, add)
 		return entries, err
 	}
-	tree, err := keys{tenantID, runID}.unfinishedBelow(r)
+	tree, err := KeysOf(tenantID, runID).UnfinishedTree(r)
 	for _, st := range tree {
-		calls, err := st.openCalls(r)
-		if err != nil && !unreadable(err) {
+		calls, err := st.OpenCalls(r)
+		if err != nil && !Unreadable(err) {
 			return nil, err
 		}
 		for _, c := range calls {
-			if key := c.listKey(tenantID); c.Elsewhere == "" && key >= span.From {
+			if key := c.ListKey(tenantID); c.Elsewhere == "" && key >= span.From {
 				add(key, nil)
 			}
 		}
 	}
 	slices.Sort(entries)
-	return entries[:min(len(entries), maxLooked)], err
+	return entries[:min(len(entries), MaxScanned)], err
 }
 
-// setDeadline sets the call's Deadline. ends has the latest ends of runs that were read already, in Unix milliseconds.
-func (c *storedCall) setDeadline(r storage.Reader, k keys, ends map[string]int64) error {
-	end, known := ends[k.runID]
+// setCallDeadline sets the call's Deadline. ends has the latest ends of runs that were read already, in Unix milliseconds.
+func setCallDeadline(r storage.Reader, c *CallRecord, k Keys, ends map[string]int64) error {
+	end, known := ends[k.RunID]
 	if !known {
-		st, err := readState(r, k)
-		if unreadable(err) { // what the call itself says is still worth showing
+		st, err := ReadState(r, k)
+		if Unreadable(err) { // what the call itself says is still worth showing
 			c.Deadline = c.Until
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if end, _, err = st.latestEnd(r); unreadable(err) {
-			end = st.hardDeadline()
+		if end, _, err = latestEnd(r, st); Unreadable(err) {
+			end = st.HardDeadline()
 		} else if err != nil {
 			return err
 		}
-		ends[k.runID] = end
+		ends[k.RunID] = end
 	}
 	if c.Until != nil {
 		end = min(end, c.Until.UnixMilli())
 	}
-	c.Deadline = new(timeOf(end))
+	c.Deadline = new(TimeOf(end))
 	return nil
 }

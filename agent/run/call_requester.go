@@ -16,9 +16,9 @@ type Requester struct {
 	UserID string `json:"user_id,omitempty"`
 }
 
-// requester returns the requester of the run's calls.
-func (k keys) requester(r storage.Reader) (*Requester, error) {
-	rec, err := readRecord(r, k)
+// readRequester returns the requester of the run's calls.
+func readRequester(r storage.Reader, k Keys) (*Requester, error) {
+	rec, err := ReadRecord(r, k)
 	if err != nil {
 		return nil, err
 	}
@@ -28,18 +28,18 @@ func (k keys) requester(r storage.Reader) (*Requester, error) {
 		} `json:"context"`
 	}
 	if err := json.Unmarshal(rec.Request, &req); err != nil {
-		return nil, broken("request", k, err)
+		return nil, ErrDamaged("request", k, err)
 	}
 	by := &Requester{Organization: rec.Organization, PrincipalID: rec.Auth.Principal.ID, UserID: req.Context.UserID}
-	root, err := readState(r, k)
+	root, err := ReadState(r, k)
 	for err == nil && root.ParentID != "" {
-		root, err = readState(r, keys{k.tenantID, root.ParentID})
+		root, err = ReadState(r, KeysOf(k.TenantID, root.ParentID))
 	}
 	if err != nil {
 		return nil, err
 	}
-	if root.Remote.in() {
-		in, err := readInbound(r, root.keys)
+	if root.Remote.FromPeer() {
+		in, err := ReadInbound(r, root.Keys)
 		if err != nil {
 			return nil, err
 		}
@@ -56,21 +56,21 @@ func describeCalls(r storage.Reader, tenantID, rootID string, calls []Call) erro
 		by, known := requesters[c.RunID]
 		if !known {
 			var err error
-			if by, err = (keys{tenantID, c.RunID}).requester(r); err != nil && !unreadable(err) {
+			if by, err = readRequester(r, KeysOf(tenantID, c.RunID)); err != nil && !Unreadable(err) {
 				return err
 			}
 			requesters[c.RunID] = by
 		}
 		c.RequestedBy = by
 		if c.Needs == NeedsApproval {
-			_, err := keys{tenantID, c.RunID}.checkEditable(r)
+			_, err := KeysOf(tenantID, c.RunID).CheckEditable(r)
 			c.Editable = err == nil
 		}
 	}
 	if rootID == "" || len(calls) == 0 {
 		return nil
 	}
-	past, err := keys{tenantID, rootID}.pastNeeds(r)
+	past, err := readPastNeeds(r, KeysOf(tenantID, rootID))
 	for i := range calls {
 		c := &calls[i]
 		c.First = c.Needs == NeedsApproval && !past.approval || c.Needs == NeedsAnswer && !past.answer
@@ -81,30 +81,30 @@ func describeCalls(r storage.Reader, tenantID, rootID string, calls []Call) erro
 // pastNeeds says which kinds of calls may have had their outcome already.
 type pastNeeds struct{ approval, answer bool }
 
-// pastNeeds looks at the calls of the run and of those below it. Where it can't tell, it assumes
-// both kinds: a run forgets its calls when it ends, and at most maxLooked calls are read.
-func (k keys) pastNeeds(r storage.Reader) (past pastNeeds, err error) {
+// readPastNeeds looks at the calls of the run and of those below it. Where it can't tell, it assumes
+// both kinds: a run forgets its calls when it ends, and at most MaxScanned calls are read.
+func readPastNeeds(r storage.Reader, k Keys) (past pastNeeds, err error) {
 	unknown := pastNeeds{approval: true, answer: true}
 	looked := 0
-	for next := []keys{k}; len(next) > 0; next = next[1:] {
-		st, err := readState(r, next[0])
+	for next := []Keys{k}; len(next) > 0; next = next[1:] {
+		st, err := ReadState(r, next[0])
 		switch {
-		case unreadable(err), err == nil && st.Status.Final() && st.HasCalls:
+		case Unreadable(err), err == nil && st.Status.Final() && st.HasCalls:
 			return unknown, nil
 		case err != nil:
 			return unknown, err
 		}
-		for _, prefix := range []string{st.call(""), st.endedCall("")} {
+		for _, prefix := range []string{st.CallKey(""), st.EndedCallKey("")} {
 			err := r.Scan(storage.Prefix(prefix), func(_ string, raw []byte) bool {
-				var c storedCall
-				if looked++; looked > maxLooked || json.Unmarshal(raw, &c) != nil {
+				var c CallRecord
+				if looked++; looked > MaxScanned || json.Unmarshal(raw, &c) != nil {
 					past = unknown
 					return false
 				}
-				past.approval = past.approval || c.Approved != nil || c.Needs == NeedsApproval && !c.open()
-				past.answer = past.answer || c.Needs == NeedsAnswer && !c.open()
+				past.approval = past.approval || c.Approved != nil || c.Needs == NeedsApproval && !c.IsOpen()
+				past.answer = past.answer || c.Needs == NeedsAnswer && !c.IsOpen()
 				if c.ChildRunID != "" {
-					next = append(next, keys{k.tenantID, c.ChildRunID})
+					next = append(next, KeysOf(k.TenantID, c.ChildRunID))
 				}
 				return past != unknown
 			})

@@ -19,9 +19,9 @@ func (s *Service) Cancel(ctx context.Context, by tenancy.Actor, runID string) (r
 		return nil, false, 0, fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel.").With("scope", string(tenancy.RunsCancel))
 	}
 	if !id.Valid(runID) {
-		return nil, false, 0, errNoRun()
+		return nil, false, 0, ErrNoRun()
 	}
-	args := cancelArgs{
+	args := CancelArgs{
 		TenantID: by.Auth.TenantID, RunID: runID, EventID: id.New(id.Event), By: by.Auth.Principal.ID, CorrelationID: by.CorrelationID,
 	}
 	if by.Idem != nil {
@@ -40,14 +40,14 @@ func (s *Service) Cancel(ctx context.Context, by tenancy.Actor, runID string) (r
 
 // CancelByNode cancels a run in the name of this node. The error is fault.Conflict if it has ended.
 func (s *Service) CancelByNode(ctx context.Context, tenantID, runID string) error {
-	_, _, err := s.commands.cancel.Do(ctx, s.store, "", cancelArgs{
+	_, _, err := s.commands.cancel.Do(ctx, s.store, "", CancelArgs{
 		TenantID: tenantID, RunID: runID, EventID: id.New(id.Event), By: tenancy.NodePrincipal, CorrelationID: id.New(id.Correlation),
 	})
 	return err
 }
 
-// cancelArgs is a request to cancel a run.
-type cancelArgs struct {
+// CancelArgs is a request to cancel a run.
+type CancelArgs struct {
 	TenantID      string `json:"tenant_id"`
 	RunID         string `json:"run_id"`
 	EventID       string `json:"event_id"`
@@ -61,30 +61,30 @@ type cancelArgs struct {
 
 // evalCancel cancels a run once per idempotency key. It returns the event id of the cancel that was applied for the key; if that
 // isn't the caller's, this is a replay.
-func (c *Commands) evalCancel(tx storage.Tx, a cancelArgs) (eventID string, err error) {
+func (c *Commands) evalCancel(tx storage.Tx, a CancelArgs) (eventID string, err error) {
 	eventID, _, err = tenancy.Once(tx, a.TenantID, a.Idem, func() (string, error) {
-		return a.EventID, cancelRun(tx, a, c.peer)
+		return a.EventID, CancelRun(tx, a, c.peer)
 	})
 	return eventID, err
 }
 
-// cancelRun cancels a run, or its latest replacement, and saves its state.
-func cancelRun(tx storage.Tx, a cancelArgs, peer Executor) error {
-	st, err := readLatest(tx, keys{a.TenantID, a.RunID})
+// CancelRun cancels a run, or its latest replacement, and saves its state.
+func CancelRun(tx storage.Tx, a CancelArgs, peer Executor) error {
+	st, err := ReadLatest(tx, KeysOf(a.TenantID, a.RunID))
 	if err == nil {
-		err = st.cancel(tx, &a, peer)
+		err = Cancel(tx, st, &a, peer)
 	}
 	if err == nil {
-		st.save(tx)
+		st.Save(tx)
 	}
 	return err
 }
 
-// cancel ends a run that nobody is working on yet, and otherwise asks the run's worker to end it.
+// Cancel ends a run that nobody is working on yet, and otherwise asks the run's worker to end it.
 // Repeating it is harmless.
-func (st *state) cancel(tx storage.Tx, a *cancelArgs, peer Executor) error {
+func Cancel(tx storage.Tx, st *State, a *CancelArgs, peer Executor) error {
 	if st.Status.Final() {
-		again, err := endedBy(tx, st, a.EventID) // a retry of the same cancel
+		again, err := EndedBy(tx, st, a.EventID) // a retry of the same cancel
 		if err != nil || again {
 			return err
 		}
@@ -94,18 +94,18 @@ func (st *state) cancel(tx storage.Tx, a *cancelArgs, peer Executor) error {
 		return nil
 	}
 	st.CancelBy = a.By
-	if err := st.executor(peer).cancel(tx, st, a.EventID); err != nil || st.isCheck() {
+	if err := ExecutorOf(st, peer).Cancel(tx, st, a.EventID); err != nil || st.IsCheck() {
 		return err
 	}
 	_, err := audit.Append(tx, audit.Record{
-		TenantID: st.tenantID, Principal: a.By, Action: "run.cancel", Resource: "run/" + st.runID, Outcome: "ok",
+		TenantID: st.TenantID, Principal: a.By, Action: "run.cancel", Resource: "run/" + st.RunID, Outcome: "ok",
 		CorrelationID: a.CorrelationID, Peer: a.Peer,
 	})
 	return err
 }
 
-// endedBy reports whether the run's final event is the one with this id.
-func endedBy(r storage.Reader, st *state, eventID string) (bool, error) {
-	last, err := st.lastEvent(r)
+// EndedBy reports whether the run's final event is the one with this id.
+func EndedBy(r storage.Reader, st *State, eventID string) (bool, error) {
+	last, err := st.LastEvent(r)
 	return string(last.ID) == eventID, err
 }

@@ -47,8 +47,8 @@ type ChatCall struct {
 	IdempotencyKey string `json:"-"`
 }
 
-// chatKey replaces the id and the idempotency record of a new run.
-type chatKey struct{ runID, key, hash string }
+// ChatKey replaces the id and the idempotency record of a new run.
+type ChatKey struct{ RunID, Key, Hash string }
 
 func chatPrefix(tenantID, dialogue string) string {
 	return tenancy.TenantKey(tenantID, "run-chat", dialogue) + "/"
@@ -64,7 +64,7 @@ func (s *ChatService) OpenChat(
 	}
 	tenantID := by.Auth.TenantID
 	create := func(key string) (*Attachment, error) {
-		meta.chat = &chatKey{call.RunID, key, call.Digest}
+		meta.Chat = &ChatKey{RunID: call.RunID, Key: key, Hash: call.Digest}
 		r, replayed, index, err := s.runs.Create(ctx, by, agentID, req, meta)
 		if err != nil {
 			return nil, err
@@ -72,7 +72,7 @@ func (s *ChatService) OpenChat(
 		return &Attachment{s: s, by: by, RunID: r.ID, Created: !replayed, Index: index, mayCancel: true}, nil
 	}
 	if call.IdempotencyKey != "" {
-		a, err := create(idempotencyKey(tenantID, by.Auth.Principal.ID, agentID, call.IdempotencyKey))
+		a, err := create(IdempotencyKey(tenantID, by.Auth.Principal.ID, agentID, call.IdempotencyKey))
 		if err == nil && !a.Created {
 			err = a.attach(ctx)
 		}
@@ -159,8 +159,8 @@ func evalChatFind(tx storage.Tx, a chatFindArgs) (found chatFound, err error) {
 		return found, err
 	}
 	if c := repeatedRun(runs, &a.Call, now); c != nil {
-		found.RunID = c.runID
-		return found, (&chatCaller{ID: a.Call.RunID}).save(tx, c.keys)
+		found.RunID = c.RunID
+		return found, (&ChatCaller{ID: a.Call.RunID}).Save(tx, c.Keys)
 	}
 	for _, c := range runs {
 		if c.caller.Answered || c.caller.LeftMS != 0 || c.caller.AliveMS >= found.SinceMS {
@@ -168,7 +168,7 @@ func evalChatFind(tx storage.Tx, a chatFindArgs) (found chatFound, err error) {
 		}
 		if found.Probing = true; c.caller.ProbedMS == 0 {
 			c.caller.ProbedMS = now
-			if err := c.caller.save(tx, c.keys); err != nil {
+			if err := c.caller.Save(tx, c.Keys); err != nil {
 				return found, err
 			}
 		}
@@ -180,7 +180,7 @@ func evalChatFind(tx storage.Tx, a chatFindArgs) (found chatFound, err error) {
 func repeatedRun(runs []chatRun, call *ChatCall, nowMS int64) *chatRun {
 	for _, repeats := range []func(chatRun) bool{
 		func(c chatRun) bool { return c.caller.ID == call.RunID }, // the command itself is repeated
-		func(c chatRun) bool { return c.caller.gone(nowMS) },
+		func(c chatRun) bool { return callerGone(c.caller, nowMS) },
 		func(c chatRun) bool { return !c.caller.Answered && (call.Retry || call.Named && !c.ended) },
 		func(chatRun) bool { return call.Retry },
 	} {
@@ -193,8 +193,8 @@ func repeatedRun(runs []chatRun, call *ChatCall, nowMS int64) *chatRun {
 
 // chatRun is a run that a call may repeat.
 type chatRun struct {
-	keys
-	caller *chatCaller
+	Keys
+	caller *ChatCaller
 	ended  bool // so its caller may be about to report that it has its answer
 }
 
@@ -206,22 +206,22 @@ func chatRuns(r storage.Reader, tenantID string, call *ChatCall, now time.Time) 
 		if e.digest != call.Digest {
 			continue
 		}
-		st, err := readLatest(r, keys{tenantID, e.runID})
+		st, err := ReadLatest(r, KeysOf(tenantID, e.runID))
 		switch {
-		case unreadable(err):
+		case Unreadable(err):
 			continue
 		case err != nil:
 			return nil, 0, err
-		case st.Status.Final() && now.Sub(timeOf(st.CompletedMS)) > retryWindow:
+		case st.Status.Final() && now.Sub(TimeOf(st.CompletedMS)) > retryWindow:
 			continue
 		case st.Status == Canceled && st.Summary.ToolCalls == 0 && !call.Retry: // stopped without any effect
 			continue
 		}
-		caller, err := readChatCaller(r, st.keys)
+		caller, err := ReadChatCaller(r, st.Keys)
 		if err != nil {
 			return nil, 0, err
 		}
-		runs = append(runs, chatRun{st.keys, caller, st.Status.Final()})
+		runs = append(runs, chatRun{st.Keys, caller, st.Status.Final()})
 	}
 	return runs, generation, err
 }
@@ -251,18 +251,18 @@ func (s *ChatService) LatestTurn(ctx context.Context, tenantID, dialogue string,
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
 		entries, _, err := chatEntries(r, tenantID, dialogue)
 		for _, e := range entries {
-			st, err := readLatest(r, keys{tenantID, e.runID})
-			if unreadable(err) {
+			st, err := ReadLatest(r, KeysOf(tenantID, e.runID))
+			if Unreadable(err) {
 				continue
 			} else if err != nil {
 				return err
 			}
-			if latest, err := st.isLatestTurn(r); err != nil && !unreadable(err) {
+			if latest, err := isLatestTurn(r, st); err != nil && !Unreadable(err) {
 				return err
 			} else if !latest {
 				continue
 			}
-			if candidate, err := read(r, st.keys, false); err != nil || fits(candidate) {
+			if candidate, err := ReadRun(r, st.Keys, false); err != nil || fits(candidate) {
 				turn = candidate
 				return err
 			}
@@ -272,18 +272,18 @@ func (s *ChatService) LatestTurn(ctx context.Context, tenantID, dialogue string,
 	return turn, err
 }
 
-func (st *state) isLatestTurn(r storage.Reader) (bool, error) {
+func isLatestTurn(r storage.Reader, st *State) (bool, error) {
 	if st.ConversationID == "" {
 		return false, nil
 	}
-	c, err := readConversation(r, st.tenantID, st.ConversationID)
+	c, err := ReadConversation(r, st.TenantID, st.ConversationID)
 	if err != nil || c == nil {
 		return false, err
 	}
 	if n := len(c.Waiting); n > 0 {
-		return c.Waiting[n-1] == st.runID, nil
+		return c.Waiting[n-1] == st.RunID, nil
 	}
-	return c.LastRunID == st.runID, nil
+	return c.LastRunID == st.RunID, nil
 }
 
 // ResumeChat attaches the caller to a run of the agent that has answered an earlier call. The error is
@@ -291,22 +291,22 @@ func (st *state) isLatestTurn(r storage.Reader) (bool, error) {
 // run's creator needs the scope runs:read, and may leave userID empty.
 func (s *ChatService) ResumeChat(ctx context.Context, by tenancy.Actor, agentID, runID, userID string) (*Attachment, error) {
 	if !id.Valid(runID) {
-		return nil, errNoRun()
+		return nil, ErrNoRun()
 	}
-	k, own := keys{by.Auth.TenantID, runID}, false
+	k, own := KeysOf(by.Auth.TenantID, runID), false
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
-		rec, err := readRecord(r, k)
+		rec, err := ReadRecord(r, k)
 		if err != nil {
 			return err
 		}
-		req, err := rec.request()
+		req, err := rec.DecodeRequest()
 		if err != nil {
 			return err
 		}
 		own = rec.Auth.Principal.ID == by.Auth.Principal.ID
 		otherUser := req.Context.UserID != userID && (own || userID != "")
 		if req.Context.Channel != ChatChannel || rec.AgentID != agentID || rec.Origin != "" || otherUser {
-			return errNoRun()
+			return ErrNoRun()
 		}
 		return feature.AgentModels.Require(r)
 	})

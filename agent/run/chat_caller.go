@@ -19,9 +19,9 @@ const (
 	ProbeInterval = 250 * time.Millisecond
 )
 
-// chatCaller is what is stored of the call that waits for a run's answer. The zero value stands for
+// ChatCaller is what is stored of the call that waits for a run's answer. The zero value stands for
 // the call that has created the run, so that nothing has to be written while all goes well.
-type chatCaller struct {
+type ChatCaller struct {
 	ID string `json:"id,omitempty"`
 	// Answered says that the call has got its answer.
 	Answered bool `json:"answered,omitempty"`
@@ -35,20 +35,23 @@ type chatCaller struct {
 	AliveMS  int64 `json:"alive_ms,omitempty"`
 }
 
-func (k keys) chatCaller() string { return k.join("/runs/", "/caller") }
+// ChatCallerKey returns the key of the run's ChatCaller.
+func (k Keys) ChatCallerKey() string { return k.join("/runs/", "/caller") }
 
-func readChatCaller(r storage.Reader, k keys) (*chatCaller, error) {
-	c, err := findRecord[chatCaller](r, k.chatCaller())
+// ReadChatCaller reads the record of a run's caller, which is empty if there is none.
+func ReadChatCaller(r storage.Reader, k Keys) (*ChatCaller, error) {
+	c, err := FindRecord[ChatCaller](r, k.ChatCallerKey())
 	if c == nil {
-		c = new(chatCaller)
+		c = new(ChatCaller)
 	}
 	return c, err
 }
 
-func (c *chatCaller) save(tx storage.Tx, k keys) error { return jsonkv.Set(tx, k.chatCaller(), c) }
+// Save stores the record of the caller.
+func (c *ChatCaller) Save(tx storage.Tx, k Keys) error { return jsonkv.Set(tx, k.ChatCallerKey(), c) }
 
-// gone reports whether the caller has left without its answer, or its node was lost.
-func (c *chatCaller) gone(nowMS int64) bool {
+// callerGone reports whether the caller has left without its answer, or its node was lost.
+func callerGone(c *ChatCaller, nowMS int64) bool {
 	return c.LeftMS != 0 || c.ProbedMS != 0 && nowMS-c.ProbedMS > probeTimeout.Milliseconds()
 }
 
@@ -76,7 +79,7 @@ func (a *Attachment) attach(ctx context.Context) error {
 func (a *Attachment) AnswerProbe(ctx context.Context) error {
 	probed := false
 	err := a.s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
-		c, err := readChatCaller(r, keys{a.by.Auth.TenantID, a.RunID})
+		c, err := ReadChatCaller(r, KeysOf(a.by.Auth.TenantID, a.RunID))
 		probed = c.ID == a.callerID && c.ProbedMS != 0
 		return err
 	})
@@ -122,38 +125,38 @@ type chatCallerArgs struct {
 
 // evalChatCaller stores the report of a run's caller. That of a caller who was replaced is ignored.
 func evalChatCaller(tx storage.Tx, a chatCallerArgs) (none struct{}, err error) {
-	st, err := readLatest(tx, keys{a.TenantID, a.RunID})
+	st, err := ReadLatest(tx, KeysOf(a.TenantID, a.RunID))
 	if err != nil {
 		return none, err
 	}
-	former, err := readChatCaller(tx, st.keys)
+	former, err := ReadChatCaller(tx, st.Keys)
 	if err != nil || !a.Attach && (former.ID != a.CallerID || former.LeftMS != 0) {
 		return none, err
 	}
 	now := tx.Now().UnixMilli()
-	c := chatCaller{ID: a.CallerID, Answered: a.Answered, AliveMS: now}
+	c := ChatCaller{ID: a.CallerID, Answered: a.Answered, AliveMS: now}
 	if a.Left {
 		c.LeftMS, c.CancelBy = now, a.CancelBy
 	}
 	if c.CancelBy != "" && !st.Status.Final() {
-		tx.Set(deadlineKey(now+ChatGrace.Milliseconds(), a.TenantID, st.runID), nil)
+		tx.Set(DeadlineKey(now+ChatGrace.Milliseconds(), a.TenantID, st.RunID), nil)
 	}
-	return none, c.save(tx, st.keys)
+	return none, c.Save(tx, st.Keys)
 }
 
 // cancelUnwanted cancels a run that nobody waits for any more: a child whose call has ended, or a
 // run whose caller has left more than ChatGrace ago.
-func (st *state) cancelUnwanted(tx storage.Tx, eventID string) (canceled bool, err error) {
+func cancelUnwanted(tx storage.Tx, st *State, eventID string) (canceled bool, err error) {
 	if st.ParentID != "" || st.CancelMS != 0 {
-		return st.cancelOrphan(tx, eventID)
+		return cancelOrphan(tx, st, eventID)
 	}
-	c, err := readChatCaller(tx, st.keys)
+	c, err := ReadChatCaller(tx, st.Keys)
 	if err != nil || c.CancelBy == "" {
 		return false, err
 	}
 	if due := c.LeftMS + ChatGrace.Milliseconds(); tx.Now().UnixMilli() < due {
-		tx.Set(deadlineKey(due, st.tenantID, st.runID), nil) // a new leader may have moved the entry
+		tx.Set(DeadlineKey(due, st.TenantID, st.RunID), nil) // a new leader may have moved the entry
 		return false, nil
 	}
-	return true, st.cancel(tx, &cancelArgs{EventID: eventID, By: c.CancelBy}, OutboundPeer{})
+	return true, Cancel(tx, st, &CancelArgs{EventID: eventID, By: c.CancelBy}, OutboundPeer{})
 }

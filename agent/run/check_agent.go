@@ -32,9 +32,10 @@ const (
 // IsCheck reports whether the run is a peer's run of CheckAgent.
 func (a *Assignment) IsCheck() bool { return a.AgentID == CheckAgent && a.Origin != "" }
 
-func (a *createArgs) isCheck() bool { return a.AgentID == CheckAgent && a.Peer != "" }
+func (a *CreateArgs) isCheck() bool { return a.AgentID == CheckAgent && a.Peer != "" }
 
-func (st *state) isCheck() bool { return st.AgentID == CheckAgent && st.Remote.in() }
+// IsCheck reports whether the run is a peer's run of CheckAgent.
+func (st *State) IsCheck() bool { return st.AgentID == CheckAgent && st.Remote.FromPeer() }
 
 // restrictCheck removes everything from a run of CheckAgent by which a peer could store data here,
 // or hold a slot for long.
@@ -49,7 +50,7 @@ func (a *Arrival) restrictCheck() error {
 	if a.Request.Input.Text == CheckWait {
 		text = CheckWait
 	}
-	a.Request = Request{Input: Input{Type: "text", Text: text}, Options: a.Request.Options, given: a.Request.given}
+	a.Request = Request{Input: Input{Type: "text", Text: text}, Options: a.Request.Options, Given: a.Request.Given}
 	a.Described = nil
 	a.Inbound = Inbound{Origin: a.Origin, Attempt: a.Attempt, RemainingMS: min(a.RemainingMS, checkTimeout.Milliseconds())}
 	return nil
@@ -59,9 +60,9 @@ func (a *Arrival) restrictCheck() error {
 // their number is bounded by the rate at which they are accepted.
 func deleteOldChecks(tx storage.Tx, tenantID string) error {
 	const most = 4
-	prefix := agentPrefix(tenantID, CheckAgent)
+	prefix := AgentPrefix(tenantID, CheckAgent)
 	var entries []string
-	span := storage.Range{From: prefix, To: prefix + sortableMS(tx.Now().Add(-checkKept).UnixMilli())}
+	span := storage.Range{From: prefix, To: prefix + SortableMS(tx.Now().Add(-checkKept).UnixMilli())}
 	err := tx.Scan(span, func(key string, _ []byte) bool {
 		entries = append(entries, strings.Clone(key[len(prefix):]))
 		return len(entries) < most
@@ -70,20 +71,20 @@ func deleteOldChecks(tx storage.Tx, tenantID string) error {
 		return err
 	}
 	for _, entry := range entries {
-		old := expiredRun{Entry: entry}
-		st, err := readState(tx, keys{tenantID, old.id()})
-		if unreadable(err) || err == nil && !st.isCheck() {
+		old := ExpiredRun{Entry: entry}
+		st, err := ReadState(tx, KeysOf(tenantID, old.ID()))
+		if Unreadable(err) || err == nil && !st.IsCheck() {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		in, err := readInbound(tx, st.keys)
+		in, err := ReadInbound(tx, st.Keys)
 		if err != nil {
 			return err
 		}
-		old.Lists, old.Known = []string{prefix, statusPrefix(tenantID, st.Status)}, in.knownKey(st.runID)
-		if _, err := deleteRuns(tx, tenantID, []expiredRun{old}); err != nil {
+		old.Lists, old.Known = []string{prefix, StatusPrefix(tenantID, st.Status)}, NoteKey(&in.Origin, st.RunID)
+		if _, err := DeleteRuns(tx, tenantID, []ExpiredRun{old}); err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,7 @@ type Child struct {
 	Together int `json:"-"`
 	// EventID is the id of the event that will end the call.
 	EventID string      `json:"event_id,omitempty"`
-	Create  *createArgs `json:"create,omitempty"`
+	Create  *CreateArgs `json:"create,omitempty"`
 	// Refused says why there can be no such run. The call then ends with it.
 	Refused *CallError `json:"refused,omitempty"`
 }
@@ -41,7 +41,7 @@ type family struct {
 	Generation       int64 // how many runs are above it
 	HasChildren      bool
 	// Below is what all runs below this one have spent.
-	Below spent
+	Below Spend
 }
 
 // PrepareChild decides where the run of a call goes that the holder of by's lease is about to announce, and encodes it for the writer. An
@@ -56,13 +56,13 @@ func (s *Service) PrepareChild(ctx context.Context, by *Assignment, spanID strin
 	req.SetStreamEvents(by.Request.Options.StreamEvents)
 	meta := Meta{
 		Traceparent: event.WithSpan(by.Traceparent, event.SpanOf(event.NewTraceparent())), ParentSpan: spanID,
-		CorrelationID: by.CorrelationID, Constraints: by.constraints(),
+		CorrelationID: by.CorrelationID, Constraints: by.ChildConstraints(),
 	}
 	if err := s.applyOptions(ctx, by, &c.Options, &req, &meta); err != nil {
 		return err
 	}
 	auth := by.Auth
-	args, err := s.prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)
+	args, err := s.Prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)
 	if err == nil {
 		args.RunID, args.Continues, args.Together = c.RunID, req.Conversation != nil, c.Together
 		err = s.placeChild(ctx, args, &auth, &req, &meta)
@@ -86,8 +86,8 @@ func (s *Service) PrepareChild(ctx context.Context, by *Assignment, spanID strin
 
 // placeChild places a run whose call is about to be announced. Unlike a create, it can't be placed again after the command, so an agent that
 // isn't in this cluster is looked for at once.
-func (s *Service) placeChild(ctx context.Context, a *createArgs, by *tenancy.Auth, req *Request, meta *Meta) error {
-	err := s.place(ctx, a, by, req, meta, false)
+func (s *Service) placeChild(ctx context.Context, a *CreateArgs, by *tenancy.Auth, req *Request, meta *Meta) error {
+	err := s.Place(ctx, a, by, req, meta, false)
 	if err == nil && a.Forwarding == nil {
 		err = s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) error {
 			_, err := s.commands.agents.Agent(v, a.TenantID, a.AgentID)
@@ -95,7 +95,7 @@ func (s *Service) placeChild(ctx context.Context, a *createArgs, by *tenancy.Aut
 		})
 	}
 	if s.placer != nil && fault.Is(err, fault.NotFound) {
-		err = s.place(ctx, a, by, req, meta, true)
+		err = s.Place(ctx, a, by, req, meta, true)
 	}
 	if a.Forwarding == nil && s.session != nil && s.session.Free() > 0 {
 		a.Session = s.session.ID()
@@ -109,7 +109,7 @@ func (c *Child) refuse(err error) {
 }
 
 // createChildren creates the runs of calls that have just been registered. A call whose run can't be created ends at once.
-func (c *Commands) createChildren(tx storage.Tx, st *state, calls []OpenCall) error {
+func (c *Commands) createChildren(tx storage.Tx, st *State, calls []OpenCall) error {
 	for i := range calls {
 		child := calls[i].Child
 		if child == nil {
@@ -125,19 +125,19 @@ func (c *Commands) createChildren(tx storage.Tx, st *state, calls []OpenCall) er
 			}
 			child.refuse(err)
 		}
-		call, err := st.readCall(tx, calls[i].ID)
+		call, err := st.ReadCall(tx, calls[i].ID)
 		if err != nil {
 			return err
 		}
 		call.ChildRunID = "" // there is none
-		if err := st.resolve(tx, call, Resolution{Error: child.Refused}, call.EndID); err != nil {
+		if err := st.ResolveCall(tx, call, Resolution{Error: child.Refused}, call.EndID); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Commands) writeChild(tx storage.Tx, parent *state, callID string, a *createArgs) error {
+func (c *Commands) writeChild(tx storage.Tx, parent *State, callID string, a *CreateArgs) error {
 	if parent.Generation >= maxGeneration {
 		return fault.New(fault.LoopDetected, "Agents have called agents %d times in a row; no more is allowed.", maxGeneration).With("max", maxGeneration)
 	}
@@ -146,36 +146,36 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state, callID string, a *cr
 		return err
 	}
 	if tenant.Status != tenancy.Active {
-		return errDisabled()
+		return ErrTenantDisabled()
 	}
 	a.inherit(parent, tx.Now().UnixMilli())
-	options, err := c.admissible(tx, a)
+	options, err := c.Admit(tx, a)
 	if err != nil {
 		return err
 	}
-	st := a.newState(tx, tenant, &options)
-	st.ParentID, st.CallID, st.Generation = parent.runID, callID, parent.Generation+1
-	if err := parent.admitTurn(tx, tenant, a, st); err != nil {
+	st := a.NewState(tx, tenant, &options)
+	st.ParentID, st.CallID, st.Generation = parent.RunID, callID, parent.Generation+1
+	if err := admitTurn(tx, parent, tenant, a, st); err != nil {
 		return err
 	}
-	if err := st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
+	if err := st.Append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
 		return err
 	}
-	if err := st.inheritLimits(tx, parent, a.Together, options.limit()); err != nil {
+	if err := st.InheritLimits(tx, parent, a.Together, LimitOf(&options)); err != nil {
 		return err
 	}
-	tx.Set(parentPrefix(st.tenantID, st.ParentID)+st.listEntry(), nil)
-	err = a.write(tx, st, &options, c.peer)
+	tx.Set(ParentPrefix(st.TenantID, st.ParentID)+st.ListEntry(), nil)
+	err = a.Write(tx, st, &options, c.peer)
 	parent.HasChildren = parent.HasChildren || err == nil
 	return err
 }
 
 // inherit gives a new run the time that its parent has left.
-func (a *createArgs) inherit(parent *state, nowMS int64) {
-	a.Given |= givenTimeout
+func (a *CreateArgs) inherit(parent *State, nowMS int64) {
+	a.Given |= GivenTimeout
 	a.Options.TimeoutMS = max(parent.DeadlineMS-nowMS, 1)
-	if a.Forwarding == nil || a.Forwarding.mayWait() {
-		a.Given |= givenWait
+	if a.Forwarding == nil || a.Forwarding.MayWait() {
+		a.Given |= GivenWait
 		a.Options.MaxWaitMS = max(parent.MaxWaitMS-parent.WaitedMS, 0)
 	}
 	if a.Forwarding != nil {
@@ -184,22 +184,22 @@ func (a *createArgs) inherit(parent *state, nowMS int64) {
 }
 
 // endCall gives the call that created st its outcome: how st has ended. st's final event has been appended.
-func (st *state) endCall(tx storage.Tx) error {
+func (st *State) endCall(tx storage.Tx) error {
 	if st.ParentID == "" {
 		return nil
 	}
-	parent, call, err := st.openCall(tx)
+	parent, call, err := st.ParentCall(tx)
 	if err != nil || call == nil {
 		return err
 	}
-	last, err := st.lastEvent(tx)
+	last, err := st.LastEvent(tx)
 	if err != nil {
 		return err
 	}
-	if err := parent.resolve(tx, call, st.resolution(event.Type(last.Type), last.Payload), call.EndID); err != nil {
+	if err := parent.ResolveCall(tx, call, st.resolution(event.Type(last.Type), last.Payload), call.EndID); err != nil {
 		return err
 	}
-	parent.save(tx)
+	parent.Save(tx)
 	siblings, err := parent.openChildren(tx)
 	if err != nil {
 		return err
@@ -207,26 +207,26 @@ func (st *state) endCall(tx storage.Tx) error {
 	return offerSlot(tx, siblings) // one may have st's slot
 }
 
-// openCall returns the call that created st, with its run, or nil if the call has ended.
-func (st *state) openCall(r storage.Reader) (*state, *storedCall, error) {
-	parent, err := readState(r, keys{st.tenantID, st.ParentID})
-	if unreadable(err) || err == nil && parent.Status.Final() {
+// ParentCall returns the call that created st, with its run, or nil if the call has ended.
+func (st *State) ParentCall(r storage.Reader) (*State, *CallRecord, error) {
+	parent, err := ReadState(r, Keys{st.TenantID, st.ParentID})
+	if Unreadable(err) || err == nil && parent.Status.Final() {
 		return nil, nil, nil
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	call, err := parent.readCall(r, st.CallID)
-	if unreadable(err) || err == nil && (!call.open() || call.ChildRunID != st.runID) {
+	call, err := parent.ReadCall(r, st.CallID)
+	if Unreadable(err) || err == nil && (!call.IsOpen() || call.ChildRunID != st.RunID) {
 		return nil, nil, nil
 	}
 	return parent, call, err
 }
 
 // resolution returns the outcome of the call that created st, from st's final event.
-func (st *state) resolution(t event.Type, body []byte) Resolution {
-	r := Resolution{By: st.runID}
-	o, err := outcomeOf(body)
+func (st *State) resolution(t event.Type, body []byte) Resolution {
+	r := Resolution{By: st.RunID}
+	o, err := DecodeOutcome(body)
 	switch {
 	case err == nil && t == event.RunCompleted && o.Output != nil:
 		if r.Output = o.Output.Value; r.Output == nil {
@@ -254,33 +254,33 @@ type childOutput struct {
 
 // abandon lets the leader's task look at the run of a call that has ended without it, and cancel it: a command that ended all runs below would
 // be unbounded.
-func (c *storedCall) abandon(tx storage.Tx, tenantID string) {
-	if c.open() && c.ChildRunID != "" {
-		checkSoon(tx, keys{tenantID, c.ChildRunID})
+func (c *CallRecord) abandon(tx storage.Tx, tenantID string) {
+	if c.IsOpen() && c.ChildRunID != "" {
+		ScheduleCheckNow(tx, Keys{tenantID, c.ChildRunID})
 	}
 }
 
 // cancelOrphan cancels a child whose call has ended without it, and reports whether it did.
-func (st *state) cancelOrphan(tx storage.Tx, eventID string) (canceled bool, err error) {
+func cancelOrphan(tx storage.Tx, st *State, eventID string) (canceled bool, err error) {
 	if st.ParentID == "" || st.CancelMS != 0 {
 		return false, nil
 	}
-	if _, call, err := st.openCall(tx); call != nil || err != nil {
+	if _, call, err := st.ParentCall(tx); call != nil || err != nil {
 		return false, err
 	}
 	by := tenancy.NodePrincipal
-	if parent, err := readState(tx, keys{st.tenantID, st.ParentID}); err == nil && parent.CancelBy != "" {
+	if parent, err := ReadState(tx, KeysOf(st.TenantID, st.ParentID)); err == nil && parent.CancelBy != "" {
 		by = parent.CancelBy
 	}
-	return true, st.cancel(tx, &cancelArgs{EventID: eventID, By: by}, OutboundPeer{})
+	return true, Cancel(tx, st, &CancelArgs{EventID: eventID, By: by}, OutboundPeer{})
 }
 
 // openChildren returns the runs that the run waits for.
-func (st *state) openChildren(r storage.Reader) (children []keys, err error) {
-	calls, err := st.openCalls(r)
+func (st *State) openChildren(r storage.Reader) (children []Keys, err error) {
+	calls, err := st.OpenCalls(r)
 	for _, c := range calls {
 		if c.ChildRunID != "" {
-			children = append(children, keys{st.tenantID, c.ChildRunID})
+			children = append(children, Keys{st.TenantID, c.ChildRunID})
 		}
 	}
 	return children, err

@@ -31,7 +31,7 @@ func (s *Service) applyOptions(ctx context.Context, parent *Assignment, o *Child
 		meta.Selector = &Selector{Organization: o.Organization}
 	}
 	if o.HistoryOf != "" {
-		name := hashOf(parent.RunID, strconv.FormatInt(parent.CreatedAt.UnixMilli(), 10), o.HistoryOf)
+		name := Hash(parent.RunID, strconv.FormatInt(parent.CreatedAt.UnixMilli(), 10), o.HistoryOf)
 		req.Conversation = &Conversation{ID: "tool-" + name[:32], IfBusy: Enqueue}
 	}
 	if len(o.FilesOf) == 0 {
@@ -39,17 +39,17 @@ func (s *Service) applyOptions(ctx context.Context, parent *Assignment, o *Child
 	}
 	var ids []string
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		ids, err = latestFiles(r, parent.TenantID, o.FilesOf)
+		ids, err = LatestFiles(r, parent.TenantID, o.FilesOf)
 		return err
 	})
 	if len(ids) > 0 {
-		req.Input = Input{Type: messagesInput, Messages: []InputMessage{newMessage("user", ids, req.Input.Text)}}
+		req.Input = Input{Type: MessagesInput, Messages: []InputMessage{NewMessage("user", ids, req.Input.Text)}}
 	}
 	return err
 }
 
-// admitTurn is admitChild for a child that may be a turn of its tool's conversation, and may have files.
-func (st *state) admitTurn(tx storage.Tx, tenant *tenancy.Tenant, a *createArgs, child *state) error {
+// admitTurn is AdmitChild for a child that may be a turn of its tool's conversation, and may have files.
+func admitTurn(tx storage.Tx, st *State, tenant *tenancy.Tenant, a *CreateArgs, child *State) error {
 	turn, err := a.findTurn(tx)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (st *state) admitTurn(tx storage.Tx, tenant *tenancy.Tenant, a *createArgs,
 	if turn != nil && turn.before != nil {
 		err = quota.HoldRun(tx, tenant, false)
 	} else {
-		err = st.admitChild(tx, tenant, child)
+		err = st.AdmitChild(tx, tenant, child)
 	}
 	if err != nil {
 		return err

@@ -12,10 +12,10 @@ type Commands struct {
 	agents  *agent.Commands
 	peer    Peer
 
-	create      storage.Call[createArgs, created]
+	create      storage.Call[CreateArgs, created]
 	append      storage.Call[Append, uint64]
 	settle      storage.Call[settleArgs, struct{}]
-	cancel      storage.Call[cancelArgs, string]
+	cancel      storage.Call[CancelArgs, string]
 	release     storage.Call[releaseArgs, struct{}]
 	wait        storage.Call[waitArgs, struct{}]
 	resolve     storage.Call[Resolving, Call]

@@ -29,8 +29,8 @@ type Constraints struct {
 	child bool // the run is created by a call of an agent
 }
 
-// constraints returns what the run passes on to its children.
-func (a *Assignment) constraints() Constraints {
+// ChildConstraints returns what the run passes on to its children.
+func (a *Assignment) ChildConstraints() Constraints {
 	c := Constraints{Policy: a.Auth.PolicyContext, Origin: a.Origin, Limited: a.Limited, child: true}
 	a.inheritHops(&c)
 	return c
@@ -39,13 +39,13 @@ func (a *Assignment) constraints() Constraints {
 // Detach removes the policy context from the request, and returns it as constraints, together with
 // that of the credential by which the request was stored. Somebody else can then send the request.
 func (r *Request) Detach(storedBy *tenancy.Auth) (Constraints, error) {
-	policy, err := tighten(storedBy.PolicyContext, r.PolicyContext)
+	policy, err := TightenPolicy(storedBy.PolicyContext, r.PolicyContext)
 	r.PolicyContext = nil
 	return Constraints{Policy: policy, Author: storedBy.Principal.ID}, err
 }
 
-// name returns the origin as Constraints.Origin has it.
-func (o *Origin) name() string { return o.TrustDomain + "/" + o.TenantID }
+// Name returns the origin as Constraints.Origin has it.
+func (o *Origin) Name() string { return o.TrustDomain + "/" + o.TenantID }
 
 // ForwardedContext returns the context with which the run is sent to its executor. The executor
 // tells users apart only by the sender, so the user of a run that came from a third organisation
@@ -55,8 +55,8 @@ func (a *Assignment) ForwardedContext() Context {
 	if a.Origin == "" || c.UserID == "" {
 		return c
 	}
-	if c.UserID = c.UserID + "@" + a.Origin; len(c.UserID) > maxContextText {
-		c.UserID = hashOf(c.UserID)
+	if c.UserID = c.UserID + "@" + a.Origin; len(c.UserID) > MaxContextText {
+		c.UserID = Hash(c.UserID)
 	}
 	return c
 }

@@ -44,9 +44,9 @@ func (s *HistoryService) Context(ctx context.Context, read storage.Read, tenantI
 	own := new(transcript)
 	err := storage.Find(ctx, s.store, read, func(r storage.Snapshot) error {
 		if index = r.Index(); !id.Valid(runID) {
-			return errNoRun()
+			return ErrNoRun()
 		}
-		st, err := readState(r, keys{tenantID, runID})
+		st, err := ReadState(r, KeysOf(tenantID, runID))
 		if err != nil {
 			return err
 		}
@@ -55,11 +55,11 @@ func (s *HistoryService) Context(ctx context.Context, read storage.Read, tenantI
 			return err
 		}
 		if own.forwarded {
-			h, err = st.history(r, own.policy, maxMessageBytes)
+			h, err = Dialogue(r, st, own.policy, MaxMessageBytes)
 			return err
 		}
 		if policyID, err = s.policyOf(r, st); err == nil {
-			h, err = st.resumeHistory(r, own.policy, false)
+			h, err = Resume(r, st, own.policy, false)
 		}
 		return err
 	})
@@ -90,15 +90,15 @@ func (s *HistoryService) Context(ctx context.Context, read storage.Read, tenantI
 }
 
 // policyOf returns the id of the ruleset that applies to the model calls of a run now.
-func (s *HistoryService) policyOf(r storage.Reader, st *state) (string, error) {
-	a, err := s.agents.Agent(r, st.tenantID, st.AgentID)
+func (s *HistoryService) policyOf(r storage.Reader, st *State) (string, error) {
+	a, err := s.agents.Agent(r, st.TenantID, st.AgentID)
 	if err == nil && a.PolicyID != "" {
 		return a.PolicyID, nil
 	}
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return "", err
 	}
-	tenant, err := s.tenants.Tenant(r, st.tenantID)
+	tenant, err := s.tenants.Tenant(r, st.TenantID)
 	if err != nil {
 		return "", err
 	}

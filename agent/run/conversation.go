@@ -46,8 +46,8 @@ func (c *Conversation) validate() error {
 	return nil
 }
 
-// position is the part of a state that only runs of conversations have.
-type position struct {
+// Position is the part of a state that only runs of conversations have.
+type Position struct {
 	ConversationID string
 	// Previous is the run whose turn was before this one's. It is "" for the first run, and for one that waits for its turn.
 	Previous string
@@ -55,8 +55,8 @@ type position struct {
 	Earlier int64
 }
 
-// conversation is what is stored of a conversation. Its runs are linked by their states, the latest first.
-type conversation struct {
+// ConversationRecord is what is stored of a conversation. Its runs are linked by their states, the latest first.
+type ConversationRecord struct {
 	// FirstRunID tells the conversation from a forgotten one with the same id.
 	FirstRunID string `json:"first_run_id"`
 	// Runs counts those that have had their turn. LastRunID is the latest of them, and the only one that may be unfinished.
@@ -71,39 +71,41 @@ type conversation struct {
 	ToolContexts map[string]json.RawMessage `json:"tool_contexts,omitempty"`
 }
 
-func conversationKey(tenantID, conversationID string) string {
+// ConversationKey returns the key of a conversation.
+func ConversationKey(tenantID, conversationID string) string {
 	return tenancy.TenantKey(tenantID, "conversation", conversationID)
 }
 
-// runsPrefix returns the index of the conversation's runs.
-func (c *conversation) runsPrefix(tenantID string) string {
+// RunsPrefix returns the index of the conversation's runs.
+func (c *ConversationRecord) RunsPrefix(tenantID string) string {
 	return tenancy.TenantKey(tenantID, "run-conversation", c.FirstRunID) + "/"
 }
 
-// readConversation returns nil if there is no such conversation.
-func readConversation(r storage.Reader, tenantID, conversationID string) (*conversation, error) {
-	return findRecord[conversation](r, conversationKey(tenantID, conversationID))
+// ReadConversation returns nil if there is no such conversation.
+func ReadConversation(r storage.Reader, tenantID, conversationID string) (*ConversationRecord, error) {
+	return FindRecord[ConversationRecord](r, ConversationKey(tenantID, conversationID))
 }
 
-func (c *conversation) save(tx storage.Tx, tenantID, conversationID string) error {
-	return jsonkv.SetVerbatim(tx, conversationKey(tenantID, conversationID), c)
+// Save stores the conversation.
+func (c *ConversationRecord) Save(tx storage.Tx, tenantID, conversationID string) error {
+	return jsonkv.SetVerbatim(tx, ConversationKey(tenantID, conversationID), c)
 }
 
-// unfinished returns the state of the conversation's unfinished run, or nil if there is none.
-func (c *conversation) unfinished(r storage.Reader, tenantID string) (*state, error) {
+// unfinishedTurn returns the state of the conversation's unfinished run, or nil if there is none.
+func unfinishedTurn(r storage.Reader, c *ConversationRecord, tenantID string) (*State, error) {
 	if c.LastRunID == "" {
 		return nil, nil
 	}
-	st, err := readState(r, keys{tenantID, c.LastRunID})
-	if unreadable(err) || err == nil && st.Status.Final() {
+	st, err := ReadState(r, KeysOf(tenantID, c.LastRunID))
+	if Unreadable(err) || err == nil && st.Status.Final() {
 		return nil, nil
 	}
 	return st, err
 }
 
-// checkConversations returns an error if a member of the cluster doesn't support conversations, or
+// CheckConversations returns an error if a member of the cluster doesn't support conversations, or
 // messages as input, yet, and the run needs them.
-func (s *Service) checkConversations(ctx context.Context, a *createArgs) error {
+func (s *Service) CheckConversations(ctx context.Context, a *CreateArgs) error {
 	if a.Conversation == nil && !a.HasMessages {
 		return nil
 	}
@@ -117,13 +119,13 @@ func boundOf(p tenancy.PolicyContext) tenancy.PolicyContext {
 }
 
 // bindTurn adds the classes and regions of a conversation's turns to those of a new one, and reports
-// whether there are any. conversationID is "" for a run without a conversation.
+// whether there are any. ConversationID is "" for a run without a conversation.
 func (s *Service) bindTurn(ctx context.Context, read storage.Read, tenantID, conversationID string, to *Constraints) (continues bool, err error) {
 	if conversationID == "" {
 		return false, nil
 	}
 	err = s.store.View(ctx, read, func(r storage.Snapshot) error {
-		c, err := readConversation(r, tenantID, conversationID)
+		c, err := ReadConversation(r, tenantID, conversationID)
 		if continues = c != nil; !continues {
 			return err
 		}
@@ -132,11 +134,11 @@ func (s *Service) bindTurn(ctx context.Context, read storage.Read, tenantID, con
 			return err
 		}
 		for _, runID := range append(c.Waiting, c.LastRunID) {
-			rec, err := readRecord(r, keys{tenantID, runID})
+			rec, err := ReadRecord(r, KeysOf(tenantID, runID))
 			if err == nil {
 				to.Policy, err = to.Policy.Join(boundOf(rec.Auth.PolicyContext))
 			}
-			if err != nil && !unreadable(err) {
+			if err != nil && !Unreadable(err) {
 				return err
 			}
 		}
@@ -153,29 +155,29 @@ func conversationChanged(err error) bool {
 
 // turn is what a create command has found out about its run's conversation.
 type turn struct {
-	*conversation
-	before *state // the unfinished run, or nil
+	*ConversationRecord
+	before *State // the unfinished run, or nil
 }
 
 // findTurn decides whether a new run may begin or has to wait for its turn, or refuses it. It returns nil for a run without a conversation.
-func (a *createArgs) findTurn(tx storage.Tx) (*turn, error) {
+func (a *CreateArgs) findTurn(tx storage.Tx) (*turn, error) {
 	if a.Conversation == nil {
 		return nil, nil
 	}
-	c, err := readConversation(tx, a.TenantID, a.Conversation.ID)
+	c, err := ReadConversation(tx, a.TenantID, a.Conversation.ID)
 	if err != nil {
 		return nil, err
 	}
 	if c == nil {
-		return &turn{conversation: &conversation{FirstRunID: a.RunID}}, nil
+		return &turn{ConversationRecord: &ConversationRecord{FirstRunID: a.RunID}}, nil
 	}
-	t := &turn{conversation: c}
-	if t.before, err = c.unfinished(tx, a.TenantID); err != nil {
+	t := &turn{ConversationRecord: c}
+	if t.before, err = unfinishedTurn(tx, c, a.TenantID); err != nil {
 		return nil, err
 	}
 	switch {
 	case t.before != nil && a.Conversation.IfBusy == Reject:
-		return nil, t.before.errBusy(tx)
+		return nil, errBusy(tx, t.before)
 	case a.Forwarding != nil && !a.Continues, c.Policy != nil && !a.PolicyContext.Covers(*c.Policy):
 		return nil, fault.New(fault.Conflict, "The conversation has just got another run; try again.").
 			With("run_id", c.LastRunID).With("reason", "conversation_changed")
@@ -188,12 +190,12 @@ func (a *createArgs) findTurn(tx storage.Tx) (*turn, error) {
 }
 
 // errBusy says that the conversation of st takes no other run, because st has not ended.
-func (st *state) errBusy(r storage.Reader) error {
-	err := fault.New(fault.Conflict, "The conversation has an unfinished run; wait for its end, or set conversation.if_busy to enqueue or cancel.").With("run_id", st.runID)
-	if st.phase() != awaitingCalls {
+func errBusy(r storage.Reader, st *State) error {
+	err := fault.New(fault.Conflict, "The conversation has an unfinished run; wait for its end, or set conversation.if_busy to enqueue or cancel.").With("run_id", st.RunID)
+	if st.Phase() != AwaitingCalls {
 		return err
 	}
-	calls, failed := st.waitingCalls(r)
+	calls, failed := st.WaitingCalls(r)
 	if failed != nil {
 		return failed
 	}
@@ -201,66 +203,66 @@ func (st *state) errBusy(r storage.Reader) error {
 }
 
 // join adds a new run to its conversation. If it isn't the run's turn yet, the run is parked.
-func (t *turn) join(tx storage.Tx, a *createArgs, st *state) error {
+func (t *turn) join(tx storage.Tx, a *CreateArgs, st *State) error {
 	if t == nil {
 		return nil
 	}
 	st.ConversationID, t.Policy = a.Conversation.ID, new(boundOf(a.PolicyContext))
-	tx.Set(t.runsPrefix(a.TenantID)+st.listEntry(), nil)
+	tx.Set(t.RunsPrefix(a.TenantID)+st.ListEntry(), nil)
 	switch {
 	case t.before == nil:
-		t.pass(st)
+		t.PassTurn(st)
 	case a.Conversation.IfBusy == CancelBusy:
-		t.Waiting = slices.Insert(t.Waiting, 0, st.runID)
+		t.Waiting = slices.Insert(t.Waiting, 0, st.RunID)
 	default:
-		t.Waiting = append(t.Waiting, st.runID)
+		t.Waiting = append(t.Waiting, st.RunID)
 	}
 	if t.before != nil {
 		st.Slotless = true
-		st.park(awaitingTurn, tx.Now())
+		st.Park(AwaitingTurn, tx.Now())
 	}
-	return t.save(tx, a.TenantID, a.Conversation.ID)
+	return t.Save(tx, a.TenantID, a.Conversation.ID)
 }
 
 // interrupt cancels the unfinished run if the new one asks for that. The new one has to be stored: it may begin at once.
-func (t *turn) interrupt(tx storage.Tx, a *createArgs, peer Executor) error {
+func (t *turn) interrupt(tx storage.Tx, a *CreateArgs, peer Executor) error {
 	if t == nil || t.before == nil || a.Conversation.IfBusy != CancelBusy {
 		return nil
 	}
-	return cancelRun(tx, cancelArgs{
-		TenantID: a.TenantID, RunID: t.before.runID, EventID: a.CancelID, By: a.Principal, CorrelationID: a.CorrelationID,
+	return CancelRun(tx, CancelArgs{
+		TenantID: a.TenantID, RunID: t.before.RunID, EventID: a.CancelID, By: a.Principal, CorrelationID: a.CorrelationID,
 	}, peer)
 }
 
-// pass makes it the turn of st.
-func (c *conversation) pass(st *state) {
+// PassTurn makes it the turn of st.
+func (c *ConversationRecord) PassTurn(st *State) {
 	st.Previous, st.Earlier = c.LastRunID, c.Runs
-	c.LastRunID = st.runID
+	c.LastRunID = st.RunID
 	c.Runs++
 }
 
 // leaveConversation lets the next run of the conversation begin, now that st has ended.
-func (st *state) leaveConversation(tx storage.Tx) error {
+func (st *State) leaveConversation(tx storage.Tx) error {
 	if st.ConversationID == "" {
 		return nil
 	}
-	c, err := readConversation(tx, st.tenantID, st.ConversationID)
+	c, err := ReadConversation(tx, st.TenantID, st.ConversationID)
 	if err != nil || c == nil {
 		return err
 	}
-	if i := slices.Index(c.Waiting, st.runID); i >= 0 { // it ended before its turn
+	if i := slices.Index(c.Waiting, st.RunID); i >= 0 { // it ended before its turn
 		c.Waiting = slices.Delete(c.Waiting, i, i+1)
-		return c.save(tx, st.tenantID, st.ConversationID)
+		return c.Save(tx, st.TenantID, st.ConversationID)
 	}
-	if c.LastRunID != st.runID {
+	if c.LastRunID != st.RunID {
 		return nil // it belonged to a forgotten conversation
 	}
-	var next *state
+	var next *State
 	for next == nil && len(c.Waiting) > 0 {
-		k := keys{st.tenantID, c.Waiting[0]}
+		k := Keys{st.TenantID, c.Waiting[0]}
 		c.Waiting = c.Waiting[1:]
-		if next, err = readState(tx, k); unreadable(err) {
-			checkSoon(tx, k)
+		if next, err = ReadState(tx, k); Unreadable(err) {
+			ScheduleCheckNow(tx, k)
 			next = nil
 		} else if err != nil {
 			return err
@@ -269,13 +271,13 @@ func (st *state) leaveConversation(tx storage.Tx) error {
 	if next == nil {
 		return nil
 	}
-	c.pass(next)
-	if err := c.save(tx, st.tenantID, st.ConversationID); err != nil {
+	c.PassTurn(next)
+	if err := c.Save(tx, st.TenantID, st.ConversationID); err != nil {
 		return err
 	}
-	if err := next.wake(tx); err != nil {
+	if err := next.Wake(tx); err != nil {
 		return err
 	}
-	next.save(tx)
+	next.Save(tx)
 	return nil
 }

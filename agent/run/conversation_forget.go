@@ -30,20 +30,20 @@ func errNoConversation() error {
 }
 
 func evalForget(tx storage.Tx, a forgetArgs) (none struct{}, err error) {
-	c, err := readConversation(tx, a.By.TenantID, a.ConversationID)
+	c, err := ReadConversation(tx, a.By.TenantID, a.ConversationID)
 	if err != nil {
 		return none, err
 	}
 	if c == nil {
 		return none, errNoConversation()
 	}
-	st, err := c.unfinished(tx, a.By.TenantID)
+	st, err := unfinishedTurn(tx, c, a.By.TenantID)
 	if err != nil {
 		return none, err
 	}
 	if st != nil {
-		return none, fault.New(fault.Conflict, "The conversation has an unfinished run; cancel it first.").With("run_id", st.runID)
+		return none, fault.New(fault.Conflict, "The conversation has an unfinished run; cancel it first.").With("run_id", st.RunID)
 	}
-	tx.Delete(conversationKey(a.By.TenantID, a.ConversationID))
+	tx.Delete(ConversationKey(a.By.TenantID, a.ConversationID))
 	return none, a.By.Audit(tx, "conversation.delete", "conversation/"+a.ConversationID, nil)
 }

@@ -32,7 +32,7 @@ type Meta struct {
 	ExplicitTooling, NoResale bool
 	UnknownTool               error
 
-	chat *chatKey // set by OpenChat
+	Chat *ChatKey // set by OpenChat
 }
 
 // Create creates a run of an agent, or returns the one that was created with the same idempotency key (replayed). A refused
@@ -42,7 +42,7 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 	if meta.CorrelationID == "" {
 		meta.CorrelationID = by.CorrelationID
 	}
-	var args *createArgs
+	var args *CreateArgs
 	var done created
 	for read := (storage.Read{}); ; read.Consistency = storage.Linearizable {
 		if args, err = s.prepareCreate(ctx, read, by, agentID, &req, meta); err != nil {
@@ -58,7 +58,7 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 	}
 	if fault.Is(err, fault.UnsupportedCapability) {
 		explained := *fault.Of(err)
-		if own, _ := tighten(by.Auth.PolicyContext, req.PolicyContext); !own.Covers(args.PolicyContext) {
+		if own, _ := TightenPolicy(by.Auth.PolicyContext, req.PolicyContext); !own.Covers(args.PolicyContext) {
 			explained.Message += " The run has inherited its data class or region from its conversation or schedule."
 			err = &explained
 		}
@@ -74,17 +74,17 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 }
 
 // prepareCreate prepares a run that a principal asks for. It may be a turn of a conversation.
-func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenancy.Actor, agentID string, req *Request, meta Meta) (*createArgs, error) {
-	continues, err := s.bindTurn(ctx, read, by.Auth.TenantID, req.conversationID(), &meta.Constraints)
+func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenancy.Actor, agentID string, req *Request, meta Meta) (*CreateArgs, error) {
+	continues, err := s.bindTurn(ctx, read, by.Auth.TenantID, req.ConversationID(), &meta.Constraints)
 	if err != nil {
 		return nil, err
 	}
-	args, err := s.prepare(by, agentID, req, meta)
+	args, err := s.Prepare(by, agentID, req, meta)
 	if err != nil {
 		return nil, err
 	}
 	args.Continues = continues
-	if err := s.checkConversations(ctx, args); err != nil {
+	if err := s.CheckConversations(ctx, args); err != nil {
 		return nil, err
 	}
 	if err := s.checkLimits(ctx, req); err != nil {
@@ -101,7 +101,7 @@ func (s *Service) executable(ctx context.Context, r *Request) error {
 			return err
 		}
 	}
-	if r.Input.needsChatInput() {
+	if r.Input.NeedsChatInput() {
 		if err := feature.AgentModels.Check(ctx, s.store, storage.Read{}); err != nil {
 			return err
 		}
@@ -112,8 +112,8 @@ func (s *Service) executable(ctx context.Context, r *Request) error {
 	return feature.WaitingRuns.Check(ctx, s.store, storage.Read{})
 }
 
-// prepare validates a create request and encodes it for the writer.
-func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta Meta) (*createArgs, error) {
+// Prepare validates a create request and encodes it for the writer.
+func (s *Service) Prepare(by tenancy.Actor, agentID string, req *Request, meta Meta) (*CreateArgs, error) {
 	auth := *by.Auth
 	switch {
 	case !auth.Has(tenancy.RunsCreate) && (meta.Selector == nil || !auth.Has(tenancy.RunsForward)):
@@ -121,8 +121,8 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 	case !id.Valid(agentID):
 		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
 	}
-	req.complete()
-	if err := req.validate(); err != nil {
+	req.SetDefaults()
+	if err := req.Validate(); err != nil {
 		return nil, err
 	}
 	if c := req.Conversation; c != nil && c.IfBusy == CancelBusy && !auth.Has(tenancy.RunsCancel) {
@@ -132,36 +132,36 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 	if req.OutputSchema, err = agent.OutputSchema("output_schema", req.OutputSchema, s.checks.CheckOutputSchema); err != nil {
 		return nil, err
 	}
-	if auth.PolicyContext, err = tighten(auth.PolicyContext, req.PolicyContext); err != nil {
+	if auth.PolicyContext, err = TightenPolicy(auth.PolicyContext, req.PolicyContext); err != nil {
 		return nil, err
 	}
 	if auth.PolicyContext, err = auth.PolicyContext.Join(meta.Policy); err != nil {
 		return nil, err
 	}
-	args := &createArgs{
+	args := &CreateArgs{
 		TenantID: auth.TenantID, AgentID: agentID, RunID: id.New(id.Run), EventID: id.New(id.Event), Principal: auth.Principal.ID,
-		Options: req.Options, Given: req.options(), PolicyContext: auth.PolicyContext,
+		Options: req.Options, Given: req.GivenOptions(), PolicyContext: auth.PolicyContext,
 		Traceparent: meta.Traceparent, CorrelationID: meta.CorrelationID, StackID: s.stackID, Region: s.region,
-		Conversation: req.Conversation, HasMessages: req.Input.Type == messagesInput, Files: req.Input.fileIDs(),
+		Conversation: req.Conversation, HasMessages: req.Input.Type == MessagesInput, Files: req.Input.FileIDs(),
 	}
 	args.Limited = meta.Limited
 	if args.Conversation != nil {
 		args.CancelID = id.New(id.Event)
 	}
 	if req.IdempotencyKey != "" {
-		if args.Hash, err = req.hash(); err != nil {
+		if args.Hash, err = req.Hash(); err != nil {
 			return nil, err
 		}
-		args.Key = idempotencyKey(auth.TenantID, auth.Principal.ID, agentID, req.IdempotencyKey)
+		args.Key = IdempotencyKey(auth.TenantID, auth.Principal.ID, agentID, req.IdempotencyKey)
 	}
-	if k := meta.chat; k != nil {
-		args.RunID, args.Key, args.Hash = k.runID, k.key, k.hash
+	if k := meta.Chat; k != nil {
+		args.RunID, args.Key, args.Hash = k.RunID, k.Key, k.Hash
 	}
-	args.Labels = req.Context.indexes(auth.TenantID)
-	rec := record{
+	args.Labels = ContextIndexes(&req.Context, auth.TenantID)
+	rec := Record{
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
-		Chain: meta.chain(), Author: meta.Author,
+		Chain: meta.HopChain(), Author: meta.Author,
 	}
 	body := *req
 	body.IdempotencyKey = ""
@@ -174,14 +174,14 @@ func (s *Service) prepare(by tenancy.Actor, agentID string, req *Request, meta M
 	return args, nil
 }
 
-// hash returns a hash that identifies equal requests: that of the decoded body with the platform's defaults filled in.
-func (r *Request) hash() (string, error) {
+// Hash returns a hash that identifies equal requests: that of the decoded body with the platform's defaults filled in.
+func (r *Request) Hash() (string, error) {
 	body := *r
 	body.IdempotencyKey = ""
 	if p := body.PolicyContext; p != nil && p.DataClassification == "" && p.Region == "" && p.Purpose == "" && p.ConsentTags == nil {
 		body.PolicyContext = nil
 	}
-	body.Options = r.options().over(r.Options, agent.RunDefaults{})
+	body.Options = r.GivenOptions().Complete(r.Options, agent.RunDefaults{})
 	raw, err := json.Marshal(&body)
 	if err != nil {
 		return "", fmt.Errorf("run: hash request: %w", err)
@@ -191,18 +191,18 @@ func (r *Request) hash() (string, error) {
 }
 
 // newRun returns a run that has just been created.
-func (s *Service) newRun(a *createArgs, d *created, req *Request) *Run {
+func (s *Service) newRun(a *CreateArgs, d *created, req *Request) *Run {
 	place := Placement{StackID: d.StackID, Organization: s.org}
 	if a.Forwarding != nil {
-		place = a.Forwarding.placement()
+		place = a.Forwarding.Placement()
 	} else if place.StackID == "" {
 		place.StackID = s.stackID
 	}
 	r := &Run{
 		TenantID: a.TenantID, AgentID: a.AgentID, ID: a.RunID, Status: Queued,
-		CreatedAt: timeOf(d.CreatedMS), Deadline: timeOf(d.DeadlineMS), EventsURL: eventsURL(a.RunID),
-		Options: d.Options, Labels: req.Context.Labels, Input: &req.Input, Bounds: req.bounds(a.PolicyContext),
-		Placement: place, ConversationID: req.conversationID(), CorrelationID: a.CorrelationID,
+		CreatedAt: TimeOf(d.CreatedMS), Deadline: TimeOf(d.DeadlineMS), EventsURL: EventsURL(a.RunID),
+		Options: d.Options, Labels: req.Context.Labels, Input: &req.Input, Bounds: req.Bounds(a.PolicyContext),
+		Placement: place, ConversationID: req.ConversationID(), CorrelationID: a.CorrelationID,
 	}
 	if r.Labels == nil {
 		r.Labels = map[string]string{}
@@ -210,4 +210,5 @@ func (s *Service) newRun(a *createArgs, d *created, req *Request) *Run {
 	return r
 }
 
-func eventsURL(runID string) string { return "/v1/runs/" + runID + "/events" }
+// EventsURL returns the path of a run's events.
+func EventsURL(runID string) string { return "/v1/runs/" + runID + "/events" }

@@ -17,8 +17,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// createArgs is a create request, already validated, hashed and encoded by the caller, so that the writer has little left to do.
-type createArgs struct {
+// CreateArgs is a create request, already validated, hashed and encoded by the caller, so that the writer has little left to do.
+type CreateArgs struct {
 	TenantID  string `json:"tenant_id"`
 	AgentID   string `json:"agent_id"`
 	RunID     string `json:"run_id"`
@@ -30,8 +30,8 @@ type createArgs struct {
 	// Record is the run's record as a JSON object, without what the writer adds (see record).
 	Record json.RawMessage `json:"record"`
 	// Options are the options in the request; Given says which of them were set.
-	Options RunOptions `json:"options"`
-	Given   given      `json:"given"`
+	Options RunOptions   `json:"options"`
+	Given   GivenOptions `json:"given"`
 	// Labels are the key prefixes of the indexes by label and by user that the run is added to.
 	Labels        []string              `json:"labels"`
 	PolicyContext tenancy.PolicyContext `json:"policy_context"`
@@ -77,9 +77,9 @@ type created struct {
 }
 
 // evalCreate evaluates a create command: it checks whether the run is allowed, and writes everything that belongs to it.
-func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
-	k := keys{a.TenantID, a.RunID}
-	if raw, err := tx.Get(k.state()); err != nil {
+func (c *Commands) evalCreate(tx storage.Tx, a CreateArgs) (created, error) {
+	k := KeysOf(a.TenantID, a.RunID)
+	if raw, err := tx.Get(k.StateKey()); err != nil {
 		return created{}, err
 	} else if raw != nil { // a retry, because the first answer was lost
 		return created{RunID: a.RunID, Replayed: true}, nil
@@ -89,12 +89,12 @@ func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
 		return created{}, err
 	}
 	if tenant.Status != tenancy.Active {
-		return created{}, errDisabled()
+		return created{}, ErrTenantDisabled()
 	}
 	if former, err := findByKey(tx, &a); err != nil || former != "" {
 		return created{RunID: former, Replayed: true}, err
 	}
-	options, err := c.admissible(tx, &a)
+	options, err := c.Admit(tx, &a)
 	if err != nil {
 		return created{}, err
 	}
@@ -109,8 +109,8 @@ func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
 	if err := admit(tx, tenant); err != nil {
 		return created{}, err
 	}
-	st := a.newState(tx, tenant, &options)
-	if err := st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
+	st := a.NewState(tx, tenant, &options)
+	if err := st.Append(tx, &event.Draft{ID: a.EventID, Type: event.RunCreated, Payload: event.Created()}); err != nil {
 		return created{}, err
 	}
 	if a.Key != "" {
@@ -121,58 +121,60 @@ func (c *Commands) evalCreate(tx storage.Tx, a createArgs) (created, error) {
 			return created{}, err
 		}
 	}
-	if err := st.addLimit(tx, options.limit()); err != nil {
+	if err := st.AddLimit(tx, LimitOf(&options)); err != nil {
 		return created{}, err
 	}
 	if err := turn.join(tx, &a, st); err != nil {
 		return created{}, err
 	}
-	if err := a.write(tx, st, &options, c.peer); err != nil {
+	if err := a.Write(tx, st, &options, c.peer); err != nil {
 		return created{}, err
 	}
 	done := created{
-		RunID: a.RunID, CreatedMS: st.CreatedMS, DeadlineMS: st.DeadlineMS, Options: options, StackID: st.StackID, Waits: st.phase() == awaitingTurn,
+		RunID: a.RunID, CreatedMS: st.CreatedMS, DeadlineMS: st.DeadlineMS, Options: options, StackID: st.StackID, Waits: st.Phase() == AwaitingTurn,
 	}
 	return done, turn.interrupt(tx, &a, c.peer)
 }
 
-func (a *createArgs) newState(tx storage.Tx, tenant *tenancy.Tenant, o *RunOptions) *state {
-	st := &state{
-		keys: keys{a.TenantID, a.RunID}, AgentID: a.AgentID, Traceparent: a.Traceparent, Region: a.PolicyContext.Region,
+// NewState returns the state of the new run, with an empty journal.
+func (a *CreateArgs) NewState(tx storage.Tx, tenant *tenancy.Tenant, o *RunOptions) *State {
+	st := &State{
+		Keys: KeysOf(a.TenantID, a.RunID), AgentID: a.AgentID, Traceparent: a.Traceparent, Region: a.PolicyContext.Region,
 		CreatedMS: tx.Now().UnixMilli(), Weight: weight(tenant.PlanTier),
 	}
-	st.setOptions(o)
+	st.SetOptions(o)
 	if a.Forwarding != nil {
-		st.MaxWaitMS = a.Forwarding.maxWaitMS(o)
+		st.MaxWaitMS = a.Forwarding.MaxWaitMS(o)
 	}
 	return st
 }
 
-func (st *state) setOptions(o *RunOptions) {
+// SetOptions copies the options that the state keeps, and computes the deadline.
+func (st *State) SetOptions(o *RunOptions) {
 	st.MaxSteps, st.DeadlineMS, st.MaxWaitMS = o.MaxSteps, st.CreatedMS+o.TimeoutMS, o.MaxWaitMS
 	st.Priority, _ = queue.ParsePriority(o.Priority)
 }
 
-// write stores a new run, whose journal has been written, and gives it to whoever is to work on it.
-func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions, peer Peer) error {
-	rec, err := encodeRecord(st, o, a.Record)
+// Write stores a new run, whose journal has been written, and gives it to whoever is to work on it.
+func (a *CreateArgs) Write(tx storage.Tx, st *State, o *RunOptions, peer Peer) error {
+	rec, err := EncodeRecord(st, o, a.Record)
 	if err != nil {
 		return err
 	}
-	tx.Set(st.record(), rec)
-	entry := st.listEntry()
-	tx.Set(listPrefix(st.tenantID)+entry, nil)
-	tx.Set(agentPrefix(st.tenantID, st.AgentID)+entry, nil)
+	tx.Set(st.RecordKey(), rec)
+	entry := st.ListEntry()
+	tx.Set(ListPrefix(st.TenantID)+entry, nil)
+	tx.Set(AgentPrefix(st.TenantID, st.AgentID)+entry, nil)
 	for _, prefix := range a.Labels {
 		tx.Set(prefix+entry, nil)
 	}
-	if err := st.scheduleCheck(tx); err != nil {
+	if err := st.ScheduleCheck(tx); err != nil {
 		return err
 	}
 	if err := a.start(tx, st, peer); err != nil {
 		return err
 	}
-	st.save(tx)
+	st.Save(tx)
 	if a.isCheck() {
 		return deleteOldChecks(tx, a.TenantID)
 	}
@@ -180,14 +182,14 @@ func (a *createArgs) write(tx storage.Tx, st *state, o *RunOptions, peer Peer) e
 }
 
 // start forwards a new run, or leases or queues it in this cluster, unless it is parked.
-func (a *createArgs) start(tx storage.Tx, st *state, peer Peer) error {
+func (a *CreateArgs) start(tx storage.Tx, st *State, peer Peer) error {
 	switch {
-	case st.phase() != active && a.Forwarding == nil:
+	case st.Phase() != Active && a.Forwarding == nil:
 		return nil
-	case st.phase() != active:
-		return peer.hold(tx, st, a.Forwarding)
+	case st.Phase() != Active:
+		return peer.Hold(tx, st, a.Forwarding)
 	case a.Forwarding != nil:
-		return peer.begin(tx, st, a.Forwarding, a.Session, a.OfferID)
+		return peer.Begin(tx, st, a.Forwarding, a.Session, a.OfferID)
 	}
 	session := a.Session
 	if a.Wanted != "" {
@@ -197,12 +199,12 @@ func (a *createArgs) start(tx storage.Tx, st *state, peer Peer) error {
 		}
 		session = wanted
 	}
-	return leaseOrQueue(tx, st, session)
+	return LeaseOrQueue(tx, st, session)
 }
 
 // findByKey returns the id of the run that was created with the same idempotency key, or "" if there is none. The key's record
 // consists of the request's hash followed by the run's id, and lives as long as the run.
-func findByKey(tx storage.Reader, a *createArgs) (runID string, err error) {
+func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 	if a.Key == "" {
 		return "", nil
 	}
@@ -216,14 +218,14 @@ func findByKey(tx storage.Reader, a *createArgs) (runID string, err error) {
 	return string(raw[len(a.Hash):]), nil
 }
 
-// admissible checks that the agent exists and that the run can be executed here, and returns the complete options.
-func (c *Commands) admissible(r storage.Reader, a *createArgs) (RunOptions, error) {
+// Admit checks that the agent exists and that the run can be executed here, and returns the complete options.
+func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (RunOptions, error) {
 	if a.Forwarding != nil { // the executor has its own defaults, but a local agent's limits bind the run anywhere
-		own, err := c.runDefaults(r, a)
-		return a.Given.over(a.Options, agent.RunDefaults{MaxCostUSD: own.MaxCostUSD, MaxTokens: own.MaxTokens}), err
+		own, err := c.RunDefaults(r, a)
+		return a.Given.Complete(a.Options, agent.RunDefaults{MaxCostUSD: own.MaxCostUSD, MaxTokens: own.MaxTokens}), err
 	}
 	if a.isCheck() {
-		return a.Given.over(a.Options, agent.RunDefaults{}), cmp.Or(feature.PeerChecks.Require(r), regional(r, a.PolicyContext.Region, a.Region))
+		return a.Given.Complete(a.Options, agent.RunDefaults{}), cmp.Or(feature.PeerChecks.Require(r), regional(r, a.PolicyContext.Region, a.Region))
 	}
 	ag, err := c.agents.Agent(r, a.TenantID, a.AgentID)
 	if err != nil {
@@ -239,11 +241,11 @@ func (c *Commands) admissible(r storage.Reader, a *createArgs) (RunOptions, erro
 	if err := regional(r, a.PolicyContext.Region, a.Region); err != nil {
 		return RunOptions{}, err
 	}
-	return a.Given.over(a.Options, defaults), nil
+	return a.Given.Complete(a.Options, defaults), nil
 }
 
-// runDefaults returns the defaults of the run's agent, or none if this cluster doesn't have it.
-func (c *Commands) runDefaults(r storage.Reader, a *createArgs) (none agent.RunDefaults, err error) {
+// RunDefaults returns the defaults of the run's agent, or none if this cluster doesn't have it.
+func (c *Commands) RunDefaults(r storage.Reader, a *CreateArgs) (none agent.RunDefaults, err error) {
 	own, err := c.agents.Agent(r, a.TenantID, a.AgentID)
 	if fault.Is(err, fault.NotFound) {
 		return none, nil
@@ -284,7 +286,7 @@ func weight(planTier string) int {
 
 // recordCreate writes the audit record of a run's creation: who created it, for which agent, when, under which policy and by
 // which route.
-func recordCreate(tx storage.Tx, a *createArgs) error {
+func recordCreate(tx storage.Tx, a *CreateArgs) error {
 	details := map[string]any{"agent_id": a.AgentID, "route": "local"}
 	if a.Forwarding != nil {
 		details["route"] = a.Forwarding.RouteID

@@ -25,11 +25,11 @@ type overrunAnswer struct {
 // it deletes expired notes about other organisations' runs.
 func evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error) {
 	if len(a.Keys) == 0 {
-		n, err := deleteExpired(tx, batch)
+		n, err := DeleteExpiredNotes(tx, BatchSize)
 		if err != nil {
 			answer.Failed = []string{err.Error()}
 		}
-		if n < batch {
+		if n < BatchSize {
 			answer.WaitMS = time.Minute.Milliseconds()
 		}
 		return answer, nil
@@ -38,7 +38,7 @@ func evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error)
 		if there, err := tx.Get(a.Keys[i]); there == nil {
 			return err
 		}
-		switch e, ok := deadlines.Parse(a.Keys[i]); {
+		switch e, ok := Deadlines.Parse(a.Keys[i]); {
 		case !ok:
 			tx.Delete(e.Key)
 		case e.MS <= tx.Now().UnixMilli():
@@ -46,7 +46,7 @@ func evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error)
 		default:
 			if ms := dueBefore(tx, e); ms != 0 {
 				tx.Delete(e.Key)
-				tx.Set(deadlineKey(ms, e.TenantID, e.ID), nil)
+				tx.Set(DeadlineKey(ms, e.TenantID, e.ID), nil)
 			}
 		}
 		return nil
@@ -57,54 +57,54 @@ func evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error)
 // dueBefore returns when the run of a deadline entry is due by its own state, if that is earlier
 // than the entry says. Otherwise it returns 0.
 func dueBefore(r storage.Reader, e leader.Entry) (ms int64) {
-	if st, err := readState(r, keys{e.TenantID, e.ID}); err == nil && st.WatchMS < e.MS {
+	if st, err := ReadState(r, KeysOf(e.TenantID, e.ID)); err == nil && st.WatchMS < e.MS {
 		return st.WatchMS
 	}
 	return 0
 }
 
-// checkSoon has the leader check a run at once, without changing its state: whether its parent still
+// ScheduleCheckNow has the leader check a run at once, without changing its state: whether its parent still
 // waits for it, whether there is a slot for it, or why its state can't be read.
-func checkSoon(tx storage.Tx, k keys) {
-	tx.Set(deadlineKey(tx.Now().UnixMilli(), k.tenantID, k.runID), nil)
+func ScheduleCheckNow(tx storage.Tx, k Keys) {
+	tx.Set(DeadlineKey(tx.Now().UnixMilli(), k.TenantID, k.RunID), nil)
 }
 
 // overdue handles one entry of the deadline index whose time has come.
 func overdue(tx storage.Tx, e leader.Entry, eventID string, a Grace) error {
-	k := keys{e.TenantID, e.ID}
-	tx.Delete(e.Key) // the run's own entry, or one by checkSoon
-	if raw, err := tx.Get(k.state()); err != nil || raw == nil {
+	k := KeysOf(e.TenantID, e.ID)
+	tx.Delete(e.Key) // the run's own entry, or one by ScheduleCheckNow
+	if raw, err := tx.Get(k.StateKey()); err != nil || raw == nil {
 		return err
 	}
-	return update(tx, k, func(st *state) error { return st.check(tx, eventID, a) })
+	return Update(tx, k, func(st *State) error { return checkRun(tx, st, eventID, a) })
 }
 
-// check does what is due for a run, and leaves it in the deadline index if more will be.
-func (st *state) check(tx storage.Tx, eventID string, a Grace) error {
+// checkRun does what is due for a run, and leaves it in the deadline index if more will be.
+func checkRun(tx storage.Tx, st *State, eventID string, a Grace) error {
 	now := tx.Now().UnixMilli()
 	due := st.WatchMS <= now
 	if due {
-		st.watch(tx, 0)
+		st.SetCheckTime(tx, 0)
 	}
 	if st.Status.Final() {
-		if due && st.Remote.awaits() {
-			return st.unreported(tx, a)
+		if due && st.Remote.ReportPending() {
+			return CheckReport(tx, st, a)
 		}
 		return nil
 	}
-	if err := st.liftCalls(tx, eventID); err != nil {
+	if err := LiftCalls(tx, st, eventID); err != nil {
 		return err
 	}
-	switch canceled, err := st.cancelUnwanted(tx, eventID); {
+	switch canceled, err := cancelUnwanted(tx, st, eventID); {
 	case err != nil || st.Status.Final():
 		return err
 	case canceled && due: // eventID is used up
-		st.watch(tx, now)
-	case canceled, st.phase() == awaitingTurn:
-	case st.phase() == awaitingSlot && now < st.DeadlineMS:
-		return st.expire(tx, eventID)
+		st.SetCheckTime(tx, now)
+	case canceled, st.Phase() == AwaitingTurn:
+	case st.Phase() == AwaitingSlot && now < st.DeadlineMS:
+		return st.ExpireWait(tx, eventID)
 	case due:
-		return st.executor(OutboundPeer{}).overdue(tx, st, eventID, a)
+		return ExecutorOf(st, OutboundPeer{}).Overdue(tx, st, eventID, a)
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ type Disclosure struct {
 // withhold.go reduces it on the way out.
 type originView struct {
 	s *QueryService
-	keys
-	inbound *inboundRecord // nil until the first refresh
+	Keys
+	inbound *InboundRecord // nil until the first refresh
 	// grant is the grant's present setting. It was read from the stored record peering.
 	grant   Disclosure
 	peering []byte
@@ -33,7 +33,7 @@ type originView struct {
 // withheld: by the grant at its arrival, or by the present one.
 func (v *originView) refresh(r storage.Reader) (withheld bool, err error) {
 	if v.inbound == nil {
-		if v.inbound, err = readInbound(r, v.keys); err != nil {
+		if v.inbound, err = ReadInbound(r, v.Keys); err != nil {
 			return false, err
 		}
 	}
@@ -43,7 +43,7 @@ func (v *originView) refresh(r storage.Reader) (withheld bool, err error) {
 			return false, err
 		}
 		if raw == nil || !bytes.Equal(raw, v.peering) {
-			if v.grant, err = peerings.Disclosure(r, &v.inbound.Origin, v.tenantID); err != nil {
+			if v.grant, err = peerings.Disclosure(r, &v.inbound.Origin, v.TenantID); err != nil {
 				return false, err
 			}
 			v.peering = bytes.Clone(raw)
@@ -52,13 +52,13 @@ func (v *originView) refresh(r storage.Reader) (withheld bool, err error) {
 	return v.inbound.Withheld || v.grant.Withheld, nil
 }
 
-// withheld reports whether st is, or is below, a peer's run that is withheld from its origin.
-func (s *QueryService) withheld(r storage.Reader, st *state) (bool, error) {
-	root, in, err := st.inboundRoot(r)
+// IsWithheld reports whether st is, or is below, a peer's run that is withheld from its origin.
+func (s *QueryService) IsWithheld(r storage.Reader, st *State) (bool, error) {
+	root, in, err := st.InboundRoot(r)
 	if err != nil || in == nil {
 		return false, err
 	}
-	view := originView{s: s, keys: root.keys, inbound: in}
+	view := originView{s: s, Keys: root.Keys, inbound: in}
 	return view.refresh(r)
 }
 
@@ -68,19 +68,19 @@ func (v *originView) withholding(r storage.Reader) (*withholding, error) {
 	if withheld, err := v.refresh(r); err != nil || !withheld {
 		return nil, err
 	}
-	st, err := readState(r, v.keys)
+	st, err := ReadState(r, v.Keys)
 	if err != nil {
 		return nil, err
 	}
 	w := &withholding{
 		r: r, st: st, organization: v.s.org, stackID: v.s.stackID, origin: &v.inbound.Origin, approves: v.grant.Approves,
 	}
-	if w.approves && st.Remote.out() { // the organisations further on have to allow it too
-		f, err := readForwarding(r, v.keys)
+	if w.approves && st.Remote.ToPeer() { // the organisations further on have to allow it too
+		f, err := ReadForwarding(r, v.Keys)
 		if err != nil {
 			return nil, err
 		}
-		w.approves = f.mayApprove()
+		w.approves = f.MayApprove()
 	}
 	return w, nil
 }
@@ -99,7 +99,7 @@ func (v *originView) withhold(ctx context.Context, read storage.Read, reduce fun
 // OriginFilter returns the filter for a stream of a run's events to the organisation that it came
 // from. A change of the grant applies from the next event on.
 func (s *QueryService) OriginFilter(tenantID, runID string) event.Filter {
-	view := &originView{s: s, keys: keys{tenantID, runID}}
+	view := &originView{s: s, Keys: KeysOf(tenantID, runID)}
 	return func(ctx context.Context, frames []byte) ([]byte, error) {
 		// This node's copy is at least as new as the frames.
 		err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) (err error) {
@@ -118,7 +118,7 @@ func (s *QueryService) withholdRun(ctx context.Context, index uint64, out *Run) 
 	if out.Placement.ForwardedFrom == "" {
 		return nil
 	}
-	view := originView{s: s, keys: keys{out.TenantID, out.ID}}
+	view := originView{s: s, Keys: KeysOf(out.TenantID, out.ID)}
 	return view.withhold(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(w *withholding) error {
 		w.run(out)
 		return nil
@@ -133,7 +133,7 @@ func (s *QueryService) ResolvedForPeer(ctx context.Context, tenantID, runID stri
 	if refused != nil && fault.Of(refused).Details["policy_id"] != nil {
 		return nil, fault.New(fault.PolicyBlocked, "The policy of %s doesn't let this outcome be passed on.", s.org).Because(refused)
 	}
-	view := originView{s: s, keys: keys{tenantID, runID}}
+	view := originView{s: s, Keys: KeysOf(tenantID, runID)}
 	err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) error {
 		if fault.Is(refused, fault.Conflict) {
 			refused = fault.New(fault.Conflict, "The call doesn't wait for this outcome; the run's events say how it has ended.")
@@ -146,7 +146,7 @@ func (s *QueryService) ResolvedForPeer(ctx context.Context, tenantID, runID stri
 			ID: c.ID, ToolID: withheldTool, Needs: c.Needs, RunID: c.RunID, AgentID: c.AgentID,
 			Input: json.RawMessage("{}"), RequestedAt: c.RequestedAt,
 		}
-		if resolved != nil && w.origin.hasPrincipal(resolved.By) {
+		if resolved != nil && w.origin.HasPrincipal(resolved.By) {
 			c.Resolved = resolved
 		}
 		return nil

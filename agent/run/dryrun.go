@@ -65,10 +65,10 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 			return err
 		}
 		if tenant.Status != tenancy.Active {
-			return errDisabled()
+			return ErrTenantDisabled()
 		}
 		if placed.Local {
-			if _, err := s.commands.admissible(r, args); err != nil {
+			if _, err := s.commands.Admit(r, args); err != nil {
 				return err
 			}
 			ag, err := s.commands.agents.Agent(r, args.TenantID, agentID)
@@ -84,7 +84,7 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 		return nil, err
 	}
 	if s.rulesets != nil && len(placed.Targets) > 0 {
-		out.PolicyOutcome, err = s.screener.dryRunOutbound(ctx, args, &req, placed)
+		out.PolicyOutcome, err = s.screener.DryRun(ctx, args, &req, placed)
 		return out, err
 	}
 	if s.policy != nil {
@@ -105,14 +105,14 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 }
 
 // explain fills in where the run would go, and returns the decision.
-func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, req *Request, out *DryRun) (*Placed, error) {
+func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *CreateArgs, req *Request, out *DryRun) (*Placed, error) {
 	if s.placer == nil {
 		out.Decision.Target = s.stackID
 		return &Placed{Local: true}, nil
 	}
 	auth := *by.Auth
 	auth.PolicyContext = a.PolicyContext
-	asked := new(Constraints).placing(Placing{Auth: &auth, AgentID: a.AgentID, Request: req, Features: a.features(req), Explain: true})
+	asked := new(Constraints).Constrain(Placing{Auth: &auth, AgentID: a.AgentID, Request: req, Features: a.features(req), Explain: true})
 	placed, err := s.placer.Place(ctx, asked, false)
 	if fault.Is(err, fault.NotFound) {
 		placed, err = s.placer.Place(ctx, asked, true)
@@ -140,6 +140,7 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *createArgs, 
 	return placed, nil
 }
 
-func errDisabled() error {
+// ErrTenantDisabled returns the error for a tenant that is not active.
+func ErrTenantDisabled() error {
 	return fault.New(fault.Forbidden, "The tenant is disabled; ask its operator to enable it.")
 }

@@ -11,27 +11,27 @@ import (
 )
 
 // end appends a final event and finishes the run.
-func (st *state) end(tx storage.Tx, d *event.Draft) error {
-	if err := st.settleCharges(tx, nil); err != nil {
+func (st *State) end(tx storage.Tx, d *event.Draft) error {
+	if err := st.SettleCharges(tx, nil); err != nil {
 		return err
 	}
-	if err := st.abandonAccount(tx); err != nil {
+	if err := st.AbandonAccount(tx); err != nil {
 		return err
 	}
 	if err := st.closeCalls(tx, d.ID); err != nil {
 		return err
 	}
-	if err := st.append(tx, d); err != nil {
+	if err := st.Append(tx, d); err != nil {
 		return err
 	}
 	st.endedHere = true
-	return st.finish(tx)
+	return st.Finish(tx)
 }
 
 // closeCalls journals that the calls which others were to give an outcome have none, because the run ends with the event that has this id. A worker
 // that ends a run does it itself.
-func (st *state) closeCalls(tx storage.Tx, finalID string) error {
-	calls, err := st.openCalls(tx)
+func (st *State) closeCalls(tx storage.Tx, finalID string) error {
+	calls, err := st.OpenCalls(tx)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (st *state) closeCalls(tx storage.Tx, finalID string) error {
 			if err != nil {
 				return err
 			}
-			if err := st.append(tx, &event.Draft{ID: id.Derive(id.Event, finalID, 2*i+j), Type: one.t, StepID: c.StepID, SpanID: c.SpanID, Payload: raw}); err != nil {
+			if err := st.Append(tx, &event.Draft{ID: id.Derive(id.Event, finalID, 2*i+j), Type: one.t, StepID: c.StepID, SpanID: c.SpanID, Payload: raw}); err != nil {
 				return err
 			}
 		}
@@ -61,21 +61,23 @@ func (st *state) closeCalls(tx storage.Tx, finalID string) error {
 	return nil
 }
 
-func (st *state) endCanceled(tx storage.Tx, eventID string) error {
+// EndCanceled ends the run with run.canceled.
+func (st *State) EndCanceled(tx storage.Tx, eventID string) error {
 	return st.end(tx, &event.Draft{ID: eventID, Type: event.RunCanceled, Payload: event.Canceled(st.CancelBy)})
 }
 
-func (st *state) endFailed(tx storage.Tx, eventID string, why *fault.Error) error {
+// EndFailed ends the run with run.failed.
+func (st *State) EndFailed(tx storage.Tx, eventID string, why *fault.Error) error {
 	return st.end(tx, &event.Draft{ID: eventID, Type: event.RunFailed, Payload: event.Failed(why)})
 }
 
-// finish does everything that goes with a run's final event, which has just been appended. It removes the run's quota slot, its place in
+// Finish does everything that goes with a run's final event, which has just been appended. It removes the run's quota slot, its place in
 // the queue, its lease, its deadline and its reservation.
-func (st *state) finish(tx storage.Tx) error {
-	if err := st.forfeit(tx); err != nil {
+func (st *State) Finish(tx storage.Tx) error {
+	if err := st.ForfeitReservation(tx); err != nil {
 		return err
 	}
-	if err := st.settleCharges(tx, nil); err != nil {
+	if err := st.SettleCharges(tx, nil); err != nil {
 		return err
 	}
 	if err := st.closeAccount(tx); err != nil {
@@ -97,22 +99,22 @@ func (st *state) finish(tx storage.Tx) error {
 		return err
 	}
 	if st.HasFiles {
-		if err := file.Release(tx, st.tenantID, st.runID); err != nil {
+		if err := file.Release(tx, st.TenantID, st.RunID); err != nil {
 			return err
 		}
 	}
 	if st.MemoryOfRun != "" {
-		if err := memory.Clear(tx, st.tenantID, st.MemoryOfRun); err != nil {
+		if err := memory.Clear(tx, st.TenantID, st.MemoryOfRun); err != nil {
 			return err
 		}
 	}
 	st.markLines(tx)
-	st.watch(tx, 0)
-	if st.Remote.awaits() { // until its origin has reported how it ended there
-		st.watch(tx, max(st.DeadlineMS, st.CompletedMS))
+	st.SetCheckTime(tx, 0)
+	if st.Remote.ReportPending() { // until its origin has reported how it ended there
+		st.SetCheckTime(tx, max(st.DeadlineMS, st.CompletedMS))
 	}
 	endLease := st.freeWorker
-	if st.Remote.out() {
+	if st.Remote.ToPeer() {
 		endLease = st.endRelay
 	}
 	if err := endLease(tx); err != nil {

@@ -13,36 +13,36 @@ import (
 
 // Executor is who works on a run: the workers of this cluster, or another organisation.
 type Executor interface {
-	// cancel ends the run, or asks whoever works on it to do so.
-	cancel(tx storage.Tx, st *state, eventID string) error
-	// released decides what happens to an unfinished run whose lease has ended; former is the lease's session.
-	released(tx storage.Tx, st *state, former, eventID string) error
-	// overdue ends a run whose deadline has passed, or schedules its next check.
-	overdue(tx storage.Tx, st *state, eventID string, grace Grace) error
+	// Cancel ends the run, or asks whoever works on it to do so.
+	Cancel(tx storage.Tx, st *State, eventID string) error
+	// Released decides what happens to an unfinished run whose lease has ended; former is the lease's session.
+	Released(tx storage.Tx, st *State, former, eventID string) error
+	// Overdue ends a run whose deadline has passed, or schedules its next check.
+	Overdue(tx storage.Tx, st *State, eventID string, grace Grace) error
 }
 
 // Peer is what the commands need for a run that another organisation executes.
 type Peer interface {
 	Executor
-	// begin marks a new run as forwarded and leases its relay, preferably to session. With an
+	// Begin marks a new run as forwarded and leases its relay, preferably to session. With an
 	// offerID, it may offer the run in the same command.
-	begin(tx storage.Tx, st *state, f *Forwarding, session, offerID string) error
-	// hold marks a new run that is parked as forwarded.
-	hold(tx storage.Tx, st *state, f *Forwarding) error
-	// sendOutcome keeps the outcome of a call for the run's relay.
-	sendOutcome(tx storage.Tx, st *state, c *storedCall, o Resolution) error
+	Begin(tx storage.Tx, st *State, f *Forwarding, session, offerID string) error
+	// Hold marks a new run that is parked as forwarded.
+	Hold(tx storage.Tx, st *State, f *Forwarding) error
+	// SendOutcome keeps the outcome of a call for the run's relay.
+	SendOutcome(tx storage.Tx, st *State, c *CallRecord, o Resolution) error
 }
 
 // Screener prepares and checks what leaves for another organisation, before a command is proposed.
 type Screener interface {
-	// planForwarding returns the forwarding of a new run that has been placed at other organisations.
-	planForwarding(ctx context.Context, c *Constraints, asked *Placing, placed *Placed) (*Forwarding, error)
-	// mayOfferAtOnce reports whether the command that creates a run may also offer it.
-	mayOfferAtOnce(ctx context.Context, a *createArgs) bool
-	// screenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
-	screenOutcome(ctx context.Context, k keys, needs Needs, r *Resolve) error
-	// dryRunOutbound returns what the policy would do to a run that goes to another organisation.
-	dryRunOutbound(ctx context.Context, a *createArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error)
+	// PlanForwarding returns the forwarding of a new run that has been placed at other organisations.
+	PlanForwarding(ctx context.Context, c *Constraints, asked *Placing, placed *Placed) (*Forwarding, error)
+	// MayOfferAtOnce reports whether the command that creates a run may also offer it.
+	MayOfferAtOnce(ctx context.Context, a *CreateArgs) bool
+	// ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
+	ScreenOutcome(ctx context.Context, k Keys, needs Needs, r *Resolve) error
+	// DryRun returns what the policy would do to a run that goes to another organisation.
+	DryRun(ctx context.Context, a *CreateArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error)
 }
 
 // Grace says how long the leader waits for the executor of an overdue run.
@@ -54,9 +54,9 @@ type Grace struct {
 	ListeningMS int64 `json:"hears_ms,omitempty"`
 }
 
-// executor returns who works on a run: peer, if that is another organisation.
-func (st *state) executor(peer Executor) Executor {
-	if st.Remote.out() {
+// ExecutorOf returns who works on a run: peer, if that is another organisation.
+func ExecutorOf(st *State, peer Executor) Executor {
+	if st.Remote.ToPeer() {
 		return peer
 	}
 	return workers{}
@@ -65,22 +65,23 @@ func (st *state) executor(peer Executor) Executor {
 // workers are those of this cluster.
 type workers struct{}
 
-func (workers) cancel(tx storage.Tx, st *state, eventID string) error {
-	tasks, err := st.cancelTasks(tx)
-	if err != nil && !unreadable(err) {
+// Cancel ends a run that no worker has, and otherwise asks its worker to end it.
+func (workers) Cancel(tx storage.Tx, st *State, eventID string) error {
+	tasks, err := cancelTasks(tx, st)
+	if err != nil && !Unreadable(err) {
 		return err
 	}
-	if st.Session == "" && (!tasks || st.phase() != awaitingCalls) {
-		return st.endCanceled(tx, eventID)
+	if st.Session == "" && (!tasks || st.Phase() != AwaitingCalls) {
+		return st.EndCanceled(tx, eventID)
 	}
-	if err := st.append(tx, &event.Draft{ID: eventID, Type: event.CancelRequested, Payload: event.CancelRequestedBy(st.CancelBy)}); err != nil {
+	if err := st.Append(tx, &event.Draft{ID: eventID, Type: event.CancelRequested, Payload: event.CancelRequestedBy(st.CancelBy)}); err != nil {
 		return err
 	}
 	if st.Session == "" { // it ends when its tasks are canceled
-		st.watch(tx, tx.Now().Add(TaskGrace).UnixMilli())
+		st.SetCheckTime(tx, tx.Now().Add(TaskGrace).UnixMilli())
 		return nil
 	}
-	queue.RequestCancel(tx, st.lease())
+	queue.RequestCancel(tx, st.Lease())
 	return nil
 }
 
@@ -91,35 +92,35 @@ const inCall = " It was in a tool call, which may have had its effect: check fir
 // node.
 const maxStalled = 5
 
-// released cancels the run if that was requested, gives it up if too many leases ended without progress, and otherwise queues it again,
+// Released cancels the run if that was requested, gives it up if too many leases ended without progress, and otherwise queues it again,
 // ahead of runs that came later. The freed worker is not given another run.
-func (workers) released(tx storage.Tx, st *state, _, eventID string) error {
-	g, err := st.grant(tx)
+func (workers) Released(tx storage.Tx, st *State, _, eventID string) error {
+	g, err := st.Grant(tx)
 	switch {
 	case st.CancelMS != 0:
-		return st.endCanceled(tx, eventID)
-	case err == nil && g.closed(): // it gives up its slot, and waits for another
+		return st.EndCanceled(tx, eventID)
+	case err == nil && g.Closed(): // it gives up its slot, and waits for another
 		st.Stalled = 0
-		return st.wake(tx)
+		return st.Wake(tx)
 	case st.Stalled >= maxStalled:
-		return st.endFailed(tx, eventID, fault.New(fault.Internal, "The run was begun %d times and its worker was lost each time before anything was done; it may be what takes the worker down.", st.Stalled))
+		return st.EndFailed(tx, eventID, fault.New(fault.Internal, "The run was begun %d times and its worker was lost each time before anything was done; it may be what takes the worker down.", st.Stalled))
 	}
-	st.Place, err = queue.Requeue(tx, st.item())
+	st.Place, err = queue.Requeue(tx, st.QueueItem())
 	return err
 }
 
-// overdue leaves a leased run to its worker for the grace period, because the worker can say what was going on.
-func (workers) overdue(tx storage.Tx, st *state, eventID string, a Grace) error {
-	if waits, err := st.awaitTasks(tx); waits || err != nil {
+// Overdue leaves a leased run to its worker for the grace period, because the worker can say what was going on.
+func (workers) Overdue(tx storage.Tx, st *State, eventID string, a Grace) error {
+	if waits, err := awaitTasks(tx, st); waits || err != nil {
 		return err
 	}
 	switch now := tx.Now().UnixMilli(); {
-	case st.phase() == awaitingCalls && st.CancelMS != 0:
-		return st.endCanceled(tx, eventID)
-	case st.phase() == awaitingCalls && now >= st.endMS():
-		took := time.Duration(st.endMS()-st.CreatedMS) * time.Millisecond
+	case st.Phase() == AwaitingCalls && st.CancelMS != 0:
+		return st.EndCanceled(tx, eventID)
+	case st.Phase() == AwaitingCalls && now >= st.EndMS():
+		took := time.Duration(st.EndMS()-st.CreatedMS) * time.Millisecond
 		failure := fault.New(fault.Timeout, "The run did not end within its %v, while it waited for a call; give it more time with run_options.timeout_ms or max_wait_ms.", took).With("timeout_ms", took.Milliseconds())
-		uncertain, err := st.uncertain(tx)
+		uncertain, err := st.HasUncertainCall(tx)
 		if err != nil {
 			return err
 		}
@@ -127,28 +128,28 @@ func (workers) overdue(tx storage.Tx, st *state, eventID string, a Grace) error 
 			failure.Message += inCall
 			failure = failure.Unknown()
 		}
-		return st.endFailed(tx, eventID, failure)
-	case now < st.endMS():
-		return st.expire(tx, eventID)
+		return st.EndFailed(tx, eventID, failure)
+	case now < st.EndMS():
+		return st.ExpireWait(tx, eventID)
 	}
 	grace := a.GraceMS
-	if st.Remote.in() {
-		in, err := readInbound(tx, st.keys)
+	if st.Remote.FromPeer() {
+		in, err := ReadInbound(tx, st.Keys)
 		if err != nil {
 			return err
 		}
-		grace = graceFor(grace, in.Hops)
+		grace = GraceFor(grace, in.Hops)
 	}
 	if late := st.DeadlineMS + grace; st.Session != "" && tx.Now().UnixMilli() < late {
-		st.watch(tx, late)
+		st.SetCheckTime(tx, late)
 		return nil
 	}
 	took := time.Duration(st.DeadlineMS-st.CreatedMS) * time.Millisecond
 	failure := fault.New(fault.Timeout, "The run did not end within its %v; give it more time with run_options.timeout_ms.", took).With("timeout_ms", took.Milliseconds())
-	if st.phase() == awaitingSlot {
+	if st.Phase() == AwaitingSlot {
 		failure.Message += " It was waiting for room under max_concurrent_runs, or for its grant."
 	}
-	last, err := st.lastEvent(tx)
+	last, err := st.LastEvent(tx)
 	if err != nil {
 		return err
 	}
@@ -156,12 +157,12 @@ func (workers) overdue(tx storage.Tx, st *state, eventID string, a Grace) error 
 		failure.Message += inCall
 		failure = failure.Unknown()
 	}
-	return st.endFailed(tx, eventID, failure)
+	return st.EndFailed(tx, eventID, failure)
 }
 
 // freeWorker ends the lease of a run, or its wait for one, and gives the freed worker the next
 // waiting run.
-func (st *state) freeWorker(tx storage.Tx) error {
+func (st *State) freeWorker(tx storage.Tx) error {
 	if st.Place != "" {
 		if err := queue.Remove(tx, st.Place, st.Weight); err != nil {
 			return err
@@ -171,7 +172,7 @@ func (st *state) freeWorker(tx storage.Tx) error {
 	if st.Session == "" {
 		return nil
 	}
-	s, err := st.release(tx)
+	s, err := st.ReleaseLease(tx)
 	if err == nil && s != nil {
 		_, err = fill(tx, s, 1)
 	}

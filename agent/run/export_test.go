@@ -8,7 +8,7 @@ import (
 )
 
 // CreatedID returns the id of the run that a create command would create.
-func CreatedID(args any) string { return args.(createArgs).RunID }
+func CreatedID(args any) string { return args.(CreateArgs).RunID }
 
 // Transition exposes the state machine of a run.
 func Transition(s Status, t event.Type) (Status, bool) { return transition(s, t) }
@@ -40,23 +40,23 @@ type Hot struct {
 
 // HotOf reads a run's state.
 func HotOf(r storage.Reader, tenantID, runID string) (Hot, error) {
-	st, err := readState(r, keys{tenantID, runID})
+	st, err := ReadState(r, KeysOf(tenantID, runID))
 	if err != nil {
 		return Hot{}, err
 	}
 	return Hot{
-		Progress: st.Progress, Lease: st.lease(), Place: st.Place, WatchMS: st.WatchMS, Deadline: st.DeadlineMS,
-		Parked: st.phase() != active, Slotless: st.Slotless,
+		Progress: st.Progress, Lease: st.Lease(), Place: st.Place, WatchMS: st.WatchMS, Deadline: st.DeadlineMS,
+		Parked: st.Phase() != Active, Slotless: st.Slotless,
 	}, nil
 }
 
 // ReadJournal reads a run's events.
 func ReadJournal(r storage.Reader, tenantID, runID string, length uint64) ([]event.Envelope, error) {
-	return readJournal(r, keys{tenantID, runID}, 0, length)
+	return readJournal(r, KeysOf(tenantID, runID), 0, length)
 }
 
 // Examine makes the leader look at a run.
-func Examine(tx storage.Tx, tenantID, runID string) { checkSoon(tx, keys{tenantID, runID}) }
+func Examine(tx storage.Tx, tenantID, runID string) { ScheduleCheckNow(tx, KeysOf(tenantID, runID)) }
 
 // MaxBarren is how many leases may end without progress.
 const MaxBarren = maxStalled
@@ -73,7 +73,7 @@ func (f Filter) IndexKeys(tenantID, entry string) []string {
 
 // LabelKey returns the key under which nodes of the first release list a run with a label.
 func LabelKey(tenantID, name, value, entry string) string {
-	return labelPrefix(tenantID, name, value) + entry
+	return LabelPrefix(tenantID, name, value) + entry
 }
 
 // Find returns the entries of a page of a list.
@@ -84,27 +84,27 @@ func (f Filter) Find(r storage.Reader, tenantID, before string, limit int) (entr
 // Hide does what nodes of the first release did at the end of a run whose origin had yet to report its own. which has the tenant and
 // the run.
 func Hide(tx storage.Tx, which [2]string) (none struct{}, err error) {
-	st, err := readState(tx, keys{which[0], which[1]})
+	st, err := ReadState(tx, KeysOf(which[0], which[1]))
 	if err != nil {
 		return none, err
 	}
-	tx.Set(st.hidden(), []byte("final"))
-	tx.Delete(statusPrefix(st.tenantID, st.Status) + st.listEntry())
-	tx.Set(statusPrefix(st.tenantID, Running)+st.listEntry(), nil)
+	tx.Set(st.hiddenKey(), []byte("final"))
+	tx.Delete(StatusPrefix(st.TenantID, st.Status) + st.ListEntry())
+	tx.Set(StatusPrefix(st.TenantID, Running)+st.ListEntry(), nil)
 	return none, nil
 }
 
 // Reencode decodes a stored state, and returns what the run waits for by its phase, and its encoding.
 func Reencode(raw []byte) (WaitsFor, []byte, error) {
-	st, err := decodeState(keys{}, raw)
+	st, err := decodeState(Keys{}, raw)
 	if err != nil {
 		return "", nil, err
 	}
-	reasons := map[phase]WaitsFor{awaitingTurn: ForConversation, awaitingSlot: ForQuota, awaitingModel: ForModel, awaitingCalls: ForCall}
-	return reasons[st.phase()], st.encode(), nil
+	reasons := map[WaitPhase]WaitsFor{AwaitingTurn: ForConversation, AwaitingSlot: ForQuota, AwaitingModel: ForModel, AwaitingCalls: ForCall}
+	return reasons[st.Phase()], st.encode(), nil
 }
 
 // Unschedule removes a run from the deadline index, as a timer for 1970 did in release 7bed3b09.
 func Unschedule(tx storage.Tx, runID [2]string) (none struct{}, err error) {
-	return none, update(tx, keys{runID[0], runID[1]}, func(st *state) error { st.watch(tx, 0); return nil })
+	return none, Update(tx, KeysOf(runID[0], runID[1]), func(st *State) error { st.SetCheckTime(tx, 0); return nil })
 }

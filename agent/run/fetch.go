@@ -185,7 +185,7 @@ func (s *ToolqueueService) fetchable(ctx context.Context, a *fetchArgs) (due boo
 		if due || a.Max == 0 {
 			return nil
 		}
-		due, err = hasKeys(r, queuePrefix(a.TenantID, a.Queue), reservedPrefix(a.TenantID, a.WorkerID))
+		due, err = hasKeys(r, QueuePrefix(a.TenantID, a.Queue), ReservedPrefix(a.TenantID, a.WorkerID))
 		return err
 	})
 	return due, err
@@ -208,7 +208,7 @@ type fetchArgs struct {
 // evalFetch gives calls to a tool worker: first those that it was given already and doesn't hold, if the answer with them was lost, then new
 // ones. All its calls stay with the worker until keepCalls after the answer.
 func evalFetch(tx storage.Tx, a fetchArgs) (Fetched, error) {
-	f := fetching{tx: tx, a: &a, out: Fetched{Calls: []FetchedCall{}, Canceled: []string{}}, next: never}
+	f := fetching{tx: tx, a: &a, out: Fetched{Calls: []FetchedCall{}, Canceled: []string{}}, next: Never}
 	w, err := readToolWorker(tx, a.TenantID, a.WorkerID)
 	if err != nil {
 		return f.out, err
@@ -220,8 +220,8 @@ func evalFetch(tx storage.Tx, a fetchArgs) (Fetched, error) {
 	if err := f.again(); err != nil {
 		return f.out, err
 	}
-	reserved := reservedPrefix(a.TenantID, a.WorkerID)
-	for _, prefix := range []string{reserved, queuePrefix(a.TenantID, a.Queue)} {
+	reserved := ReservedPrefix(a.TenantID, a.WorkerID)
+	for _, prefix := range []string{reserved, QueuePrefix(a.TenantID, a.Queue)} {
 		if err := f.fill(prefix); err != nil {
 			return f.out, err
 		}
@@ -265,11 +265,11 @@ func (f *fetching) again() error {
 			f.out.Canceled = append(f.out.Canceled, g.callID)
 			f.has++
 		case g.stopped():
-			f.tx.Delete(givenKey(f.a.TenantID, f.a.WorkerID, g.callID))
+			f.tx.Delete(AssignedKey(f.a.TenantID, f.a.WorkerID, g.callID))
 		case held, f.full(): // what has no room now is given with the next answer
 			f.has, f.next = f.has+1, min(f.next, g.stopsMS)
 		default:
-			if err := f.give(keys{f.a.TenantID, g.runID}, g.callID, true); err != nil {
+			if err := f.give(KeysOf(f.a.TenantID, g.runID), g.callID, true); err != nil {
 				return err
 			}
 		}
@@ -290,7 +290,7 @@ func (f *fetching) fill(prefix string) error {
 			continue
 		}
 		f.tx.Delete(key) // also if the call can't be read; if it can, its record says who has it
-		err = f.give(keys{f.a.TenantID, runID}, callID, false)
+		err = f.give(KeysOf(f.a.TenantID, runID), callID, false)
 	}
 	return err
 }
@@ -299,18 +299,18 @@ func (f *fetching) fill(prefix string) error {
 func (f *fetching) full() bool { return f.size >= maxFetchInput }
 
 // give gives one call to the worker, or gives it again. The time that the worker may take begins now.
-func (f *fetching) give(k keys, callID string, again bool) error {
-	c, err := k.readCall(f.tx, callID)
-	if err == nil && !c.open() {
-		err = errNoCall()
+func (f *fetching) give(k Keys, callID string, again bool) error {
+	c, err := k.ReadCall(f.tx, callID)
+	if err == nil && !c.IsOpen() {
+		err = ErrNoCall()
 	}
-	var st *state
+	var st *State
 	if err == nil {
-		st, err = readState(f.tx, k)
+		st, err = ReadState(f.tx, k)
 	}
 	switch {
-	case unreadable(err):
-		f.tx.Delete(givenKey(f.a.TenantID, f.a.WorkerID, callID))
+	case Unreadable(err):
+		f.tx.Delete(AssignedKey(f.a.TenantID, f.a.WorkerID, callID))
 		return nil
 	case err != nil:
 		return err
@@ -321,7 +321,7 @@ func (f *fetching) give(k keys, callID string, again bool) error {
 		}
 	}
 	if f.a.Once {
-		if again && !c.lost(f.a.StartID) {
+		if again && !lostCall(c, f.a.StartID) {
 			f.has, f.next = f.has+1, min(f.next, c.StopsMS)
 			return nil
 		}
@@ -329,15 +329,15 @@ func (f *fetching) give(k keys, callID string, again bool) error {
 	}
 	now := f.tx.Now().UnixMilli()
 	c.WorkerID, c.StopsMS = f.a.WorkerID, now+c.TimeoutMS
-	if err := k.saveCall(f.tx, c); err != nil {
+	if err := k.SaveCall(f.tx, c); err != nil {
 		return err
 	}
-	left := min(c.StopsMS, st.hardDeadline())
+	left := min(c.StopsMS, st.HardDeadline())
 	if c.Until != nil {
 		left = min(left, c.Until.UnixMilli())
 	}
 	f.out.Calls = append(f.out.Calls, FetchedCall{
-		RunID: k.runID, ID: callID, ToolID: c.ToolID, Name: c.Name, Input: c.Input, EffectID: c.effectID(), RemainingMS: max(left-now, 0),
+		RunID: k.RunID, ID: callID, ToolID: c.ToolID, Name: c.Name, Input: c.Input, EffectID: effectID(c), RemainingMS: max(left-now, 0),
 	})
 	f.has, f.next, f.size = f.has+1, min(f.next, c.StopsMS), f.size+len(c.Input)
 	return nil

@@ -15,15 +15,15 @@ type fetches struct {
 	stop func()
 
 	mu      sync.Mutex
-	queues  map[string][]*waitingFetch // by queuePrefix; the next to wake comes first
-	workers map[string]*waitingFetch   // by givenPrefix
+	queues  map[string][]*waitingFetch // by QueuePrefix; the next to wake comes first
+	workers map[string]*waitingFetch   // by AssignedPrefix
 }
 
 var _ storage.Watcher = (*fetches)(nil)
 
 func newFetches(s storage.Store) *fetches {
 	f := &fetches{queues: make(map[string][]*waitingFetch), workers: make(map[string]*waitingFetch)}
-	f.stop = s.Watch(toolCallKeys, f)
+	f.stop = s.Watch(ToolCallKeys, f)
 	return f
 }
 
@@ -36,7 +36,7 @@ type waitingFetch struct {
 
 // begin registers a fetch. Whoever calls it has to call end. If calls is false, the fetch isn't woken by new calls.
 func (f *fetches) begin(tenantID, workerID, queue string, calls bool) *waitingFetch {
-	w := &waitingFetch{of: f, queue: queuePrefix(tenantID, queue), worker: givenPrefix(tenantID, workerID), wake: make(chan struct{}, 1)}
+	w := &waitingFetch{of: f, queue: QueuePrefix(tenantID, queue), worker: AssignedPrefix(tenantID, workerID), wake: make(chan struct{}, 1)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if calls {
@@ -94,7 +94,7 @@ func (f *fetches) Applied(_ uint64, changes []storage.Change) {
 		if part[2] == "queue" {
 			f.wakeNext(name)
 		} else if part[2] == "reserved" {
-			if w := f.workers[givenPrefix(part[1], part[3])]; w != nil {
+			if w := f.workers[AssignedPrefix(part[1], part[3])]; w != nil {
 				retry.Signal(w.wake)
 			}
 		} else if w := f.workers[name]; w != nil && len(c.Value) == 0 { // a call that it can stop

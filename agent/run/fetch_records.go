@@ -17,16 +17,17 @@ import (
 //	tool-worker/{tenant}/{worker}                            how long a worker's calls stay with it
 //	tool-worker-due/{Unix ms}/{tenant}/{worker}              when to look after a worker
 const (
-	toolCallKeys   = "tool-call/"
-	toolWorkerKeys = "tool-worker/"
+	ToolCallKeys   = "tool-call/"
+	ToolWorkerKeys = "tool-worker/"
 	toolWorkerDue  = "tool-worker-due/"
 )
 
-func queuePrefix(tenantID, queue string) string {
-	return toolCallKeys + tenantID + "/queue/" + queue + "/"
+// QueuePrefix returns the prefix of the calls that wait in a queue for a tool worker.
+func QueuePrefix(tenantID, queue string) string {
+	return ToolCallKeys + tenantID + "/queue/" + queue + "/"
 }
 
-// parseQueued splits what follows queuePrefix in a key.
+// parseQueued splits what follows QueuePrefix in a key.
 func parseQueued(entry string) (runID, callID string, ok bool) {
 	part := strings.Split(entry, "/")
 	if len(part) != 3 {
@@ -35,12 +36,14 @@ func parseQueued(entry string) (runID, callID string, ok bool) {
 	return part[1], part[2], true
 }
 
-func givenPrefix(tenantID, workerID string) string {
-	return toolCallKeys + tenantID + "/worker/" + workerID + "/"
+// AssignedPrefix returns the prefix of the calls that a tool worker has fetched.
+func AssignedPrefix(tenantID, workerID string) string {
+	return ToolCallKeys + tenantID + "/worker/" + workerID + "/"
 }
 
-func givenKey(tenantID, workerID, callID string) string {
-	return givenPrefix(tenantID, workerID) + callID
+// AssignedKey returns the key of a call that a tool worker has fetched.
+func AssignedKey(tenantID, workerID, callID string) string {
+	return AssignedPrefix(tenantID, workerID) + callID
 }
 
 // Served says how a tool worker makes a call that needs a result.
@@ -65,7 +68,7 @@ type givenCall struct {
 func (g *givenCall) stopped() bool { return g.runID == "" }
 
 func readGiven(r storage.Reader, tenantID, workerID string) (given []givenCall, err error) {
-	prefix := givenPrefix(tenantID, workerID)
+	prefix := AssignedPrefix(tenantID, workerID)
 	err = r.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
 		g := givenCall{callID: strings.Clone(key[len(prefix):])}
 		if ms, runID, ok := strings.Cut(string(value), "/"); ok {
@@ -79,26 +82,26 @@ func readGiven(r storage.Reader, tenantID, workerID string) (given []givenCall, 
 }
 
 // queueKey returns the call's key among those that wait for a worker.
-func (c *storedCall) queueKey(tenantID string) string {
-	prefix := queuePrefix(tenantID, c.Queue)
+func (c *CallRecord) queueKey(tenantID string) string {
+	prefix := QueuePrefix(tenantID, c.Queue)
 	if c.ReservedFor != "" {
-		prefix = reservedPrefix(tenantID, c.ReservedFor)
+		prefix = ReservedPrefix(tenantID, c.ReservedFor)
 	}
-	return prefix + sortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
+	return prefix + SortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
 }
 
 // assign writes who has a call that needs a result, if anybody. ended is set if its run has ended.
-func (c *storedCall) assign(tx storage.Tx, tenantID string, ended bool) {
+func (c *CallRecord) assign(tx storage.Tx, tenantID string, ended bool) {
 	if c.Needs != NeedsResult || c.Elsewhere != "" {
 		return
 	}
-	open := c.open() && !ended
+	open := c.IsOpen() && !ended
 	if open && c.WorkerID == "" {
 		tx.Set(c.queueKey(tenantID), nil)
 		return
 	}
 	tx.Delete(c.queueKey(tenantID))
-	switch key := givenKey(tenantID, c.WorkerID, c.ID); {
+	switch key := AssignedKey(tenantID, c.WorkerID, c.ID); {
 	case c.WorkerID == "":
 	case open:
 		tx.Set(key, []byte(strconv.FormatInt(c.StopsMS, 10)+"/"+c.RunID))
@@ -109,9 +112,9 @@ func (c *storedCall) assign(tx storage.Tx, tenantID string, ended bool) {
 	}
 }
 
-// lost reports whether a call that its worker doesn't hold may be given to a program with its id again. Another program than the one that got
+// lostCall reports whether a call that its worker doesn't hold may be given to a program with its id again. Another program than the one that got
 // the call can have the same id by mistake, and would make the call a second time.
-func (c *storedCall) lost(startID string) bool {
+func lostCall(c *CallRecord, startID string) bool {
 	if c.StartID == "" {
 		return c.Repeatable
 	}
@@ -119,7 +122,7 @@ func (c *storedCall) lost(startID string) bool {
 }
 
 // effectID returns what a tool recognises a repetition by.
-func (c *storedCall) effectID() string {
+func effectID(c *CallRecord) string {
 	if c.EffectID != "" {
 		return c.EffectID
 	}
@@ -137,12 +140,12 @@ type toolWorker struct {
 }
 
 func toolWorkerKey(tenantID, workerID string) string {
-	return toolWorkerKeys + tenantID + "/" + workerID
+	return ToolWorkerKeys + tenantID + "/" + workerID
 }
 
 // readToolWorker returns nil if a worker has no calls.
 func readToolWorker(r storage.Reader, tenantID, workerID string) (*toolWorker, error) {
-	return findRecord[toolWorker](r, toolWorkerKey(tenantID, workerID))
+	return FindRecord[toolWorker](r, toolWorkerKey(tenantID, workerID))
 }
 
 func (w *toolWorker) save(tx storage.Tx, tenantID, workerID string) error {
@@ -155,16 +158,16 @@ func (w *toolWorker) check(tx storage.Tx, tenantID, workerID string, ms int64) {
 		return
 	}
 	if w.DueMS != 0 {
-		tx.Delete(toolWorkerChecks.Key(w.DueMS, tenantID, workerID))
+		tx.Delete(ToolWorkerChecks.Key(w.DueMS, tenantID, workerID))
 	}
-	tx.Set(toolWorkerChecks.Key(ms, tenantID, workerID), nil)
+	tx.Set(ToolWorkerChecks.Key(ms, tenantID, workerID), nil)
 	w.DueMS = ms
 }
 
 // forget deletes all that is stored of a worker that has no calls.
 func (w *toolWorker) forget(tx storage.Tx, tenantID, workerID string) {
 	if w.DueMS != 0 {
-		tx.Delete(toolWorkerChecks.Key(w.DueMS, tenantID, workerID))
+		tx.Delete(ToolWorkerChecks.Key(w.DueMS, tenantID, workerID))
 		tx.Delete(toolWorkerKey(tenantID, workerID))
 	}
 }

@@ -18,8 +18,9 @@ import (
 // keepReserved is how long calls stay reserved for a worker that has no calls and doesn't fetch them.
 const keepReserved = 15 * time.Second
 
-func reservedPrefix(tenantID, workerID string) string {
-	return toolCallKeys + tenantID + "/reserved/" + workerID + "/"
+// ReservedPrefix returns the prefix of the calls that are reserved for a tool worker.
+func ReservedPrefix(tenantID, workerID string) string {
+	return ToolCallKeys + tenantID + "/reserved/" + workerID + "/"
 }
 
 // firstKeys returns up to limit keys with a prefix.
@@ -46,11 +47,11 @@ func hasKeys(r storage.Reader, prefixes ...string) (bool, error) {
 
 // claim reports whether the fetching worker may have a call that it has taken from a queue. If
 // another worker holds the run's session, the call is reserved for that one instead.
-func (f *fetching) claim(k keys, c *storedCall) (bool, error) {
+func (f *fetching) claim(k Keys, c *CallRecord) (bool, error) {
 	if c.ReservedFor = ""; c.Name == "" { // only MCP servers have sessions
 		return true, nil
 	}
-	t, err := k.readToolSessions(f.tx)
+	t, err := k.ReadToolSessions(f.tx)
 	if err != nil {
 		return false, err
 	}
@@ -60,23 +61,23 @@ func (f *fetching) claim(k keys, c *storedCall) (bool, error) {
 		return true, nil
 	case holder != "":
 		f.out.Reserved, f.size = true, f.size+len(c.Input)
-		return false, k.reserveCall(f.tx, c, holder)
+		return false, reserveForWorker(f.tx, k, c, holder)
 	case f.a.Sessions:
 		t.Workers[c.Queue] = f.a.WorkerID
 	default:
 		delete(t.Workers, c.Queue)
 	}
 	c.Attachments.SessionLost = c.Attachments.SessionLost || had
-	return true, jsonkv.Set(f.tx, k.toolSessions(), t)
+	return true, jsonkv.Set(f.tx, k.ToolSessionsKey(), t)
 }
 
-// reserveCall keeps a call for one worker, and has the leader check that the worker is still there.
-func (k keys) reserveCall(tx storage.Tx, c *storedCall, workerID string) error {
-	w, err := readToolWorker(tx, k.tenantID, workerID)
-	if err != nil && !unreadable(err) {
+// reserveForWorker keeps a call for one worker, and has the leader check that the worker is still there.
+func reserveForWorker(tx storage.Tx, k Keys, c *CallRecord, workerID string) error {
+	w, err := readToolWorker(tx, k.TenantID, workerID)
+	if err != nil && !Unreadable(err) {
 		return err
 	}
-	watched, err := hasKeys(tx, givenPrefix(k.tenantID, workerID), reservedPrefix(k.tenantID, workerID))
+	watched, err := hasKeys(tx, AssignedPrefix(k.TenantID, workerID), ReservedPrefix(k.TenantID, workerID))
 	if err != nil {
 		return err
 	}
@@ -85,30 +86,30 @@ func (k keys) reserveCall(tx storage.Tx, c *storedCall, workerID string) error {
 	}
 	if !watched { // an idle worker's fetches aren't recorded
 		w.KeptMS = tx.Now().Add(keepReserved).UnixMilli()
-		w.check(tx, k.tenantID, workerID, w.KeptMS)
-		if err := w.save(tx, k.tenantID, workerID); err != nil {
+		w.check(tx, k.TenantID, workerID, w.KeptMS)
+		if err := w.save(tx, k.TenantID, workerID); err != nil {
 			return err
 		}
 	}
 	c.ReservedFor = workerID
-	return k.saveCall(tx, c)
+	return k.SaveCall(tx, c)
 }
 
 // releaseSession records that the run's session at a worker is lost.
-func (k keys) releaseSession(tx storage.Tx, queue, workerID string) error {
-	t, err := k.readToolSessions(tx)
+func releaseSession(tx storage.Tx, k Keys, queue, workerID string) error {
+	t, err := k.ReadToolSessions(tx)
 	if err != nil || t.Workers[queue] != workerID {
 		return err
 	}
 	t.Workers[queue] = ""
-	return jsonkv.Set(tx, k.toolSessions(), t)
+	return jsonkv.Set(tx, k.ToolSessionsKey(), t)
 }
 
 // releaseReserved returns calls that were reserved for a silent worker to their queues. It reports
 // whether some are left for the next command.
-func (l *lookAfter) releaseReserved() (left bool, err error) {
-	prefix := reservedPrefix(l.tenantID, l.workerID)
-	entries, err := firstKeys(l.tx, prefix, batch)
+func (l *workerCheck) releaseReserved() (left bool, err error) {
+	prefix := ReservedPrefix(l.tenantID, l.workerID)
+	entries, err := firstKeys(l.tx, prefix, BatchSize)
 	if err != nil {
 		return false, err
 	}
@@ -119,21 +120,21 @@ func (l *lookAfter) releaseReserved() (left bool, err error) {
 		}
 		l.tx.Delete(key)
 		runID, callID, _ := parseQueued(key[len(prefix):])
-		k := keys{l.tenantID, runID}
-		c, err := k.readCall(l.tx, callID)
-		if unreadable(err) || err == nil && !c.open() {
+		k := KeysOf(l.tenantID, runID)
+		c, err := k.ReadCall(l.tx, callID)
+		if Unreadable(err) || err == nil && !c.IsOpen() {
 			continue
 		}
 		if err == nil {
 			c.ReservedFor, size = "", size+len(c.Input)
-			err = k.releaseSession(l.tx, c.Queue, l.workerID)
+			err = releaseSession(l.tx, k, c.Queue, l.workerID)
 		}
 		if err == nil {
-			err = k.saveCall(l.tx, c)
+			err = k.SaveCall(l.tx, c)
 		}
 		if err != nil {
 			return false, err
 		}
 	}
-	return len(entries) == batch, nil
+	return len(entries) == BatchSize, nil
 }

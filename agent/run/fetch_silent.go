@@ -17,7 +17,7 @@ func (s *ToolqueueService) checkToolWorkers(ctx context.Context) (time.Duration,
 	for _, e := range entries {
 		s.checks.Go(e.Key, func() error {
 			listening := max(s.checks.Began().UnixMilli(), s.resumed().UnixMilli())
-			args := silentArgs{Key: e.Key, EventIDs: newEventIDs(batch), ListeningMS: listening}
+			args := silentArgs{Key: e.Key, EventIDs: NewEventIDs(BatchSize), ListeningMS: listening}
 			_, _, err := s.commands.silent.Do(ctx, s.store, "", args)
 			return err
 		})
@@ -36,21 +36,21 @@ type silentArgs struct {
 
 // evalSilent checks on one worker, if that is due.
 func evalSilent(tx storage.Tx, a silentArgs) (none struct{}, err error) {
-	e, _ := toolWorkerChecks.Parse(a.Key)
+	e, _ := ToolWorkerChecks.Parse(a.Key)
 	if a.Key == "" || e.MS > tx.Now().UnixMilli() {
 		return none, nil
 	}
 	tx.Delete(a.Key)
 	tenantID, workerID := e.TenantID, e.ID
 	w, err := readToolWorker(tx, tenantID, workerID)
-	if unreadable(err) { // it must not hold up the others; its next fetch reports it
+	if Unreadable(err) { // it must not hold up the others; its next fetch reports it
 		return none, nil
 	}
 	if err != nil || w == nil || w.DueMS != e.MS {
 		return none, err
 	}
 	w.DueMS = 0
-	l := lookAfter{tx: tx, a: &a, tenantID: tenantID, workerID: workerID, heardMS: w.HeardMS, heard: tx.Now().UnixMilli() >= a.ListeningMS+keepCalls.Milliseconds()}
+	l := workerCheck{tx: tx, a: &a, tenantID: tenantID, workerID: workerID, heardMS: w.HeardMS, heard: tx.Now().UnixMilli() >= a.ListeningMS+keepCalls.Milliseconds()}
 	l.silent = l.heard && w.KeptMS <= tx.Now().UnixMilli()
 	l.next = max(w.KeptMS, a.ListeningMS+keepCalls.Milliseconds())
 	left, err := l.calls()
@@ -71,8 +71,8 @@ func evalSilent(tx storage.Tx, a silentArgs) (none struct{}, err error) {
 	return none, w.save(tx, tenantID, workerID)
 }
 
-// lookAfter is the evaluation of evalSilent for one worker.
-type lookAfter struct {
+// workerCheck is the evaluation of evalSilent for one worker.
+type workerCheck struct {
 	tx                 storage.Tx
 	a                  *silentArgs
 	tenantID, workerID string
@@ -84,7 +84,7 @@ type lookAfter struct {
 
 // calls ends the worker's calls that are over, and all of them if the worker is silent. It reports
 // whether some are left for the next command. It fails only if it can end none of them.
-func (l *lookAfter) calls() (left bool, err error) {
+func (l *workerCheck) calls() (left bool, err error) {
 	given, err := readGiven(l.tx, l.tenantID, l.workerID)
 	if err != nil {
 		return false, err
@@ -109,11 +109,11 @@ func (l *lookAfter) calls() (left bool, err error) {
 		}
 		g, ids := over[i], len(l.a.EventIDs)
 		err := storage.Attempt(l.tx, func() error { return l.end(g, l.heard && g.stopsMS <= now) })
-		if err != nil && !unreadable(err) {
+		if err != nil && !Unreadable(err) {
 			return err
 		}
 		if l.silent {
-			l.tx.Delete(givenKey(l.tenantID, l.workerID, g.callID))
+			l.tx.Delete(AssignedKey(l.tenantID, l.workerID, g.callID))
 		}
 		changed = changed || l.silent || len(l.a.EventIDs) < ids
 		return nil
@@ -128,28 +128,28 @@ func (l *lookAfter) calls() (left bool, err error) {
 }
 
 // end takes one call from its worker. Whether it has had its effect is unknown.
-func (l *lookAfter) end(g givenCall, late bool) error {
+func (l *workerCheck) end(g givenCall, late bool) error {
 	if g.stopped() {
 		return nil
 	}
-	k := keys{l.tenantID, g.runID}
-	c, err := k.readCall(l.tx, g.callID)
-	if err != nil || !c.open() || c.WorkerID != l.workerID {
+	k := KeysOf(l.tenantID, g.runID)
+	c, err := k.ReadCall(l.tx, g.callID)
+	if err != nil || !c.IsOpen() || c.WorkerID != l.workerID {
 		return err
 	}
 	if c.Repeatable && !l.silent && l.heardMS < g.stopsMS { // perhaps the worker is gone, and another can make the call
 		return nil
 	}
 	if l.silent {
-		if err := k.releaseSession(l.tx, c.Queue, l.workerID); err != nil {
+		if err := releaseSession(l.tx, k, c.Queue, l.workerID); err != nil {
 			return err
 		}
 	}
 	if c.Repeatable && l.silent {
 		c.WorkerID, c.StopsMS = "", 0
-		return k.saveCall(l.tx, c)
+		return k.SaveCall(l.tx, c)
 	}
-	st, err := readState(l.tx, k)
+	st, err := ReadState(l.tx, k)
 	if err != nil {
 		return err
 	}
@@ -157,10 +157,10 @@ func (l *lookAfter) end(g givenCall, late bool) error {
 	if late {
 		o = CallError{Code: string(fault.Timeout), Message: "The tool worker did not answer within " + (time.Duration(c.TimeoutMS) * time.Millisecond).String() + "."}
 	}
-	if err := st.resolve(l.tx, c, Resolution{Error: &o}, l.a.EventIDs[0]); err != nil {
+	if err := st.ResolveCall(l.tx, c, Resolution{Error: &o}, l.a.EventIDs[0]); err != nil {
 		return err
 	}
 	l.a.EventIDs = l.a.EventIDs[1:]
-	st.save(l.tx)
+	st.Save(l.tx)
 	return nil
 }

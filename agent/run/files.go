@@ -28,31 +28,32 @@ const inputFiles = "input_files"
 
 // checkFiles returns an error if the input names a file that doesn't exist, or that no model could get.
 func (s *Service) checkFiles(ctx context.Context, tenantID string, in *Input) error {
-	if !in.hasFiles() {
+	if !in.HasFiles() {
 		return nil
 	}
 	if s.files == nil {
-		return errNoFiles()
+		return ErrNoFiles()
 	}
-	return in.checkFiles(func(fileID string) (*file.File, error) {
+	return CheckFiles(in, func(fileID string) (*file.File, error) {
 		f, _, err := s.files.Get(ctx, storage.Read{}, tenantID, fileID)
 		return f, err
 	})
 }
 
-func (in *Input) hasFiles() bool {
+// HasFiles reports whether a message has an image or a file.
+func (in *Input) HasFiles() bool {
 	return slices.ContainsFunc(in.Messages, func(m InputMessage) bool {
-		return slices.ContainsFunc(m.Content, func(p Part) bool { return p.Type != textPart })
+		return slices.ContainsFunc(m.Content, func(p Part) bool { return p.Type != TextPart })
 	})
 }
 
-// checkFiles checks the types and sizes of the files that the input names. get is called once for each.
-func (in *Input) checkFiles(get func(fileID string) (*file.File, error)) error {
+// CheckFiles checks the types and sizes of the files that the input names. get is called once for each.
+func CheckFiles(in *Input, get func(fileID string) (*file.File, error)) error {
 	known := make(map[string]*file.File)
 	var total fileBytes
 	for i := range in.Messages {
 		for j, p := range in.Messages[i].Content {
-			if p.Type == textPart {
+			if p.Type == TextPart {
 				continue
 			}
 			field := fmt.Sprintf("input.messages[%d].content[%d]", i, j)
@@ -89,13 +90,14 @@ func (b fileBytes) plus(f *file.File) fileBytes {
 
 func (b fileBytes) fits() bool { return b.binary <= model.MaxFileBytes && b.text <= model.MaxFileText }
 
-func errNoFiles() error {
+// ErrNoFiles returns the error for an input with files at a node that stores none.
+func ErrNoFiles() error {
 	return fault.New(fault.UnsupportedCapability, "The input names files, and this node takes none; send their text.").
 		With("missing", []string{inputFiles}).With("candidates", []string{})
 }
 
 // keptByFiles says what to do if no place can take the run because of its files.
-func (a *createArgs) keptByFiles(err error) error {
+func (a *CreateArgs) keptByFiles(err error) error {
 	told := *fault.Of(err)
 	missing, _ := told.Details["missing"].([]string)
 	if len(a.Files) == 0 || !slices.ContainsFunc(missing, func(what string) bool { return strings.HasSuffix(what, inputFiles) }) {
@@ -119,7 +121,7 @@ func fits(partType string, f *file.File, field string) error {
 	switch {
 	case file.IsImage(f.MediaType):
 		return nil
-	case partType == imagePart:
+	case partType == ImagePart:
 		return fault.Invalid(field+".type", "%s is %s; an image is a PNG, JPEG, GIF or WebP.", f.Name, f.MediaType)
 	case file.IsPDF(f.MediaType), file.IsText(f.MediaType):
 		return nil

@@ -41,8 +41,8 @@ type inboundFiles struct {
 	FilesRefused *Error `json:"files_refused,omitempty"`
 }
 
-// expectedFiles names the uploads of a run that hasn't been accepted yet.
-type expectedFiles struct {
+// ExpectedFiles names the uploads of a run that hasn't been accepted yet.
+type ExpectedFiles struct {
 	TenantID string   `json:"tenant_id"`
 	IDs      []string `json:"file_ids"`
 	// Slot is the key by which the run counts among the uploads of its grant.
@@ -58,7 +58,7 @@ func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, e
 	if !feature.TargetConsent.Enabled(tx) { // an earlier leader wouldn't release the slot
 		return "", nil
 	}
-	g, err := readGrant(tx, in.Create.TenantID, &in.Origin)
+	g, err := ReadGrant(tx, in.Create.TenantID, &in.Origin)
 	if err != nil {
 		return "", err
 	}
@@ -66,9 +66,9 @@ func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, e
 	if in.MaxRuns != nil {
 		free = min(free, *in.MaxRuns-g.Runs)
 	}
-	key = g.uploads + in.Create.RunID
+	key = g.Uploads + in.Create.RunID
 	var expired []string
-	err = tx.Scan(storage.Prefix(g.uploads), func(other string, until []byte) bool {
+	err = tx.Scan(storage.Prefix(g.Uploads), func(other string, until []byte) bool {
 		if ms, _ := strconv.ParseInt(string(until), 10, 64); ms <= tx.Now().UnixMilli() {
 			expired = append(expired, strings.Clone(other))
 		} else if other != key {
@@ -90,11 +90,11 @@ func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, e
 	return key, nil
 }
 
-// fileID returns the id that a file of the origin's run has here. Whatever id a partner names, it
+// localFileID returns the id that a file of the origin's run has here. Whatever id a partner names, it
 // can only reach what it has sent with this run.
-func (o *Origin) fileID(runID, theirs string) string {
+func localFileID(o *Origin, runID, theirs string) string {
 	const ordered = len(id.File) + 10 // the prefix and the time, by which files are listed
-	own := id.Derive(id.File, hashOf(o.PeeringID, o.TenantID, runID, theirs), 0)
+	own := id.Derive(id.File, Hash(o.PeeringID, o.TenantID, runID, theirs), 0)
 	return id.Derive(id.File, runID, 0)[:ordered] + own[ordered:]
 }
 
@@ -104,12 +104,12 @@ func (s *InboundService) ReceivePiece(ctx context.Context, o Origin, tenantID, r
 	if err := s.checkRemoteFiles(ctx); err != nil {
 		return 0, 0, err
 	}
-	return s.files.Append(ctx, tenantID, o.fileID(runID, fileID), offset, piece)
+	return s.files.Append(ctx, tenantID, localFileID(&o, runID, fileID), offset, piece)
 }
 
 func (s *InboundService) checkRemoteFiles(ctx context.Context) error {
 	if s.files == nil {
-		return errNoFiles()
+		return ErrNoFiles()
 	}
 	return feature.RemoteFiles.Check(ctx, s.store, storage.Read{})
 }
@@ -118,13 +118,13 @@ func (s *InboundService) checkRemoteFiles(ctx context.Context) error {
 // its input by those that the files get here.
 func (s *InboundService) localizeFiles(ctx context.Context, a *Arrival) error {
 	in := &a.Request.Input
-	if len(a.Described) == 0 && !in.hasFiles() {
+	if len(a.Described) == 0 && !in.HasFiles() {
 		return nil
 	}
-	if in.complete(); len(a.Described) > model.MaxFiles {
+	if in.SetDefaults(); len(a.Described) > model.MaxFiles {
 		return fault.Invalid(filesField, "The run has %d files, and at most %d may be; leave some out.", len(a.Described), model.MaxFiles)
 	}
-	if err := in.validate(); err != nil {
+	if err := in.Validate(); err != nil {
 		return err
 	}
 	described := make(map[string]*file.File, len(a.Described))
@@ -133,10 +133,10 @@ func (s *InboundService) localizeFiles(ctx context.Context, a *Arrival) error {
 			return err
 		}
 		described[d.ID] = &file.File{Name: d.Name, MediaType: d.MediaType, Bytes: d.Bytes}
-		d.ID = a.Origin.fileID(a.RunID, d.ID)
+		d.ID = localFileID(&a.Origin, a.RunID, d.ID)
 		a.Files = append(a.Files, file.Incoming{Description: d})
 	}
-	err := in.checkFiles(func(fileID string) (*file.File, error) {
+	err := CheckFiles(in, func(fileID string) (*file.File, error) {
 		if f := described[fileID]; f != nil {
 			return f, nil
 		}
@@ -145,13 +145,13 @@ func (s *InboundService) localizeFiles(ctx context.Context, a *Arrival) error {
 	if err != nil {
 		return err
 	}
-	if len(in.fileIDs()) != len(a.Described) {
+	if len(in.FileIDs()) != len(a.Described) {
 		return fault.Invalid(filesField, "files must describe each file of the input once, and no others.")
 	}
 	for i := range in.Messages {
 		for j := range in.Messages[i].Content {
-			if p := &in.Messages[i].Content[j]; p.Type != textPart {
-				p.FileID = a.Origin.fileID(a.RunID, p.FileID)
+			if p := &in.Messages[i].Content[j]; p.Type != TextPart {
+				p.FileID = localFileID(&a.Origin, a.RunID, p.FileID)
 			}
 		}
 	}
@@ -284,21 +284,21 @@ func (in *Inbound) expectFiles(tx storage.Tx) (received []int64, err error) {
 	if err != nil {
 		return nil, err
 	}
-	key := in.Origin.knownKey(a.RunID)
-	k, err := findRecord[knownRun](tx, key)
+	key := NoteKey(&in.Origin, a.RunID)
+	k, err := FindRecord[InboundNote](tx, key)
 	if err != nil {
 		return nil, err
 	}
 	if k == nil {
-		k = new(knownRun)
+		k = new(InboundNote)
 	}
 	within := time.Duration(min(in.RemainingMS, file.UploadTime.Milliseconds())) * time.Millisecond
 	slot, err := in.takeUploadSlot(tx, within)
 	if err != nil {
 		return nil, err
 	}
-	k.Expected, k.Brief = &expectedFiles{a.TenantID, a.Files, slot}, true
-	if err := k.save(tx, key); err != nil {
+	k.Expected, k.Brief = &ExpectedFiles{TenantID: a.TenantID, IDs: a.Files, Slot: slot}, true
+	if err := k.Save(tx, key); err != nil {
 		return nil, err
 	}
 	for i := range in.Files {
@@ -331,7 +331,7 @@ func (in *Inbound) errFileQuota(limit int64) error {
 }
 
 // discardExcept removes the uploads that aren't among those in keep. Both may be nil.
-func (e *expectedFiles) discardExcept(tx storage.Tx, keep *expectedFiles) error {
+func (e *ExpectedFiles) discardExcept(tx storage.Tx, keep *ExpectedFiles) error {
 	if e == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ type OutgoingFile struct {
 // fault.NotFound if a file of an earlier turn has been deleted since the run was loaded.
 func (s *OutboundService) OutgoingFiles(ctx context.Context, fwd *Forward, sent *Input) ([]OutgoingFile, error) {
 	var list []OutgoingFile
-	for _, fileID := range sent.fileIDs() {
+	for _, fileID := range sent.FileIDs() {
 		f, _, err := s.files.Get(ctx, storage.Read{}, fwd.TenantID, fileID)
 		if err != nil {
 			return nil, err
@@ -60,26 +60,26 @@ func (s *OutboundService) ReadPiece(ctx context.Context, tenantID string, f *Out
 
 // takesFiles reports whether the files of earlier turns may go along. While the run is held, any
 // target may be the next one.
-func (f *Forwarding) takesFiles() bool {
+func takesFiles(f *Forwarding) bool {
 	if f.Phase == Held {
 		return slices.ContainsFunc(f.Targets, func(t Target) bool { return t.Files })
 	}
 	return f.Target().Files
 }
 
-// input returns what the executor gets as the run's input, after the messages in history.
-func (f *Forward) input(r storage.Reader, history []model.Message) (Input, error) {
-	own, history := &f.Request.Input, f.outboundHistory(history)
-	if !f.takesFiles() || !slices.ContainsFunc(history, func(m model.Message) bool { return len(m.Files) > 0 }) {
+// InputAfter returns what the executor gets as the run's input, after the messages in history.
+func (f *Forward) InputAfter(r storage.Reader, history []model.Message) (Input, error) {
+	own, history := &f.Request.Input, outboundHistory(&f.Forwarding, history)
+	if !takesFiles(&f.Forwarding) || !slices.ContainsFunc(history, func(m model.Message) bool { return len(m.Files) > 0 }) {
 		return own.After(history), nil
 	}
-	files, err := latestFiles(r, f.TenantID, slices.Concat(history, own.ForModel()))
+	files, err := LatestFiles(r, f.TenantID, slices.Concat(history, own.ForModel()))
 	return own.After(history, files...), err
 }
 
-// latestFiles returns the latest files of a conversation that still exist and fit into one input
+// LatestFiles returns the latest files of a conversation that still exist and fit into one input
 // together, oldest first.
-func latestFiles(r storage.Reader, tenantID string, messages []model.Message) (ids []string, err error) {
+func LatestFiles(r storage.Reader, tenantID string, messages []model.Message) (ids []string, err error) {
 	var total fileBytes
 	for _, m := range slices.Backward(messages) {
 		for _, named := range slices.Backward(m.Files) {

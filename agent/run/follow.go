@@ -14,7 +14,7 @@ func (s *Service) Follow(ctx context.Context, l Lease, after uint64) (more <-cha
 	w := &journalWatch{last: event.Key(l.TenantID, l.RunID, after), more: make(chan struct{})}
 	stop = s.store.Watch(event.JournalPrefix(l.TenantID, l.RunID), w)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readState(r, keys{l.TenantID, l.RunID})
+		st, err := ReadState(r, KeysOf(l.TenantID, l.RunID))
 		if err == nil && st.Sequence > after {
 			w.close()
 		}

@@ -48,7 +48,7 @@ type Forwarding struct {
 	Announced      uint64 `json:"announced,omitempty"`
 	WaitingSinceMS int64  `json:"waiting_since_ms,omitempty"`
 	// Given says which options the request contained. The executor chooses the others.
-	Given given `json:"given"`
+	Given GivenOptions `json:"given"`
 	// Hops is how many more organisations the run may cross. Via lists those that it has already crossed.
 	Hops int   `json:"hops"`
 	Via  []Hop `json:"via,omitempty"`
@@ -72,9 +72,9 @@ type Forwarding struct {
 	LineMS int64  `json:"line_ms,omitempty"`
 	// Salt and ClusterID, which is this cluster's, are set if any target has receipts. Sent is set while
 	// the run is with such a target.
-	Salt      []byte `json:"salt,omitempty"`
-	ClusterID string `json:"cluster_id,omitempty"`
-	Sent      *sent  `json:"sent,omitempty"`
+	Salt      []byte     `json:"salt,omitempty"`
+	ClusterID string     `json:"cluster_id,omitempty"`
+	Sent      *SentOffer `json:"sent,omitempty"`
 	// Failover is set if the run's route replaces runs whose peer is lost.
 	Failover *Failover `json:"failover,omitempty"`
 }
@@ -102,7 +102,8 @@ type Refusal struct {
 // Target returns the target that has the run, or is asked next.
 func (f *Forwarding) Target() *Target { return &f.Targets[f.Next%len(f.Targets)] }
 
-func (f *Forwarding) placement() Placement {
+// Placement returns the run's placement at its current target.
+func (f *Forwarding) Placement() Placement {
 	t := f.Target()
 	return Placement{
 		StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, Phase: f.Phase, LastRefusal: f.LastRefusal, LateResult: f.Late,
@@ -110,21 +111,23 @@ func (f *Forwarding) placement() Placement {
 	}
 }
 
-func readForwarding(r storage.Reader, k keys) (*Forwarding, error) {
-	f, err := findRecord[Forwarding](r, k.forward())
+// ReadForwarding reads the forwarding of a run that another organisation executes.
+func ReadForwarding(r storage.Reader, k Keys) (*Forwarding, error) {
+	f, err := FindRecord[Forwarding](r, k.ForwardKey())
 	if err == nil && (f == nil || len(f.Targets) == 0) {
-		return nil, broken("forward", k, nil)
+		return nil, ErrDamaged("forward", k, nil)
 	}
 	return f, err
 }
 
-func (f *Forwarding) save(tx storage.Tx, k keys) error {
-	return jsonkv.Set(tx, k.forward(), f)
+// SaveForwarding stores the forwarding of a run.
+func (k Keys) SaveForwarding(tx storage.Tx, f *Forwarding) error {
+	return jsonkv.Set(tx, k.ForwardKey(), f)
 }
 
-// refuse records why the current target does not take the run, and moves on to the next one that has not permanently refused. It
+// recordRefusal records why the current target does not take the run, and moves on to the next one that has not permanently refused. It
 // returns false if there is none.
-func (f *Forwarding) refuse(why Refusal) bool {
+func recordRefusal(f *Forwarding, why Refusal) bool {
 	if f.Refusals == nil {
 		f.Refusals = make(map[int]Refusal)
 	}
@@ -139,15 +142,15 @@ func (f *Forwarding) refuse(why Refusal) bool {
 }
 
 // errNotTaken says that nobody took the run before its deadline.
-func (f *Forwarding) errNotTaken(st *state) *fault.Error {
+func errNotTaken(f *Forwarding, st *State) *fault.Error {
 	t := f.Target()
 	e := fault.New(fault.Unavailable, "No peer took the run within its %v: %s was tried last; see 'agentos peers list', or give the run more time.",
 		time.Duration(st.DeadlineMS-st.CreatedMS)*time.Millisecond, t.Organization)
-	return f.withRefusals(e.With("service", "peer").With("peer", t.Organization))
+	return withRefusals(f, e.With("service", "peer").With("peer", t.Organization))
 }
 
 // errRefused says that every target has permanently refused the run.
-func (f *Forwarding) errRefused() *fault.Error {
+func errRefused(f *Forwarding) *fault.Error {
 	last := f.LastRefusal
 	e := fault.New(last.Code, "%s does not take the run: %s", last.Organization, last.Message)
 	if last.Reason != "" {
@@ -156,10 +159,10 @@ func (f *Forwarding) errRefused() *fault.Error {
 	if last.ResetsAt != nil {
 		e = e.With("resets_at", last.ResetsAt.UTC().Format(time.RFC3339))
 	}
-	return f.withRefusals(e.With("peer", last.Organization))
+	return withRefusals(f, e.With("peer", last.Organization))
 }
 
-func (f *Forwarding) withRefusals(e *fault.Error) *fault.Error {
+func withRefusals(f *Forwarding, e *fault.Error) *fault.Error {
 	var list []Refusal
 	for i := range f.Targets {
 		if r, ok := f.Refusals[i]; ok {
@@ -173,7 +176,7 @@ func (f *Forwarding) withRefusals(e *fault.Error) *fault.Error {
 }
 
 // errLost says that the peer that has the run did not respond in time.
-func (f *Forwarding) errLost(st *state) *fault.Error {
+func errLost(f *Forwarding, st *State) *fault.Error {
 	t := f.Target()
 	e := fault.New(fault.Unavailable, "%s took the run and did not respond in time; whatever it reports from now on does not count. It may have had effects: check first, before you create it again.", t.Organization)
 	return e.With("service", "peer").With("peer", t.Organization).With("peer_lost", true).With("last_sequence", st.Sequence).Unknown()

@@ -27,20 +27,20 @@ const maxJournal = 100_000
 
 // evalRelay adds events from the executor to the origin's journal. Retrying with the same events returns the same answer.
 func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
-	if st, err := readState(tx, keys{a.TenantID, a.RunID}); err != nil {
+	if st, err := ReadState(tx, KeysOf(a.TenantID, a.RunID)); err != nil {
 		return 0, err
 	} else if a.After < st.Sequence && a.inJournal(tx, st) {
 		return st.Sequence, nil
 	}
-	return a.After + uint64(len(a.Events)), updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+	return a.After + uint64(len(a.Events)), updateRelayed(tx, a.Lease, func(st *State, f *Forwarding) error {
 		switch {
 		case f.Phase == Held || f.Attempt != a.Attempt:
-			return f.errPhase()
+			return errPhase(f)
 		case a.After != st.Sequence:
 			return fault.New(fault.Conflict, "The journal has gone on; read it, and ask from there.").With("last_sequence", st.Sequence)
 		}
 		for _, raw := range a.Events {
-			if err := st.copyEvent(tx, f, raw); err != nil {
+			if err := copyEvent(tx, st, f, raw); err != nil {
 				return err
 			}
 		}
@@ -48,14 +48,14 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 			if f.Phase = Accepted; f.Sent != nil {
 				f.Sent.Input = a.Input
 			}
-			if err := f.save(tx, st.keys); err != nil {
+			if err := st.SaveForwarding(tx, f); err != nil {
 				return err
 			}
 		}
 		if st.Status.Final() {
-			return st.finish(tx)
+			return st.Finish(tx)
 		}
-		return st.enforceSlice(tx)
+		return enforceSlice(tx, st)
 	})
 }
 
@@ -72,7 +72,7 @@ func CompletedLate(deadline, ended, came time.Time) bool {
 }
 
 // copyEvent adds an envelope to the journal unchanged.
-func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
+func copyEvent(tx storage.Tx, st *State, f *Forwarding, raw []byte) error {
 	v, err := event.ScanOwn(raw)
 	if err != nil {
 		return fault.Invalid("events", "An event can't be read.").Because(err)
@@ -84,35 +84,35 @@ func (st *state) copyEvent(tx storage.Tx, f *Forwarding, raw []byte) error {
 	if err := readable(event.Type(v.Type), v.Payload); err != nil {
 		return fault.Invalid("events", "The payload of a %s can't be read: %v", v.Type, err)
 	}
-	before := st.total()
+	before := st.TotalSpend()
 	if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())
 	}
-	tx.Set(event.Key(st.tenantID, st.runID, st.Sequence), raw)
+	tx.Set(event.Key(st.TenantID, st.RunID, st.Sequence), raw)
 	if st.Status.Final() {
-		st.followTotalUsage(v.Payload)
+		followTotalUsage(st, v.Payload)
 	}
-	if err := st.notifyOrigin(tx, event.Type(v.Type)); err != nil {
+	if err := st.NotifyOrigin(tx, event.Type(v.Type)); err != nil {
 		return err
 	}
 	if event.Type(v.Type) == event.RunForwarded {
-		if err := st.followForward(tx, f, v.Payload); err != nil {
+		if err := followForward(tx, st, f, v.Payload); err != nil {
 			return err
 		}
 	}
-	if err := st.followSlice(tx, f, event.Type(v.Type), v.Payload); err != nil {
+	if err := st.FollowSlice(tx, f, event.Type(v.Type), v.Payload); err != nil {
 		return err
 	}
-	if err := f.noteObstacle(tx, st.keys, event.Type(v.Type), v.Payload); err != nil {
+	if err := noteObstacle(tx, f, st.Keys, event.Type(v.Type), v.Payload); err != nil {
 		return err
 	}
-	if err := st.followWait(tx, f, event.Type(v.Type), v.Payload, at); err != nil {
+	if err := followWait(tx, st, f, event.Type(v.Type), v.Payload, at); err != nil {
 		return err
 	}
-	if err := st.notify(tx, string(v.ID), event.Type(v.Type), at); err != nil {
+	if err := st.Notify(tx, string(v.ID), event.Type(v.Type), at); err != nil {
 		return err
 	}
-	return st.spendAbove(tx, before)
+	return st.AddSpendToAncestors(tx, before)
 }
 
 // readable refuses payloads from other organisations that readers of the run could not use: a final event has to say how the run
@@ -125,7 +125,7 @@ func readable(t event.Type, payload []byte) error {
 	if !t.Final() {
 		return nil
 	}
-	o, err := outcomeOf(payload)
+	o, err := DecodeOutcome(payload)
 	switch {
 	case err != nil:
 		return err
@@ -140,7 +140,7 @@ func readable(t event.Type, payload []byte) error {
 }
 
 // inJournal reports whether the journal already contains a's events at the place where a would have put them.
-func (a *Relay) inJournal(r storage.Reader, st *state) bool {
+func (a *Relay) inJournal(r storage.Reader, st *State) bool {
 	if a.After+uint64(len(a.Events)) > st.Sequence {
 		return false
 	}
@@ -198,7 +198,7 @@ type ingest struct {
 
 // ingested is a run that events were pushed for. st is nil if the pusher doesn't execute the run.
 type ingested struct {
-	st      *state
+	st      *State
 	fwd     *Forwarding
 	before  Status
 	waited  bool // for calls there, before the events
@@ -212,16 +212,16 @@ func (in *ingest) run(runID string) (*ingested, error) {
 	}
 	r := new(ingested)
 	in.at[runID] = r
-	st, err := readState(in.tx, keys{in.by.TenantID, runID})
-	if fault.Is(err, fault.NotFound) || err == nil && !st.Remote.out() {
+	st, err := ReadState(in.tx, KeysOf(in.by.TenantID, runID))
+	if fault.Is(err, fault.NotFound) || err == nil && !st.Remote.ToPeer() {
 		return r, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	a, err := readForwarding(in.tx, st.keys)
+	a, err := ReadForwarding(in.tx, st.Keys)
 	if err == nil && a.Phase != Held && a.Target().PeeringID == in.by.PeeringID && (!in.by.Only || a.Target().TenantID == in.by.TheirTenant) {
-		r.st, r.fwd, r.before, r.waited = st, a, st.Status, st.phase() == awaitingCalls
+		r.st, r.fwd, r.before, r.waited = st, a, st.Status, st.Phase() == AwaitingCalls
 	}
 	return r, err
 }
@@ -235,7 +235,7 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 		return Verdict{Reason: event.NotOwner}, nil
 	}
 	st := r.st
-	head := st.head()
+	head := st.Head()
 	after := st.Sequence
 	v, err := event.Scan(p.Raw)
 	if err == nil && v.Sequence <= st.Sequence {
@@ -257,12 +257,12 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 			verdict.Expected = st.Sequence + 1
 		}
 		return verdict, nil
-	case st.Status.Final() || event.Type(v.Type) == event.RunCompleted && st.completedLate(in.tx, &v):
+	case st.Status.Final() || event.Type(v.Type) == event.RunCompleted && completedLate(in.tx, st, &v):
 		return Verdict{Reason: event.AfterFinal}, nil
 	case p.Misfit:
 		return Verdict{Reason: event.TypeNotAllowed}, nil
 	}
-	if err := st.copyEvent(in.tx, r.fwd, kept); err != nil {
+	if err := copyEvent(in.tx, st, r.fwd, kept); err != nil {
 		return Verdict{Reason: event.TypeNotAllowed}, nil //nolint:nilerr // the verdict is the answer
 	}
 	r.touched, r.fwd.Phase, r.fwd.Pushed = true, Accepted, v.Sequence
@@ -271,14 +271,14 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 
 // completedLate reports whether v completes the run too late to count. Its relay or the leader's deadline task then ends the run
 // as failed.
-func (st *state) completedLate(tx storage.Tx, v *event.View) bool {
+func completedLate(tx storage.Tx, st *State, v *event.View) bool {
 	at, err := time.Parse(time.RFC3339, string(v.Time))
-	return err == nil && CompletedLate(timeOf(st.DeadlineMS), at, tx.Now())
+	return err == nil && CompletedLate(TimeOf(st.DeadlineMS), at, tx.Now())
 }
 
 // again judges an event whose sequence number the journal already has.
 func (in *ingest) again(r *ingested, sequence uint64, kept []byte) (Verdict, error) {
-	have, err := event.Get(in.tx, in.by.TenantID, r.st.runID, sequence)
+	have, err := event.Get(in.tx, in.by.TenantID, r.st.RunID, sequence)
 	switch {
 	case err != nil:
 		return Verdict{}, err
@@ -296,26 +296,26 @@ func (in *ingest) save() error {
 		if !r.touched {
 			continue
 		}
-		if err := r.fwd.save(in.tx, r.st.keys); err != nil {
+		if err := r.st.SaveForwarding(in.tx, r.fwd); err != nil {
 			return err
 		}
 		if r.st.Status.Final() && !r.before.Final() {
-			if err := r.st.renewRelay(in.tx); err != nil {
+			if err := r.st.RenewRelay(in.tx); err != nil {
 				return err
 			}
-			if err := r.st.finish(in.tx); err != nil {
-				return err
-			}
-		}
-		if !r.st.Status.Final() && r.waited && r.st.phase() == active && r.st.Session == "" {
-			if err := r.st.leaseRelay(in.tx, "", ""); err != nil {
+			if err := r.st.Finish(in.tx); err != nil {
 				return err
 			}
 		}
-		if err := r.st.enforceSlice(in.tx); err != nil {
+		if !r.st.Status.Final() && r.waited && r.st.Phase() == Active && r.st.Session == "" {
+			if err := r.st.LeaseRelay(in.tx, "", ""); err != nil {
+				return err
+			}
+		}
+		if err := enforceSlice(in.tx, r.st); err != nil {
 			return err
 		}
-		r.st.save(in.tx)
+		r.st.Save(in.tx)
 	}
 	return nil
 }

@@ -11,97 +11,97 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// begin marks a new run as forwarded and leases it to a node as its relay. An offerID means that the node of the named session
+// Begin marks a new run as forwarded and leases it to a node as its relay. An offerID means that the node of the named session
 // can send the run immediately: if that node gets the lease, the run is offered in this command and need not wait for another.
-func (OutboundPeer) begin(tx storage.Tx, st *state, f *Forwarding, session, offerID string) error {
-	st.Remote |= outward
+func (OutboundPeer) Begin(tx storage.Tx, st *State, f *Forwarding, session, offerID string) error {
+	st.Remote |= ToPeer
 	f.Phase = Held
-	if err := st.leaseRelay(tx, session, ""); err != nil {
+	if err := st.LeaseRelay(tx, session, ""); err != nil {
 		return err
 	}
 	if offerID != "" && session != "" && st.Session == session {
-		if err := st.reserveSlice(tx, f.Target(), offerID); sliceRefused(err) {
-			return f.save(tx, st.keys) // the relay's offer waits, or moves on
+		if err := reserveSlice(tx, st, f.Target(), offerID); sliceRefused(err) {
+			return st.SaveForwarding(tx, f) // the relay's offer waits, or moves on
 		} else if err != nil {
 			return err
 		}
 		f.FirstEpoch = st.Epoch
-		if err := f.offer(tx, st, offerID); err != nil {
+		if err := recordOffer(tx, f, st, offerID); err != nil {
 			return err
 		}
 	}
-	return f.save(tx, st.keys)
+	return st.SaveForwarding(tx, f)
 }
 
-// hold marks a new run as forwarded that is parked. It gets its relay when it continues.
-func (OutboundPeer) hold(tx storage.Tx, st *state, f *Forwarding) error {
-	st.Remote |= outward
+// Hold marks a new run as forwarded that is parked. It gets its relay when it continues.
+func (OutboundPeer) Hold(tx storage.Tx, st *State, f *Forwarding) error {
+	st.Remote |= ToPeer
 	f.Phase = Held
-	return f.save(tx, st.keys)
+	return st.SaveForwarding(tx, f)
 }
 
 // maxOffers is the journal length up to which another event about an offer may be added. The limit exists because the peer receives
 // the whole journal.
-const maxOffers = maxPrefix - 8
+const maxOffers = MaxPrefix - 8
 
-// offer records that the run is about to be sent to the current target, in the journal too unless the last such event says the same.
+// recordOffer records that the run is about to be sent to the current target, in the journal too unless the last such event says the same.
 // f is not saved.
-func (f *Forwarding) offer(tx storage.Tx, st *state, offerID string) error {
+func recordOffer(tx storage.Tx, f *Forwarding, st *State, offerID string) error {
 	t := f.Target()
 	if to := t.Organization + "/" + t.StackID; f.LastOffered != to && st.Sequence < maxOffers {
 		f.LastOffered = to
-		body, err := payload.Encode(f.forwardedEvent(st.runID))
+		body, err := payload.Encode(forwardedEvent(f, st.RunID))
 		if err != nil {
 			return fmt.Errorf("run: encode forward: %w", err)
 		}
-		if err := st.append(tx, &event.Draft{ID: offerID, Type: event.RunForwarded, Payload: body}); err != nil {
+		if err := st.Append(tx, &event.Draft{ID: offerID, Type: event.RunForwarded, Payload: body}); err != nil {
 			return err
 		}
 	}
 	f.Phase, f.Mark, f.OfferID = Offered, st.Sequence, offerID
 	f.Attempt++
 	if t.FinalAck {
-		st.Remote |= owing
+		st.Remote |= AckPending
 	}
 	if t.Receipts && f.Salt != nil {
-		st.Remote |= receiptOut
-		f.Sent = &sent{Attempt: f.Attempt}
+		st.Remote |= ReceiptOut
+		f.Sent = &SentOffer{Attempt: f.Attempt}
 	}
 	return nil
 }
 
 // readRelayed reads a forwarded run for its relay. The error is fault.Conflict if l is no longer the run's lease, or if the run has ended
 // and its peer need not be told.
-func readRelayed(r storage.Reader, l Lease) (*state, *Forwarding, error) {
-	st, err := readState(r, keys{l.TenantID, l.RunID})
+func readRelayed(r storage.Reader, l Lease) (*State, *Forwarding, error) {
+	st, err := ReadState(r, KeysOf(l.TenantID, l.RunID))
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case st.Status.Final() && !st.Remote.owes():
-		return nil, nil, errFinal(st)
-	case !st.Remote.out() || !st.leasedTo(l):
-		return nil, nil, errFenced()
+	case st.Status.Final() && !st.Remote.AckPending():
+		return nil, nil, ErrFinal(st)
+	case !st.Remote.ToPeer() || !st.LeasedTo(l):
+		return nil, nil, ErrFenced()
 	}
-	f, err := readForwarding(r, st.keys)
+	f, err := ReadForwarding(r, st.Keys)
 	return st, f, err
 }
 
 // updateRelayed is like update, for an unfinished run that l is the relay of. It doesn't save f.
-func updateRelayed(tx storage.Tx, l Lease, change func(st *state, f *Forwarding) error) error {
+func updateRelayed(tx storage.Tx, l Lease, change func(st *State, f *Forwarding) error) error {
 	st, f, err := readRelayed(tx, l)
 	if err == nil && st.Status.Final() {
-		err = errFinal(st)
+		err = ErrFinal(st)
 	}
 	if err == nil {
 		err = change(st, f)
 	}
 	if err == nil {
-		st.save(tx)
+		st.Save(tx)
 	}
 	return err
 }
 
-func (f *Forwarding) errPhase() error {
+func errPhase(f *Forwarding) error {
 	return fault.New(fault.Conflict, "The run is %s, in attempt %d.", f.Phase, f.Attempt).With("reason", "phase")
 }
 
@@ -119,12 +119,12 @@ type offerArgs struct {
 // evalOffer records that a run is about to be sent to a target, or queues the run here if this cluster is the target. A retry is
 // harmless, even if the offer has been withdrawn since.
 func (c *OutboundCommands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err error) {
-	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+	return none, updateRelayed(tx, a.Lease, func(st *State, f *Forwarding) error {
 		if f.OfferID == a.EventID {
 			return nil
 		}
 		if f.Phase != Held || a.Target < 0 || a.Target >= len(f.Targets) {
-			return f.errPhase()
+			return errPhase(f)
 		}
 		if f.Next = a.Target; f.Target().Local {
 			return c.proceed(tx, st, f, a.EventID)
@@ -132,7 +132,7 @@ func (c *OutboundCommands) evalOffer(tx storage.Tx, a offerArgs) (none struct{},
 		if a.StackID != "" {
 			f.Target().StackID = a.StackID
 		}
-		if err := st.reserveSlice(tx, f.Target(), a.EventID); fault.Is(err, fault.QuotaExceeded) {
+		if err := reserveSlice(tx, st, f.Target(), a.EventID); fault.Is(err, fault.QuotaExceeded) {
 			return c.skipTarget(tx, st, f, fault.Of(err), a.EventID)
 		} else if err != nil {
 			return err
@@ -140,10 +140,10 @@ func (c *OutboundCommands) evalOffer(tx storage.Tx, a offerArgs) (none struct{},
 		if f.Redaction = a.Redaction; f.Salt != nil {
 			f.ClusterID = a.ClusterID
 		}
-		if err := f.offer(tx, st, a.EventID); err != nil {
+		if err := recordOffer(tx, f, st, a.EventID); err != nil {
 			return err
 		}
-		return f.save(tx, st.keys)
+		return st.SaveForwarding(tx, f)
 	})
 }
 
@@ -157,53 +157,53 @@ type withdrawArgs struct {
 // evalWithdraw withdraws an offer that has definitely not been taken, so that the next target can be asked, or the run queued
 // here. If every target has permanently refused, the run ends.
 func (c *OutboundCommands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, err error) {
-	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+	return none, updateRelayed(tx, a.Lease, func(st *State, f *Forwarding) error {
 		if f.Phase == Held && f.Attempt == a.Attempt {
 			return nil
 		}
 		if f.Phase != Offered || f.Attempt != a.Attempt || st.Sequence != f.Mark {
-			return f.errPhase()
+			return errPhase(f)
 		}
-		if err := st.releaseSlice(tx); err != nil {
+		if err := releaseSlice(tx, st); err != nil {
 			return err
 		}
 		f.Phase, f.Sent = Held, nil
-		st.Remote &^= owing | receiptOut
-		left := f.refuse(a.Why)
+		st.Remote &^= AckPending | ReceiptOut
+		left := recordRefusal(f, a.Why)
 		if canceled := st.CancelMS != 0; !canceled && left && tx.Now().UnixMilli() < st.DeadlineMS {
 			return c.proceed(tx, st, f, a.EventID)
-		} else if err := f.save(tx, st.keys); err != nil {
+		} else if err := st.SaveForwarding(tx, f); err != nil {
 			return err
 		} else if canceled { // requested while it was unknown whether the run had been taken
-			return st.endCanceled(tx, a.EventID)
+			return st.EndCanceled(tx, a.EventID)
 		}
 		if !left {
-			return st.endFailed(tx, a.EventID, f.errRefused())
+			return st.EndFailed(tx, a.EventID, errRefused(f))
 		}
-		return st.endFailed(tx, a.EventID, f.errNotTaken(st)) // the deadline task has skipped it, as the peer might have had it
+		return st.EndFailed(tx, a.EventID, errNotTaken(f, st)) // the deadline task has skipped it, as the peer might have had it
 	})
 }
 
 // proceed leaves a held run to its relay, which offers it to the next target, or queues it here if this cluster is the next target. If
 // the run can't be executed here, it goes on to the following target, and ends if there is none. proceed saves f.
-func (c *OutboundCommands) proceed(tx storage.Tx, st *state, f *Forwarding, eventID string) error {
+func (c *OutboundCommands) proceed(tx storage.Tx, st *State, f *Forwarding, eventID string) error {
 	left := true
 	if t := f.Target(); t.Local {
 		err := c.executeHere(tx, st, f)
 		if err == nil {
-			return st.recordReturn(tx, f, eventID)
+			return recordReturn(tx, st, f, eventID)
 		}
 		if fault.Is(err, fault.Internal) {
 			return err
 		}
 		why := fault.Of(err)
-		left = f.refuse(Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true})
+		left = recordRefusal(f, Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true})
 	}
-	if err := f.save(tx, st.keys); err != nil {
+	if err := st.SaveForwarding(tx, f); err != nil {
 		return err
 	}
 	if !left {
-		return st.endFailed(tx, eventID, f.errRefused())
+		return st.EndFailed(tx, eventID, errRefused(f))
 	}
 	return nil
 }
@@ -212,43 +212,43 @@ func (c *OutboundCommands) proceed(tx storage.Tx, st *state, f *Forwarding, even
 // other run of this cluster, with the agent's defaults for the options that its request left open. Its quota slot, journal and
 // idempotency key already exist here. If it returns an error other than fault.Internal, the run is refused here
 // and nothing has been written.
-func (c *OutboundCommands) executeHere(tx storage.Tx, st *state, f *Forwarding) error {
-	rec, err := readRecord(tx, st.keys)
+func (c *OutboundCommands) executeHere(tx storage.Tx, st *State, f *Forwarding) error {
+	rec, err := ReadRecord(tx, st.Keys)
 	if err != nil {
 		return err
 	}
-	args := createArgs{
-		TenantID: st.tenantID, AgentID: st.AgentID, Options: *rec.Options, Given: f.Given, PolicyContext: tenancy.PolicyContext{Region: st.Region},
+	args := CreateArgs{
+		TenantID: st.TenantID, AgentID: st.AgentID, Options: *rec.Options, Given: f.Given, PolicyContext: tenancy.PolicyContext{Region: st.Region},
 	}
-	options, err := c.runs.admissible(tx, &args)
+	options, err := c.runs.Admit(tx, &args)
 	if err != nil {
 		return err
 	}
-	limit := options.limit()
+	limit := LimitOf(&options)
 	if rec.Replaces != "" { // it has only the time that was left
 		options.TimeoutMS = min(options.TimeoutMS, rec.Options.TimeoutMS)
 	}
-	if st.Remote.in() { // the origin's time limit is all that it has
+	if st.Remote.FromPeer() { // the origin's time limit is all that it has
 		options.TimeoutMS = min(options.TimeoutMS, st.DeadlineMS-st.CreatedMS)
-		if limit, err = c.runs.agentLimit(tx, args); err != nil { // a peer's limits don't replace the agent's
+		if limit, err = c.runs.AgentLimit(tx, args); err != nil { // a peer's limits don't replace the agent's
 			return err
 		}
 	}
-	if err := st.addLimit(tx, limit); err != nil {
+	if err := st.AddLimit(tx, limit); err != nil {
 		return err
 	}
 	waited := st.WaitedMS // for its turn
-	st.setOptions(&options)
+	st.SetOptions(&options)
 	st.DeadlineMS, st.MaxWaitMS = st.DeadlineMS+waited, st.MaxWaitMS+waited
 	rec.Options, rec.DeadlineMS = &options, st.DeadlineMS
 	raw, err := storage.Encode(rec)
 	if err != nil {
 		return err
 	}
-	tx.Set(st.record(), raw)
+	tx.Set(st.RecordKey(), raw)
 	session := st.Session
 	if session != "" {
-		if _, err := st.release(tx); err != nil {
+		if _, err := st.ReleaseLease(tx); err != nil {
 			return err
 		}
 	}
@@ -257,11 +257,11 @@ func (c *OutboundCommands) executeHere(tx storage.Tx, st *state, f *Forwarding) 
 			return err
 		}
 	}
-	tx.Delete(st.forward())
-	st.Remote &^= outward | owing
+	tx.Delete(st.ForwardKey())
+	st.Remote &^= ToPeer | AckPending
 	st.StackID = ""
-	st.watch(tx, st.DeadlineMS)
-	return leaseOrQueue(tx, st, session)
+	st.SetCheckTime(tx, st.DeadlineMS)
+	return LeaseOrQueue(tx, st, session)
 }
 
 type giveUpArgs struct {
@@ -276,26 +276,26 @@ type giveUpArgs struct {
 // evalGiveUp ends a run whose peer is lost or no longer trustworthy. Whatever that peer reports later does not count. A run that was to be canceled ends
 // as canceled. A held run has no peer to lose, but may fail because it must not be sent.
 func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
-	return none, updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
+	return none, updateRelayed(tx, a.Lease, func(st *State, f *Forwarding) error {
 		if f.Phase == Held && a.Failure == nil || f.Attempt != a.Attempt {
-			return f.errPhase()
+			return errPhase(f)
 		}
 		f.Attempt++
 		f.Lost = a.Failure == nil
-		f.giveUp(st, a.Failure)
-		if err := f.save(tx, st.keys); err != nil {
+		recordEnding(f, st, a.Failure)
+		if err := st.SaveForwarding(tx, f); err != nil {
 			return err
 		}
 		if st.CancelMS != 0 {
-			return st.endCanceled(tx, a.EventID)
+			return st.EndCanceled(tx, a.EventID)
 		}
 		if f.Lost {
-			return st.endLost(tx, f, a.Replacement, a.EventID, f.errLost(st))
+			return endLost(tx, st, f, a.Replacement, a.EventID, errLost(f, st))
 		}
 		why := &fault.Error{Code: fault.Code(a.Failure.Code), Message: a.Failure.Message, Details: a.Failure.Details}
 		if why.Details["peer_lost"] == true {
-			return st.endLost(tx, f, a.Replacement, a.EventID, why)
+			return endLost(tx, st, f, a.Replacement, a.EventID, why)
 		}
-		return st.endFailed(tx, a.EventID, why)
+		return st.EndFailed(tx, a.EventID, why)
 	})
 }

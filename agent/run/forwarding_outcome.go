@@ -10,38 +10,38 @@ import (
 // People here answer the questions of runs that another organisation executes, and approve calls there if its grant allows it. What they say is
 // kept until it is in the journal, which the executor writes.
 
-// sendOutcome keeps the outcome of a call for the run's relay, which sends it.
-func (OutboundPeer) sendOutcome(tx storage.Tx, st *state, c *storedCall, o Resolution) error {
-	f, err := readForwarding(tx, st.keys)
+// SendOutcome keeps the outcome of a call for the run's relay, which sends it.
+func (OutboundPeer) SendOutcome(tx storage.Tx, st *State, c *CallRecord, o Resolution) error {
+	f, err := ReadForwarding(tx, st.Keys)
 	if err == nil {
-		err = f.ruleOutReplacement(tx, st.keys, gotAnswer) // an approval has done so already
+		err = ruleOutReplacement(tx, f, st.Keys, ObstacleAnswer) // an approval has done so already
 	}
 	if err != nil {
 		return err
 	}
 	o.At = tx.Now().UTC()
 	c.Resolved, c.Refused = &o, nil
-	if err := st.saveCall(tx, c); err != nil {
+	if err := st.SaveCall(tx, c); err != nil {
 		return err
 	}
-	if err := st.callsChanged(tx); err != nil {
+	if err := st.CallsChanged(tx); err != nil {
 		return err
 	}
-	if err := st.acquireSlotToSend(tx); err != nil {
+	if err := st.AcquireSlotToSend(tx); err != nil {
 		return err
 	}
 	former := st.Session
 	if former != "" { // a new lease is what makes the relay look
-		if _, err := st.release(tx); err != nil {
+		if _, err := st.ReleaseLease(tx); err != nil {
 			return err
 		}
 	}
-	return st.leaseRelay(tx, former, "")
+	return st.LeaseRelay(tx, former, "")
 }
 
 // unsentOutcomes returns the calls at another organisation that have an outcome here and none in the journal.
-func (st *state) unsentOutcomes(r storage.Reader) (unsent []Call, err error) {
-	calls, err := st.readCalls(r)
+func unsentOutcomes(r storage.Reader, st *State) (unsent []Call, err error) {
+	calls, err := st.ReadCalls(r)
 	for _, c := range calls {
 		if c.Resolved != nil && !c.Journaled {
 			unsent = append(unsent, c.Call)
@@ -59,19 +59,19 @@ type reopenArgs struct {
 
 // evalReopen lets a call wait again whose outcome the executor doesn't take.
 func evalReopen(tx storage.Tx, a reopenArgs) (none struct{}, err error) {
-	return none, updateRelayed(tx, a.Lease, func(st *state, _ *Forwarding) error {
-		c, err := st.readCall(tx, a.CallID)
+	return none, updateRelayed(tx, a.Lease, func(st *State, _ *Forwarding) error {
+		c, err := st.ReadCall(tx, a.CallID)
 		if fault.Is(err, fault.NotFound) || err == nil && (c.Journaled || c.Resolved == nil) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if err := st.callsChanged(tx); err != nil {
+		if err := st.CallsChanged(tx); err != nil {
 			return err
 		}
 		c.Resolved, c.Refused = nil, a.Why
-		return st.saveCall(tx, c)
+		return st.SaveCall(tx, c)
 	})
 }
 

@@ -17,7 +17,7 @@ func (s *OutboundService) CheckOutput(schema json.RawMessage, payload []byte) er
 	if len(schema) == 0 || s.values == nil {
 		return nil
 	}
-	o, err := outcomeOf(payload)
+	o, err := DecodeOutcome(payload)
 	if err != nil || o.Output == nil || o.Output.Type != "json" || len(o.Output.Value) == 0 || !json.Valid([]byte(o.Output.Text)) {
 		return &event.Rejection{Reason: event.OutputSchema, Detail: "its answer isn't JSON"}
 	}
@@ -39,17 +39,17 @@ func (s *OutboundService) CheckOutput(schema json.RawMessage, payload []byte) er
 func (s *OutboundService) OutputFits(ctx context.Context, tenantID, runID string, payload []byte) (bool, error) {
 	var schema json.RawMessage
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
-		rec, err := readRecord(r, keys{tenantID, runID})
+		rec, err := ReadRecord(r, KeysOf(tenantID, runID))
 		if err != nil {
 			return err
 		}
-		req, err := rec.request()
+		req, err := rec.DecodeRequest()
 		if err == nil {
 			schema = req.AnswerSchema(payload)
 		}
 		return err
 	})
-	if unreadable(err) {
+	if Unreadable(err) {
 		return true, nil
 	}
 	return err == nil && s.CheckOutput(schema, payload) == nil, err

@@ -12,86 +12,87 @@ import (
 // the peer's events, and stays until the peer has been told how the run ended.
 type OutboundPeer struct{}
 
-// toldWithin is how long a peer that can't be reached is waited for until it has been told that a run was canceled, or how a run of a deleted tenant
+// AckTimeout is how long a peer that can't be reached is waited for until it has been told that a run was canceled, or how a run of a deleted tenant
 // ended: long enough for a restart, an upgrade and most failures of a network. A peer that isn't told stops at the run's deadline.
-const toldWithin = time.Hour
+const AckTimeout = time.Hour
 
-// cancel ends the run if nobody has it yet. Otherwise the relay passes the cancel on, and the journal mentions it only once the peer
+// Cancel ends the run if nobody has it yet. Otherwise the relay passes the cancel on, and the journal mentions it only once the peer
 // knows.
-func (OutboundPeer) cancel(tx storage.Tx, st *state, eventID string) error {
-	f, err := readForwarding(tx, st.keys)
+func (OutboundPeer) Cancel(tx storage.Tx, st *State, eventID string) error {
+	f, err := ReadForwarding(tx, st.Keys)
 	if err != nil {
 		return err
 	}
 	if f.Phase == Held {
-		return st.endCanceled(tx, eventID)
+		return st.EndCanceled(tx, eventID)
 	}
 	st.CancelMS = tx.Now().UnixMilli()
-	if end := st.CancelMS + toldWithin.Milliseconds(); st.WatchMS == 0 || end < st.WatchMS {
-		st.watch(tx, end)
+	if end := st.CancelMS + AckTimeout.Milliseconds(); st.WatchMS == 0 || end < st.WatchMS {
+		st.SetCheckTime(tx, end)
 	}
 	if st.Session != "" {
-		queue.RequestCancel(tx, st.lease())
-	} else if err := st.look(tx); err != nil {
+		queue.RequestCancel(tx, st.Lease())
+	} else if err := st.LeaseRelayIfWaiting(tx); err != nil {
 		return err
 	}
 	return nil
 }
 
-func (OutboundPeer) released(tx storage.Tx, st *state, former, _ string) error {
-	return st.leaseRelay(tx, "", former)
+// Released leases the relay again, to another session than former if there is one.
+func (OutboundPeer) Released(tx storage.Tx, st *State, former, _ string) error {
+	return st.LeaseRelay(tx, "", former)
 }
 
-// overdue ends the run at its deadline if nobody has it, otherwise after its part of the grace period: the peer ends the run by itself,
+// Overdue ends the run at its deadline if nobody has it, otherwise after its part of the grace period: the peer ends the run by itself,
 // and the result only has to come back. A canceled run isn't waited for that long.
-func (OutboundPeer) overdue(tx storage.Tx, st *state, eventID string, a Grace) error {
-	f, err := readForwarding(tx, st.keys)
+func (OutboundPeer) Overdue(tx storage.Tx, st *State, eventID string, a Grace) error {
+	f, err := ReadForwarding(tx, st.Keys)
 	if err != nil {
 		return err
 	}
-	late := max(st.endMS(), a.ListeningMS) + graceFor(a.GraceMS, f.Hops+1)
+	late := max(st.EndMS(), a.ListeningMS) + GraceFor(a.GraceMS, f.Hops+1)
 	if st.CancelMS != 0 {
-		late = min(late, st.CancelMS+toldWithin.Milliseconds())
+		late = min(late, st.CancelMS+AckTimeout.Milliseconds())
 	}
 	if f.LineMS != 0 { // see ExpectEnd
 		late = min(late, max(f.LineMS, a.ListeningMS)+a.GraceMS)
 	}
 	if f.Phase != Held && tx.Now().UnixMilli() < late {
-		if st.phase() == awaitingCalls {
-			late = min(late, st.nextLook(tx))
+		if st.Phase() == AwaitingCalls {
+			late = min(late, nextLook(tx, st))
 		}
-		st.watch(tx, late)
-		return st.look(tx)
+		st.SetCheckTime(tx, late)
+		return st.LeaseRelayIfWaiting(tx)
 	}
 	if tx.Now().UnixMilli() < st.DeadlineMS && f.Phase == Held {
-		return st.scheduleCheck(tx)
+		return st.ScheduleCheck(tx)
 	}
 	f.Attempt++
 	f.Lost = f.Phase != Held
-	f.giveUp(st, nil)
-	if err := f.save(tx, st.keys); err != nil {
+	recordEnding(f, st, nil)
+	if err := st.SaveForwarding(tx, f); err != nil {
 		return err
 	}
-	if err := st.renewRelay(tx); err != nil {
+	if err := st.RenewRelay(tx); err != nil {
 		return err
 	}
 	if st.CancelMS != 0 {
-		return st.endCanceled(tx, eventID)
+		return st.EndCanceled(tx, eventID)
 	}
 	if f.Lost {
-		return st.endLost(tx, f, &replacementPlan{Obstacle: noTime}, eventID, f.errLost(st))
+		return endLost(tx, st, f, &replacementPlan{Obstacle: ObstacleNoTime}, eventID, errLost(f, st))
 	}
-	return st.endFailed(tx, eventID, f.errNotTaken(st))
+	return st.EndFailed(tx, eventID, errNotTaken(f, st))
 }
 
 // endRelay keeps a relay if the peer has to be told how the run ended. A silent origin must not keep two
 // others from their receipt, so only a peer without the feature settlement is told after the report of the
 // run's own origin, or when the wait for that ends (tellExecutor). Even that one is told at once if the run
 // ends while it waits: the peer would go on waiting.
-func (st *state) endRelay(tx storage.Tx) error {
-	tells := st.Remote.owes()
-	if tells && st.Remote.awaits() && st.phase() != awaitingCalls {
-		f, err := readForwarding(tx, st.keys)
+func (st *State) endRelay(tx storage.Tx) error {
+	tells := st.Remote.AckPending()
+	if tells && st.Remote.ReportPending() && st.Phase() != AwaitingCalls {
+		f, err := ReadForwarding(tx, st.Keys)
 		if err != nil {
 			return err
 		}
@@ -99,27 +100,27 @@ func (st *state) endRelay(tx storage.Tx) error {
 	}
 	switch {
 	case tells && st.Session == "":
-		return st.leaseRelay(tx, "", "")
+		return st.LeaseRelay(tx, "", "")
 	case tells:
 		return nil
 	case st.Session == "":
-		tx.Delete(st.relayWait())
+		tx.Delete(st.RelayWaitKey())
 		return nil
 	}
-	_, err := st.release(tx)
+	_, err := st.ReleaseLease(tx)
 	return err
 }
 
-// graceFor returns the part of the grace period that applies to a run that may cross hops more organisations. Each organisation
+// GraceFor returns the part of the grace period that applies to a run that may cross hops more organisations. Each organisation
 // waits longer than the next one on the run's path. If the next one loses contact with those behind it and ends the run, that
 // result therefore arrives here in time.
-func graceFor(graceMS int64, hops int) int64 {
+func GraceFor(graceMS int64, hops int) int64 {
 	return graceMS * int64(min(max(hops, 0), MaxHops)+1) / (MaxHops + 1)
 }
 
-// leaseRelay leases st as a relay to the named session if that is active, and otherwise to the session with the fewest relays; avoid
+// LeaseRelay leases st as a relay to the named session if that is active, and otherwise to the session with the fewest relays; avoid
 // is chosen only if there is no other. If there is no session at all, the run waits for one.
-func (st *state) leaseRelay(tx storage.Tx, session, avoid string) error {
+func (st *State) LeaseRelay(tx storage.Tx, session, avoid string) error {
 	s, err := queue.GetSession(tx, session)
 	if err == nil && (session == "" || s == nil || s.Ended || s.Workers == 0) {
 		s, err = queue.RelaySession(tx, avoid)
@@ -128,33 +129,33 @@ func (st *state) leaseRelay(tx storage.Tx, session, avoid string) error {
 		return err
 	}
 	if s == nil {
-		tx.Set(st.relayWait(), nil)
+		tx.Set(st.RelayWaitKey(), nil)
 		return nil
 	}
-	tx.Delete(st.relayWait())
+	tx.Delete(st.RelayWaitKey())
 	st.assign(tx, s)
 	return nil
 }
 
-// renewRelay gives a new lease to the relay of a run that is ended by someone else, so that the relay notices the end and tells the
+// RenewRelay gives a new lease to the relay of a run that is ended by someone else, so that the relay notices the end and tells the
 // peer.
-func (st *state) renewRelay(tx storage.Tx) error {
+func (st *State) RenewRelay(tx storage.Tx) error {
 	former := st.Session
-	if former == "" || !st.Remote.owes() {
+	if former == "" || !st.Remote.AckPending() {
 		return nil
 	}
-	if _, err := st.release(tx); err != nil {
+	if _, err := st.ReleaseLease(tx); err != nil {
 		return err
 	}
-	return st.leaseRelay(tx, former, "")
+	return st.LeaseRelay(tx, former, "")
 }
 
 // leaseWaitingRelays leases relays that wait for a session, at most limit of them, and returns how many.
 func leaseWaitingRelays(tx storage.Tx, limit int) (n int, err error) {
-	var waiting []keys
-	err = tx.Scan(storage.Prefix(waitKeys), func(key string, _ []byte) bool {
-		if tenantID, runID, ok := strings.Cut(key[len(waitKeys):], "/"); ok {
-			waiting = append(waiting, keys{tenantID, runID})
+	var waiting []Keys
+	err = tx.Scan(storage.Prefix(RelayWaitKeys), func(key string, _ []byte) bool {
+		if tenantID, runID, ok := strings.Cut(key[len(RelayWaitKeys):], "/"); ok {
+			waiting = append(waiting, KeysOf(tenantID, runID))
 		}
 		return len(waiting) < limit
 	})
@@ -162,22 +163,22 @@ func leaseWaitingRelays(tx storage.Tx, limit int) (n int, err error) {
 		return 0, err
 	}
 	for _, k := range waiting {
-		st, err := readState(tx, k)
+		st, err := ReadState(tx, k)
 		switch {
-		case unreadable(err):
-			checkSoon(tx, k)
-			tx.Delete(k.relayWait())
+		case Unreadable(err):
+			ScheduleCheckNow(tx, k)
+			tx.Delete(k.RelayWaitKey())
 			continue
 		case err != nil:
 			return n, err
-		case st.Status.Final() && !st.Remote.owes():
-			tx.Delete(k.relayWait())
+		case st.Status.Final() && !st.Remote.AckPending():
+			tx.Delete(k.RelayWaitKey())
 			continue
 		}
-		if err := st.leaseRelay(tx, "", ""); err != nil || st.Session == "" {
+		if err := st.LeaseRelay(tx, "", ""); err != nil || st.Session == "" {
 			return n, err // no session can take relays
 		}
-		st.save(tx)
+		st.Save(tx)
 		n++
 	}
 	return n, nil
@@ -194,7 +195,7 @@ type ackArgs struct {
 // evalAck ends the relay of a run whose peer has been told how the run ended, and records the result that the peer had reached in the
 // meantime.
 func evalAck(tx storage.Tx, a ackArgs) (none struct{}, err error) {
-	if st, err := readState(tx, keys{a.TenantID, a.RunID}); err != nil || !st.Status.Final() || !st.Remote.owes() {
+	if st, err := ReadState(tx, KeysOf(a.TenantID, a.RunID)); err != nil || !st.Status.Final() || !st.Remote.AckPending() {
 		return none, err
 	}
 	st, f, err := readRelayed(tx, a.Lease)
@@ -203,19 +204,19 @@ func evalAck(tx storage.Tx, a ackArgs) (none struct{}, err error) {
 	}
 	if f.Lost && a.Late != nil {
 		f.Late = a.Late
-		if err := f.save(tx, st.keys); err != nil {
+		if err := st.SaveForwarding(tx, f); err != nil {
 			return none, err
 		}
 	}
 	if a.NoLine {
-		if err := st.expectNoLine(tx, f, !a.NeverArrived); err != nil {
+		if err := expectNoLine(tx, st, f, !a.NeverArrived); err != nil {
 			return none, err
 		}
 	}
-	if _, err := st.release(tx); err != nil {
+	if _, err := st.ReleaseLease(tx); err != nil {
 		return none, err
 	}
-	st.Remote &^= owing
-	st.save(tx)
+	st.Remote &^= AckPending
+	st.Save(tx)
 	return none, nil
 }

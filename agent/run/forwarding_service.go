@@ -48,7 +48,7 @@ type Forward struct {
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
-	slice   *amount         // the limits that the run is sent with, or nil
+	slice   *Amount         // the limits that the run is sent with, or nil
 	history []model.Message // of which Input has as much as fits
 }
 
@@ -59,12 +59,12 @@ func (f *Forward) Head() event.Head {
 
 // Options returns the options that the request contained. The executor chooses the others.
 func (f *Forward) Options() agent.RunDefaults {
-	o := f.Given.of(f.Request.Options)
+	o := f.Given.Select(f.Request.Options)
 	if hops, subcontracts := f.Onward(); subcontracts {
 		o.MaxHops = &hops
 	}
 	if f.slice != nil {
-		o.MaxTokens, o.MaxCostUSD = f.slice.options()
+		o.MaxTokens, o.MaxCostUSD = f.slice.Options()
 	}
 	return o
 }
@@ -79,39 +79,39 @@ func (s *OutboundService) LoadForward(ctx context.Context, l Lease) (*Forward, e
 			return err
 		}
 		f.Forwarding = *fwd
-		if f.Assignment, err = st.assignment(r); err != nil {
+		if f.Assignment, err = ReadAssignment(r, st); err != nil {
 			return err
 		}
-		if f.slice, err = st.sliceLimit(r); err != nil {
+		if f.slice, err = sliceLimit(r, st); err != nil {
 			return err
 		}
-		before, err := st.history(r, f.Auth.PolicyContext, maxMessageBytes)
+		before, err := Dialogue(r, st, f.Auth.PolicyContext, MaxMessageBytes)
 		if err != nil {
 			return err
 		}
 		f.history = before.Messages
-		if f.Input, err = f.input(r, before.Messages); err != nil {
+		if f.Input, err = f.InputAfter(r, before.Messages); err != nil {
 			return err
 		}
 		f.Unsent = f.Phase == Offered && f.Attempt == 1 && f.FirstEpoch == l.Epoch
-		if f.Waits = st.phase() == awaitingCalls; !st.Status.Final() {
-			if f.Outcomes, err = st.unsentOutcomes(r); err != nil {
+		if f.Waits = st.Phase() == AwaitingCalls; !st.Status.Final() {
+			if f.Outcomes, err = unsentOutcomes(r, st); err != nil {
 				return err
 			}
 		}
 		if f.ExplicitTooling = !f.Request.Tooling.Empty() && !f.Child; f.ExplicitTooling && f.Origin != "" {
-			in, err := findRecord[inboundRecord](r, st.origin())
+			in, err := FindRecord[InboundRecord](r, st.OriginKey())
 			if err != nil {
 				return err
 			}
 			f.ExplicitTooling = in != nil && !in.InheritedTooling && f.Target().Settlement
 		}
 		f.GrantClosed = f.Origin != "" && st.Slotless
-		f.Canceled, f.Ended, f.CompletedAt = st.CancelMS != 0, st.Status.Final(), timeOf(st.CompletedMS)
+		f.Canceled, f.Ended, f.CompletedAt = st.CancelMS != 0, st.Status.Final(), TimeOf(st.CompletedMS)
 		for n := uint64(1); n <= f.Mark && f.Phase != Held; n++ {
 			raw, err := event.Get(r, l.TenantID, l.RunID, n)
 			if err == nil {
-				raw, err = f.forTarget(raw)
+				raw, err = forTarget(&f.Forwarding, raw)
 			}
 			if err != nil {
 				return err
@@ -123,12 +123,12 @@ func (s *OutboundService) LoadForward(ctx context.Context, l Lease) (*Forward, e
 				return err
 			}
 		}
-		last, err := st.lastEvent(r)
+		last, err := st.LastEvent(r)
 		f.Last, f.LastID = st.Sequence, string(last.ID)
-		if err != nil || !f.Ended || !st.Remote.in() {
+		if err != nil || !f.Ended || !st.Remote.FromPeer() {
 			return err
 		}
-		in, err := readInbound(r, st.keys)
+		in, err := ReadInbound(r, st.Keys)
 		if err == nil && in.Final != nil {
 			f.Last, f.LastID = in.Final.Sequence, in.Final.ID
 		}

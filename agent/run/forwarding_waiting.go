@@ -23,10 +23,10 @@ import (
 // agreeToWait leaves the runs of f waiting only where both sides support it. One that has come from
 // another organisation waits beyond this one only if every organisation on its path relays waits.
 func (s *OutboundScreener) agreeToWait(ctx context.Context, f *Forwarding, multiHop bool) error {
-	if !f.mayWait() {
+	if !f.MayWait() {
 		return nil
 	}
-	yes, err := remoteWaitsEnabled(ctx, s.store)
+	yes, err := RemoteWaitsEnabled(ctx, s.store)
 	for i := range f.Targets {
 		t := &f.Targets[i]
 		t.Waiting = t.Waiting && yes && (len(f.Via) == 0 || multiHop && t.MultiHop)
@@ -34,21 +34,22 @@ func (s *OutboundScreener) agreeToWait(ctx context.Context, f *Forwarding, multi
 	return err
 }
 
-func (f *Forwarding) mayWait() bool {
+// MayWait reports whether the run may wait for calls at any of its targets.
+func (f *Forwarding) MayWait() bool {
 	return slices.ContainsFunc(f.Targets, func(t Target) bool { return t.Waiting })
 }
 
-// maxWaitMS returns how far the deadline of a run may move while it waits at its executor. If the request doesn't say, the executor's agent does,
+// MaxWaitMS returns how far the deadline of a run may move while it waits at its executor. If the request doesn't say, the executor's agent does,
 // so the origin goes along as far as any run may wait.
-func (f *Forwarding) maxWaitMS(o *RunOptions) int64 {
-	if f.mayWait() && f.Given&(givenWait|givenTimeout) == 0 {
+func (f *Forwarding) MaxWaitMS(o *RunOptions) int64 {
+	if f.MayWait() && f.Given&(GivenWait|GivenTimeout) == 0 {
 		return agent.MaxWaitMS
 	}
 	return o.MaxWaitMS
 }
 
-// maxWaitingCalls is how many calls an executor may say that a run waits for: more than a model's answer may have open at a time.
-const maxWaitingCalls = 64
+// MaxWaitingCalls is how many calls an executor may say that a run waits for: more than a model's answer may have open at a time.
+const MaxWaitingCalls = 64
 
 // remoteWait returns what a run waits for according to its executor.
 func remoteWait(body []byte) (*payload.RunWaiting, error) {
@@ -56,8 +57,8 @@ func remoteWait(body []byte) (*payload.RunWaiting, error) {
 	if err := json.Unmarshal(body, &w); err != nil {
 		return nil, err
 	}
-	if len(w.Calls) == 0 || len(w.Calls) > maxWaitingCalls {
-		return nil, fmt.Errorf("a run waits for 1 to %d calls", maxWaitingCalls)
+	if len(w.Calls) == 0 || len(w.Calls) > MaxWaitingCalls {
+		return nil, fmt.Errorf("a run waits for 1 to %d calls", MaxWaitingCalls)
 	}
 	for i := range w.Calls {
 		if c := &w.Calls[i]; !id.Valid(c.CallID) || !id.ValidTool(c.ToolID) || !id.Valid(c.Needs) {
@@ -69,109 +70,109 @@ func remoteWait(body []byte) (*payload.RunWaiting, error) {
 
 // followWait applies what an executor's event says about the calls that a run waits for there. The time that the run has waited is the difference
 // of two times of the executor's clock, so both sides arrive at the same deadline. f is saved.
-func (st *state) followWait(tx storage.Tx, f *Forwarding, t event.Type, body []byte, at time.Time) error {
+func followWait(tx storage.Tx, st *State, f *Forwarding, t event.Type, body []byte, at time.Time) error {
 	switch {
 	case !f.Target().Waiting:
 		return nil
 	case t == event.RunWaiting:
-		return st.beginWait(tx, f, body, at)
+		return beginWait(tx, st, f, body, at)
 	case t == event.ToolCallDecided || t == event.ToolCallAnswered || t == event.ToolCallCompleted:
-		goesOn, err := st.followCall(tx, t, body, at)
+		goesOn, err := followCall(tx, st, t, body, at)
 		if err != nil || !goesOn {
 			return err
 		}
 	case t != event.RunStarted:
 		return nil
 	}
-	if st.phase() != awaitingCalls {
+	if st.Phase() != AwaitingCalls {
 		return nil
 	}
-	st.resume(at.UnixMilli() - f.WaitingSinceMS)
-	if err := st.retakeSlot(tx); err != nil {
+	st.Resume(at.UnixMilli() - f.WaitingSinceMS)
+	if err := st.RetakeSlot(tx); err != nil {
 		return err
 	}
-	return st.scheduleCheck(tx)
+	return st.ScheduleCheck(tx)
 }
 
-func (st *state) beginWait(tx storage.Tx, f *Forwarding, body []byte, at time.Time) error {
+func beginWait(tx storage.Tx, st *State, f *Forwarding, body []byte, at time.Time) error {
 	w, err := remoteWait(body)
 	if err != nil {
 		return err
 	}
 	calls := w.Calls
-	former, err := st.readCalls(tx)
+	former, err := st.ReadCalls(tx)
 	if err != nil {
 		return err
 	}
 	for _, c := range former {
 		if !slices.ContainsFunc(calls, func(w payload.WaitingCall) bool { return w.CallID == c.ID }) {
-			if err := st.dropRemoteCall(tx, c); err != nil {
+			if err := dropRemoteCall(tx, st, c); err != nil {
 				return err
 			}
 		}
 	}
 	for i := range calls {
-		if err := st.keepRemoteCall(tx, f, &calls[i]); err != nil {
+		if err := keepRemoteCall(tx, st, f, &calls[i]); err != nil {
 			return err
 		}
 	}
-	if st.HasCalls = true; st.phase() != awaitingCalls { // otherwise only the calls have changed
+	if st.HasCalls = true; st.Phase() != AwaitingCalls { // otherwise only the calls have changed
 		f.WaitingSinceMS = at.UnixMilli()
-		st.park(awaitingCalls, tx.Now())
+		st.Park(AwaitingCalls, tx.Now())
 	}
 	if w.Deadline != nil {
 		f.ExecutorDeadlineMS = w.Deadline.UnixMilli()
-		if f.Given&(givenWait|givenTimeout) == 0 { // or it would outlive a lost executor by 30 days; see maxWaitMS
-			st.limitWait(tx.Now().UnixMilli() + f.ExecutorDeadlineMS - at.UnixMilli())
+		if f.Given&(GivenWait|GivenTimeout) == 0 { // or it would outlive a lost executor by 30 days; see MaxWaitMS
+			st.LimitWait(tx.Now().UnixMilli() + f.ExecutorDeadlineMS - at.UnixMilli())
 		}
 	}
-	return f.save(tx, st.keys)
+	return st.SaveForwarding(tx, f)
 }
 
 // keepRemoteCall stores a call that a run waits for at another organisation.
-func (st *state) keepRemoteCall(tx storage.Tx, f *Forwarding, w *payload.WaitingCall) error {
-	former, err := st.readCall(tx, w.CallID)
+func keepRemoteCall(tx storage.Tx, st *State, f *Forwarding, w *payload.WaitingCall) error {
+	former, err := st.ReadCall(tx, w.CallID)
 	switch {
 	case err == nil && former.Needs == Needs(w.Needs) && !former.Journaled:
 		return nil // it has waited before
 	case err != nil && !fault.Is(err, fault.NotFound):
 		return err
 	}
-	c := storedCall{Call: Call{
-		ID: w.CallID, ToolID: w.ToolID, Needs: Needs(w.Needs), RunID: st.runID, AgentID: st.AgentID, Input: json.RawMessage("{}"), RequestedAt: tx.Now(), Until: w.Until,
+	c := CallRecord{Call: Call{
+		ID: w.CallID, ToolID: w.ToolID, Needs: Needs(w.Needs), RunID: st.RunID, AgentID: st.AgentID, Input: json.RawMessage("{}"), RequestedAt: tx.Now(), Until: w.Until,
 		SeparateApprover: w.SeparateApprover,
 	}}
 	if id.Valid(w.ParentCallID) {
 		c.ParentCallID = w.ParentCallID
 	}
 	if c.Needs == NeedsAnswer {
-		if c.Elsewhere, err = st.answeredAt(tx); err != nil {
+		if c.Elsewhere, err = st.AnsweredAt(tx); err != nil {
 			return err
 		}
 	}
-	if c.Needs != NeedsAnswer && (c.Needs != NeedsApproval || !f.mayApprove()) {
-		c.Elsewhere = f.executorName()
+	if c.Needs != NeedsAnswer && (c.Needs != NeedsApproval || !f.MayApprove()) {
+		c.Elsewhere = executorName(f)
 	} else if len(w.Input) > 0 {
 		c.Input = w.Input
-	} else if c.Input, err = st.argumentsOf(tx, c.ID); err != nil {
+	} else if c.Input, err = CallArguments(tx, st, c.ID); err != nil {
 		return err
 	}
-	return st.saveCall(tx, &c)
+	return st.SaveCall(tx, &c)
 }
 
 // lookBack is how many events there may be between a model's answer and the wait for the calls in it.
 const lookBack = 256
 
-// argumentsOf returns the input of a call in the latest answer of the model, as its approvers have
+// CallArguments returns the input of a call in the latest answer of the model, as its approvers have
 // left it, or an empty object.
-func (st *state) argumentsOf(r storage.Reader, callID string) (json.RawMessage, error) {
+func CallArguments(r storage.Reader, st *State, callID string) (json.RawMessage, error) {
 	for n := st.Sequence; n > 0 && st.Sequence-n < lookBack; n-- {
-		v, err := st.readEvent(r, n)
-		if err != nil && !unreadable(err) {
+		v, err := st.ReadEvent(r, n)
+		if err != nil && !Unreadable(err) {
 			return nil, err
 		}
 		if err == nil && event.Type(v.Type) == event.ToolCallDecided {
-			if p := decodePayload[payload.ToolCallDecided](&v); p.CallID == callID && len(p.Input) > 0 {
+			if p := DecodePayload[payload.ToolCallDecided](&v); p.CallID == callID && len(p.Input) > 0 {
 				return p.Input, nil
 			}
 		}
@@ -194,7 +195,7 @@ func (st *state) argumentsOf(r storage.Reader, callID string) (json.RawMessage, 
 
 // followCall records that a call at the executor has its outcome, and reports whether the run goes on with it: a call can start or go on, or
 // nothing is missing any more.
-func (st *state) followCall(tx storage.Tx, t event.Type, body []byte, at time.Time) (goesOn bool, err error) {
+func followCall(tx storage.Tx, st *State, t event.Type, body []byte, at time.Time) (goesOn bool, err error) {
 	if !st.HasCalls {
 		return false, nil
 	}
@@ -208,9 +209,9 @@ func (st *state) followCall(tx storage.Tx, t event.Type, body []byte, at time.Ti
 	if json.Unmarshal(body, &o) != nil { // it says nothing about a call that waits
 		return false, nil
 	}
-	calls, err := st.readCalls(tx)
+	calls, err := st.ReadCalls(tx)
 	if err == nil && t == event.ToolCallCompleted {
-		calls, err = st.dropLifted(tx, calls, o.CallID)
+		calls, err = dropLifted(tx, st, calls, o.CallID)
 	}
 	if err != nil {
 		return false, err
@@ -222,7 +223,7 @@ func (st *state) followCall(tx storage.Tx, t event.Type, body []byte, at time.Ti
 			if c.Journaled = true; c.Resolved == nil || !strings.HasPrefix(string(o.By), c.Resolved.By+"@") { // somebody else was first
 				c.Resolved = &Resolution{By: string(o.By), At: at.UTC(), Decision: o.Decision, Input: o.Input}
 			}
-			if err := st.archiveCall(tx, c); err != nil {
+			if err := st.ArchiveCall(tx, c); err != nil {
 				return false, err
 			}
 		case !c.Journaled:
@@ -240,9 +241,9 @@ const (
 
 // nextLook returns when to look by itself whether a run has gone on that waits at another organisation, in Unix milliseconds: the longer it has
 // waited, the later, but not long after the end of its time.
-func (st *state) nextLook(tx storage.Tx) int64 {
+func nextLook(tx storage.Tx, st *State) int64 {
 	now := tx.Now().UnixMilli()
-	return max(min(now+st.waitedMS(tx.Now())/4, now+lookLate, st.hardDeadline()), now+lookSoon)
+	return max(min(now+st.CurrentWaitMS(tx.Now())/4, now+lookLate, st.HardDeadline()), now+lookSoon)
 }
 
 type letGoArgs struct {
@@ -253,23 +254,23 @@ type letGoArgs struct {
 // evalLetGo ends the relay of a run that only waits at its executor, and reports whether it has. The relay stays if there is something to send, or
 // if the executor has told of events that the journal here doesn't have yet.
 func evalLetGo(tx storage.Tx, a letGoArgs) (gone bool, err error) {
-	err = updateRelayed(tx, a.Lease, func(st *state, f *Forwarding) error {
-		if st.phase() != awaitingCalls || st.Sequence != a.After || f.Announced > a.After || st.CancelMS != 0 || f.LineMS != 0 {
+	err = updateRelayed(tx, a.Lease, func(st *State, f *Forwarding) error {
+		if st.Phase() != AwaitingCalls || st.Sequence != a.After || f.Announced > a.After || st.CancelMS != 0 || f.LineMS != 0 {
 			return nil
 		}
-		if unsent, err := st.unsentOutcomes(tx); err != nil {
+		if unsent, err := unsentOutcomes(tx, st); err != nil {
 			return err
 		} else if len(unsent) > 0 {
-			return st.acquireSlotToSend(tx)
+			return st.AcquireSlotToSend(tx)
 		}
-		if err := st.yieldRemoteSlot(tx); err != nil {
+		if err := st.YieldRemoteSlot(tx); err != nil {
 			return err
 		}
 		gone = true
-		if tx.Now().UnixMilli() < st.hardDeadline() { // afterwards, the end of the grace period comes first
-			st.watch(tx, st.nextLook(tx))
+		if tx.Now().UnixMilli() < st.HardDeadline() { // afterwards, the end of the grace period comes first
+			st.SetCheckTime(tx, nextLook(tx, st))
 		}
-		_, err := st.release(tx)
+		_, err := st.ReleaseLease(tx)
 		return err
 	})
 	return gone, err
@@ -281,12 +282,12 @@ func (s *OutboundService) LetGo(ctx context.Context, l Lease, after uint64) (gon
 	return gone, err
 }
 
-// look leases the relay of a run again that waits at its executor.
-func (st *state) look(tx storage.Tx) error {
-	if st.Session != "" || st.phase() != awaitingCalls {
+// LeaseRelayIfWaiting leases the relay of a run again that waits at its executor.
+func (st *State) LeaseRelayIfWaiting(tx storage.Tx) error {
+	if st.Session != "" || st.Phase() != AwaitingCalls {
 		return nil
 	}
-	return st.leaseRelay(tx, "", "")
+	return st.LeaseRelay(tx, "", "")
 }
 
 // Notify leases the relays of runs again that have gone on at their executor, as the peering's other side says. It must be part of a command
@@ -294,14 +295,14 @@ func (st *state) look(tx storage.Tx) error {
 func (c *OutboundCommands) Notify(tx storage.Tx, peeringID string, news []News) (found int, err error) {
 	for i := range news {
 		n := &news[i]
-		st, err := readState(tx, keys{n.TenantID, n.RunID})
-		if unreadable(err) || err == nil && (!st.Remote.out() || st.Status.Final()) {
+		st, err := ReadState(tx, KeysOf(n.TenantID, n.RunID))
+		if Unreadable(err) || err == nil && (!st.Remote.ToPeer() || st.Status.Final()) {
 			continue
 		}
 		if err != nil {
 			return found, err
 		}
-		f, err := readForwarding(tx, st.keys)
+		f, err := ReadForwarding(tx, st.Keys)
 		if err != nil {
 			return found, err
 		}
@@ -313,13 +314,13 @@ func (c *OutboundCommands) Notify(tx storage.Tx, peeringID string, news []News) 
 			continue
 		}
 		f.Announced = n.Sequence
-		if err := f.save(tx, st.keys); err != nil {
+		if err := st.SaveForwarding(tx, f); err != nil {
 			return found, err
 		}
-		if err := st.look(tx); err != nil {
+		if err := st.LeaseRelayIfWaiting(tx); err != nil {
 			return found, err
 		}
-		st.save(tx)
+		st.Save(tx)
 	}
 	return found, nil
 }
@@ -328,9 +329,9 @@ func (c *OutboundCommands) Notify(tx storage.Tx, peeringID string, news []News) 
 // waited.
 func (s *OutboundService) Deadline(ctx context.Context, l Lease) (at time.Time, err error) {
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
-		st, err := readState(r, keys{l.TenantID, l.RunID})
+		st, err := ReadState(r, KeysOf(l.TenantID, l.RunID))
 		if err == nil {
-			at = timeOf(st.DeadlineMS)
+			at = TimeOf(st.DeadlineMS)
 		}
 		return err
 	})

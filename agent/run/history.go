@@ -36,26 +36,26 @@ type History struct {
 // a model with a larger context than theirs.
 func (s *HistoryService) WholeHistory(ctx context.Context, a *Assignment) (h History, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readLeased(r, a.Lease)
+		st, err := ReadLeased(r, a.Lease)
 		if err == nil {
-			h, err = st.resumeHistory(r, a.Auth.PolicyContext, true)
+			h, err = Resume(r, st, a.Auth.PolicyContext, true)
 		}
 		return err
 	})
 	return h, err
 }
 
-// history returns the dialogue before st, up to limit bytes, for another organisation.
-func (st *state) history(r storage.Reader, policy tenancy.PolicyContext, limit int) (History, error) {
+// Dialogue returns the dialogue before st, up to limit bytes, for another organisation.
+func Dialogue(r storage.Reader, st *State, policy tenancy.PolicyContext, limit int) (History, error) {
 	l := historyLoader{r: r, of: st, dialogue: limit, steps: maxSteps, context: new(payload.Context), outbound: true}
 	return l.load(policy)
 }
 
-// resumeHistory returns the messages before st. Unless whole is set, it reads only what the latest
+// Resume returns the messages before st. Unless whole is set, it reads only what the latest
 // model call has kept, so that its cost doesn't grow with the conversation.
-func (st *state) resumeHistory(r storage.Reader, policy tenancy.PolicyContext, whole bool) (History, error) {
+func Resume(r storage.Reader, st *State, policy tenancy.PolicyContext, whole bool) (History, error) {
 	l := historyLoader{r: r, of: st, dialogue: maxHistory, steps: maxSteps, whole: whole}
-	if err := l.findContext(st); err != nil && !unreadable(err) {
+	if err := l.findContext(st); err != nil && !Unreadable(err) {
 		return History{}, err
 	}
 	h, err := l.load(policy)
@@ -66,7 +66,7 @@ func (st *state) resumeHistory(r storage.Reader, policy tenancy.PolicyContext, w
 // historyLoader reads the runs of a conversation, from the newest to the oldest.
 type historyLoader struct {
 	r               storage.Reader
-	of              *state
+	of              *State
 	dialogue, steps int // bytes that are left
 	whole, outbound bool
 	context         *payload.Context // of the latest model call that was answered; nil until it is found
@@ -83,7 +83,7 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 	rejected := 0    // how many runs directly after this one a backend has rejected
 	for previous := l.of.Previous; previous != "" && l.needs(l.of.Earlier-1-int64(len(turns))); {
 		one, t, err := l.read(previous)
-		if err != nil && !unreadable(err) {
+		if err != nil && !Unreadable(err) {
 			return History{}, err
 		}
 		if err != nil || t.dialogue > l.dialogue || !policy.Covers(t.policy) {
@@ -103,7 +103,7 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 		} else {
 			t.replaceRefused()
 		}
-		if l.of.ParentID != "" || one.Remote.out() && one.StartedMS == 0 {
+		if l.of.ParentID != "" || one.Remote.ToPeer() && one.StartedMS == 0 {
 			t.dropFiles()
 		}
 		if l.summary == "" {
@@ -125,8 +125,8 @@ func (l *historyLoader) needs(run int64) bool {
 }
 
 // read returns one earlier run, without reading more of it than the model is going to get.
-func (l *historyLoader) read(runID string) (*state, *transcript, error) {
-	one, err := readState(l.r, keys{l.of.tenantID, runID})
+func (l *historyLoader) read(runID string) (*State, *transcript, error) {
+	one, err := ReadState(l.r, KeysOf(l.of.TenantID, runID))
 	if err == nil && l.context == nil {
 		err = l.findContext(one)
 	}
@@ -142,19 +142,19 @@ func (l *historyLoader) read(runID string) (*state, *transcript, error) {
 }
 
 // findContext looks in the journal of one for the latest model call that was answered.
-func (l *historyLoader) findContext(one *state) error {
-	if one.Summary.ModelCalls == 0 || one.Remote.out() { // a peer's positions are its own
+func (l *historyLoader) findContext(one *State) error {
+	if one.Summary.ModelCalls == 0 || one.Remote.ToPeer() { // a peer's positions are its own
 		return nil
 	}
 	for n := one.Sequence; n > 0; n-- {
-		v, err := one.readEvent(l.r, n)
+		v, err := one.ReadEvent(l.r, n)
 		if err != nil {
 			return err
 		}
 		if event.Type(v.Type) != event.ModelCompleted {
 			continue
 		}
-		call := decodePayload[struct {
+		call := DecodePayload[struct {
 			Status  string          `json:"status"`
 			Context payload.Context `json:"context"`
 		}](&v)

@@ -9,27 +9,28 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// chain is the part of Constraints that a run's record keeps for its children. Only runs that are
+// HopChain is the part of Constraints that a run's record keeps for its children. Only runs that are
 // bound by a max_hops from above have one.
-type chain struct {
+type HopChain struct {
 	Hops            int   `json:"hops"`
 	Via             []Hop `json:"via,omitempty"`
 	MultiHopWaiting bool  `json:"multi_hop_waiting,omitempty"`
 }
 
-func (c *Constraints) chain() *chain {
+// HopChain returns what a run's record keeps for its children, or nil.
+func (c *Constraints) HopChain() *HopChain {
 	if !c.Subcontracts {
 		return nil
 	}
-	return &chain{Hops: c.hops(), Via: c.Via, MultiHopWaiting: c.MultiHopWaiting}
+	return &HopChain{Hops: c.RemainingHops(), Via: c.Via, MultiHopWaiting: c.MultiHopWaiting}
 }
 
-// liftsCalls reports whether the questions and approvals of the runs below a peer's run are shown
+// LiftsCalls reports whether the questions and approvals of the runs below a peer's run are shown
 // to that peer. c may be nil.
-func (c *chain) liftsCalls() bool { return c != nil && c.MultiHopWaiting }
+func (c *HopChain) LiftsCalls() bool { return c != nil && c.MultiHopWaiting }
 
-// hops returns how many organisations the run may still cross.
-func (c *Constraints) hops() int {
+// RemainingHops returns how many organisations the run may still cross.
+func (c *Constraints) RemainingHops() int {
 	if c.Hops == nil {
 		return MaxHops
 	}
@@ -40,14 +41,14 @@ func (c *Constraints) hops() int {
 // origin has consented; an agent of this organisation can only lower the limit.
 func (a *Assignment) inheritHops(c *Constraints) {
 	switch {
-	case a.chain != nil:
-		c.Hops, c.Via, c.MultiHopWaiting, c.Subcontracts = new(a.chain.Hops), a.chain.Via, a.chain.MultiHopWaiting, true
+	case a.Chain != nil:
+		c.Hops, c.Via, c.MultiHopWaiting, c.Subcontracts = new(a.Chain.Hops), a.Chain.Via, a.Chain.MultiHopWaiting, true
 	case a.Origin != "":
 		c.Hops = new(0)
 		return
 	}
 	if own := a.Request.Options.MaxHops; own != nil {
-		c.Hops, c.Subcontracts = new(min(c.hops(), *own)), true
+		c.Hops, c.Subcontracts = new(min(c.RemainingHops(), *own)), true
 	}
 }
 
@@ -68,14 +69,14 @@ func (s *InboundService) takeMaxHops(ctx context.Context, a *Arrival) error {
 	}
 	a.Meta.MultiHopWaiting = a.Meta.MultiHopWaiting && a.Waiting && err == nil
 	if asked != nil {
-		a.Meta.Hops, a.Meta.Subcontracts = new(min(a.Meta.hops(), *asked)), err == nil
+		a.Meta.Hops, a.Meta.Subcontracts = new(min(a.Meta.RemainingHops(), *asked)), err == nil
 	}
 	return nil
 }
 
-// placing describes a run for the Placer. c are its constraints.
-func (c *Constraints) placing(p Placing) Placing {
-	p.Hops, p.Subcontracted = c.hops(), c.child && c.Origin != ""
+// Constrain describes a run for the Placer. c are its constraints.
+func (c *Constraints) Constrain(p Placing) Placing {
+	p.Hops, p.Subcontracted = c.RemainingHops(), c.child && c.Origin != ""
 	if own := p.Request.Options.MaxHops; own != nil {
 		p.Hops = min(p.Hops, *own)
 	}
@@ -86,7 +87,7 @@ func (c *Constraints) placing(p Placing) Placing {
 }
 
 // forwardHops sets how far a run may go beyond the organisation that it is sent to.
-func (f *Forwarding) forwardHops(c *Constraints, asked *Placing, placed *Placed) {
+func forwardHops(f *Forwarding, c *Constraints, asked *Placing, placed *Placed) {
 	hops, own := asked.Hops, asked.Request.Options.MaxHops != nil
 	if placed.MaxHops != nil {
 		hops, own = min(hops, *placed.MaxHops), true

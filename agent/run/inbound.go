@@ -62,12 +62,12 @@ type Inbound struct {
 	// PrivateMemory says that the run's offer doesn't share memory. It is set before Accept is called.
 	PrivateMemory bool `json:"-"`
 	// Receipt is set if the origin gets a receipt.
-	Receipt *received `json:"receipt,omitempty"`
+	Receipt *ReceivedOffer `json:"receipt,omitempty"`
 	// Settlement says that the origin bills the run under that feature.
 	Settlement bool `json:"settlement,omitempty"`
 	// Hops is how many more organisations the run may cross.
 	Hops   int        `json:"hops,omitempty"`
-	Create createArgs `json:"create"`
+	Create CreateArgs `json:"create"`
 	inboundFiles
 }
 
@@ -87,8 +87,8 @@ type Refused struct {
 	Error   Error  `json:"error"`
 }
 
-// inboundRecord is the record of a run's origin, stored beside the run's record.
-type inboundRecord struct {
+// InboundRecord is the record of a run's origin, stored beside the run's record.
+type InboundRecord struct {
 	Origin
 	Hash string `json:"hash"`
 	// Terms are those of the offer under which the run was accepted; nil if there was none.
@@ -108,27 +108,29 @@ type inboundRecord struct {
 	MayApprove bool   `json:"may_approve,omitempty"`
 	Lifted     string `json:"lifted,omitempty"`
 	// Final is the event that ended the run at its origin, once the origin has reported it.
-	Final *final `json:"final,omitempty"`
+	Final *FinalEvent `json:"final,omitempty"`
 	// Receipt is Inbound.Receipt.
-	Receipt *received `json:"receipt,omitempty"`
+	Receipt *ReceivedOffer `json:"receipt,omitempty"`
 }
 
-// final identifies the event that ended a run.
-type final struct {
+// FinalEvent identifies the event that ended a run.
+type FinalEvent struct {
 	Sequence uint64 `json:"sequence"`
 	ID       string `json:"event_id"`
 }
 
-func readInbound(r storage.Reader, k keys) (*inboundRecord, error) {
-	in, err := findRecord[inboundRecord](r, k.origin())
+// ReadInbound reads the origin of a run that came from another organisation.
+func ReadInbound(r storage.Reader, k Keys) (*InboundRecord, error) {
+	in, err := FindRecord[InboundRecord](r, k.OriginKey())
 	if err == nil && in == nil {
-		err = broken("origin", k, nil)
+		err = ErrDamaged("origin", k, nil)
 	}
 	return in, err
 }
 
-func (in *inboundRecord) save(tx storage.Tx, k keys) error {
-	return jsonkv.Set(tx, k.origin(), in)
+// Save stores the record of the run's origin.
+func (in *InboundRecord) Save(tx storage.Tx, k Keys) error {
+	return jsonkv.Set(tx, k.OriginKey(), in)
 }
 
 // Arrival is a run received from another organisation, whose identity has been verified.
@@ -154,8 +156,8 @@ func (s *InboundService) PrepareInbound(ctx context.Context, a *Arrival) (*Inbou
 	if !id.Valid(a.RunID) {
 		return nil, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
-	if len(a.Journal) == 0 || len(a.Journal) > maxPrefix {
-		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", maxPrefix)
+	if len(a.Journal) == 0 || len(a.Journal) > MaxPrefix {
+		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", MaxPrefix)
 	}
 	if err := a.restrictCheck(); err != nil {
 		return nil, err
@@ -164,40 +166,40 @@ func (s *InboundService) PrepareInbound(ctx context.Context, a *Arrival) (*Inbou
 		return nil, err
 	}
 	a.Request.Conversation = nil // it belongs to the origin
-	a.Meta.Origin = a.Origin.name()
+	a.Meta.Origin = a.Origin.Name()
 	if err := s.localizeFiles(ctx, a); err != nil {
 		return nil, err
 	}
 	if err := s.takeMaxHops(ctx, a); err != nil {
 		return nil, err
 	}
-	args, err := s.runs.prepare(a.By, a.AgentID, &a.Request, a.Meta)
+	args, err := s.runs.Prepare(a.By, a.AgentID, &a.Request, a.Meta)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.runs.checkConversations(ctx, args); err != nil {
+	if err := s.runs.CheckConversations(ctx, args); err != nil {
 		return nil, err
 	}
 	if a.Waiting {
-		if a.Waiting, err = remoteWaitsEnabled(ctx, s.store); err != nil {
+		if a.Waiting, err = RemoteWaitsEnabled(ctx, s.store); err != nil {
 			return nil, err
 		}
 	}
-	if args.Hash, err = a.Request.hash(); err != nil {
+	if args.Hash, err = a.Request.Hash(); err != nil {
 		return nil, err
 	}
-	args.Hash = hashOf(args.Hash, args.Principal, a.AgentID, a.Request.IdempotencyKey) // tells a retry from another run with this id
+	args.Hash = Hash(args.Hash, args.Principal, a.AgentID, a.Request.IdempotencyKey) // tells a retry from another run with this id
 	args.RunID, args.Peer = a.RunID, a.Origin.TrustDomain
 	if s.session != nil {
 		args.Session = s.session.ID()
 	}
-	if err := s.runs.place(ctx, args, a.By.Auth, &a.Request, &a.Meta, false); err != nil {
+	if err := s.runs.Place(ctx, args, a.By.Auth, &a.Request, &a.Meta, false); err != nil {
 		if fault.Is(err, fault.UnsupportedCapability) { // others must not learn where else our runs could go, and why not
 			err = fault.New(fault.UnsupportedCapability, "None of the permitted targets can execute this run.").Because(err)
 		}
 		return nil, err
 	}
-	a.Create, a.Prefix, a.LiftsCalls = *args, nil, a.Meta.chain().liftsCalls()
+	a.Create, a.Prefix, a.LiftsCalls = *args, nil, a.Meta.HopChain().LiftsCalls()
 	if a.Tooling = a.inboundTooling(); a.Meta.Hops != nil {
 		a.Hops = *a.Meta.Hops
 	}
@@ -216,13 +218,13 @@ func (s *InboundService) PrepareInbound(ctx context.Context, a *Arrival) (*Inbou
 // fault.NotFound if there is no such run.
 func OriginOf(r storage.Reader, tenantID, runID string) (o Origin, ok bool, err error) {
 	if !id.Valid(runID) {
-		return o, false, errNoRun()
+		return o, false, ErrNoRun()
 	}
-	st, err := readState(r, keys{tenantID, runID})
-	if err != nil || !st.Remote.in() {
+	st, err := ReadState(r, KeysOf(tenantID, runID))
+	if err != nil || !st.Remote.FromPeer() {
 		return o, false, err
 	}
-	in, err := readInbound(r, st.keys)
+	in, err := ReadInbound(r, st.Keys)
 	if err != nil {
 		return o, false, err
 	}

@@ -14,8 +14,8 @@ import (
 // a command that has authenticated and authorised the sender. A refusal must not undo the command's other writes, so it is
 // returned as a value, not as an error.
 func (c *InboundCommands) Accept(tx storage.Tx, in Inbound) (InboundResult, error) {
-	key := in.Origin.knownKey(in.Create.RunID)
-	k, err := findRecord[knownRun](tx, key)
+	key := NoteKey(&in.Origin, in.Create.RunID)
+	k, err := FindRecord[InboundNote](tx, key)
 	if err != nil {
 		return InboundResult{}, err
 	}
@@ -25,9 +25,9 @@ func (c *InboundCommands) Accept(tx storage.Tx, in Inbound) (InboundResult, erro
 	case k != nil && k.Canceled:
 		return InboundResult{}, fault.New(fault.Conflict, "The run was canceled before it came.").With("reason", "canceled").With("refused_attempt", in.Attempt)
 	case k != nil && k.Refused != nil && in.Attempt <= k.Refused.Attempt:
-		return InboundResult{Refused: k.Refused}, k.save(tx, key) // remembered from now on: its origin may have sent more copies
+		return InboundResult{Refused: k.Refused}, k.Save(tx, key) // remembered from now on: its origin may have sent more copies
 	}
-	if raw, err := tx.Get(keys{in.Create.TenantID, in.Create.RunID}.state()); err != nil {
+	if raw, err := tx.Get(KeysOf(in.Create.TenantID, in.Create.RunID).StateKey()); err != nil {
 		return InboundResult{}, err
 	} else if raw != nil {
 		return c.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, errForeignRun())
@@ -37,7 +37,7 @@ func (c *InboundCommands) Accept(tx storage.Tx, in Inbound) (InboundResult, erro
 		return InboundResult{RunID: in.Create.RunID, Received: received}, nil
 	}
 	if err == nil {
-		return InboundResult{RunID: in.Create.RunID}, (&knownRun{TenantID: in.Create.TenantID}).save(tx, key)
+		return InboundResult{RunID: in.Create.RunID}, (&InboundNote{TenantID: in.Create.TenantID}).Save(tx, key)
 	}
 	if fault.Is(err, fault.Internal) {
 		return InboundResult{}, err
@@ -52,13 +52,13 @@ func errForeignRun() *fault.Error {
 // Refuse records a refusal, unless the run is already here: its acceptance can't be undone, whatever has changed since. The same
 // command must not have written anything of the run before.
 func (c *InboundCommands) Refuse(tx storage.Tx, o *Origin, runID string, attempt uint64, why error) (InboundResult, error) {
-	key := o.knownKey(runID)
-	k, err := findRecord[knownRun](tx, key)
+	key := NoteKey(o, runID)
+	k, err := FindRecord[InboundNote](tx, key)
 	switch {
 	case err != nil:
 		return InboundResult{}, err
 	case k == nil:
-		k = new(knownRun)
+		k = new(InboundNote)
 	case k.TenantID != "":
 		return InboundResult{RunID: runID, Replayed: true}, nil
 	case k.Refused != nil:
@@ -67,23 +67,23 @@ func (c *InboundCommands) Refuse(tx storage.Tx, o *Origin, runID string, attempt
 	f := fault.Of(why)
 	k.Expected = nil
 	k.Refused = &Refused{Attempt: attempt, Error: Error{Code: string(f.Code), Message: f.Message, Retryable: f.Retryable(), Details: f.Details}}
-	return InboundResult{Refused: k.Refused}, k.save(tx, key)
+	return InboundResult{Refused: k.Refused}, k.Save(tx, key)
 }
 
 // again answers for a run that is already here. It returns an error if that is a different run with the same id.
-func (in *Inbound) again(r storage.Reader, k *knownRun) (InboundResult, error) {
-	at := keys{in.Create.TenantID, in.Create.RunID}
-	if k.TenantID != at.tenantID {
+func (in *Inbound) again(r storage.Reader, k *InboundNote) (InboundResult, error) {
+	at := KeysOf(in.Create.TenantID, in.Create.RunID)
+	if k.TenantID != at.TenantID {
 		return InboundResult{}, errForeignRun()
 	}
-	have, err := readInbound(r, at)
+	have, err := ReadInbound(r, at)
 	if err != nil {
 		return InboundResult{}, err
 	}
 	if have.Hash != in.Create.Hash || !have.Owns(in.Origin) {
 		return InboundResult{}, errForeignRun()
 	}
-	return InboundResult{RunID: at.runID, Replayed: true}, nil
+	return InboundResult{RunID: at.RunID, Replayed: true}, nil
 }
 
 // admitInbound creates the run. It makes all checks that may refuse the run before it writes anything.
@@ -96,9 +96,9 @@ func (c *InboundCommands) admitInbound(tx storage.Tx, in *Inbound) error {
 	case err != nil:
 		return err
 	case tenant.Status != tenancy.Active:
-		return errDisabled()
+		return ErrTenantDisabled()
 	}
-	options, err := c.runs.admissible(tx, a)
+	options, err := c.runs.Admit(tx, a)
 	if err != nil {
 		return err
 	}
@@ -112,14 +112,14 @@ func (c *InboundCommands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if err != nil {
 		return err
 	}
-	st := a.newState(tx, tenant, &options)
-	st.Remote, st.HasFiles = inward, len(a.Files) > 0
+	st := a.NewState(tx, tenant, &options)
+	st.Remote, st.HasFiles = FromPeer, len(a.Files) > 0
 	if err := in.prefix(st); err != nil {
 		return err
 	}
-	g, err := readGrant(tx, a.TenantID, &in.Origin)
+	g, err := ReadGrant(tx, a.TenantID, &in.Origin)
 	if err == nil {
-		err = g.admit(tx, in.MaxRuns)
+		err = g.Admit(tx, in.MaxRuns)
 	}
 	if err != nil {
 		return err
@@ -130,36 +130,36 @@ func (c *InboundCommands) admitInbound(tx storage.Tx, in *Inbound) error {
 	g.Runs++
 	g.Save(tx)
 	for i, raw := range in.Prefix {
-		tx.Set(event.Key(st.tenantID, st.runID, uint64(i)+1), raw)
+		tx.Set(event.Key(st.TenantID, st.RunID, uint64(i)+1), raw)
 	}
-	from := inboundRecord{
+	from := InboundRecord{
 		Origin: in.Origin, Hash: a.Hash, Withheld: in.Withheld, Terms: limits.terms(in.Terms), Hops: in.Hops,
 		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory,
 	}
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
-	if err := from.save(tx, st.keys); err != nil {
+	if err := from.Save(tx, st.Keys); err != nil {
 		return err
 	}
 	if err := limits.open(tx, st); err != nil {
 		return err
 	}
 	if in.Receipt != nil {
-		st.Remote |= receiptIn
+		st.Remote |= ReceiptIn
 	}
 	if in.FinalAck {
-		st.Remote |= awaiting
+		st.Remote |= ReportPending
 	}
-	if in.Waiting && (a.Forwarding == nil || a.Forwarding.mayWait()) {
-		st.Remote |= patient
+	if in.Waiting && (a.Forwarding == nil || a.Forwarding.MayWait()) {
+		st.Remote |= MayWait
 	}
-	return a.write(tx, st, &options, OutboundPeer{})
+	return a.Write(tx, st, &options, OutboundPeer{})
 }
 
 // prefix applies the journal that came with the run to st.
-func (in *Inbound) prefix(st *state) error {
-	if len(in.Prefix) == 0 || len(in.Prefix) > maxPrefix {
-		return fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", maxPrefix)
+func (in *Inbound) prefix(st *State) error {
+	if len(in.Prefix) == 0 || len(in.Prefix) > MaxPrefix {
+		return fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", MaxPrefix)
 	}
 	for i, raw := range in.Prefix {
 		v, err := event.ScanOwn(raw)
@@ -180,29 +180,29 @@ func (in *Inbound) prefix(st *state) error {
 	return nil
 }
 
-// maxPrefix limits the number of events in the journal that a run is forwarded with.
-const maxPrefix = 256
+// MaxPrefix limits the number of events in the journal that a run is forwarded with.
+const MaxPrefix = 256
 
 // CancelInbound cancels a run at the request of the organisation that it came from. If the run has not arrived yet, the cancel is
 // recorded and the run will be refused. by is the other organisation's principal.
 func (c *InboundCommands) CancelInbound(tx storage.Tx, o Origin, tenantID, runID, eventID, by, correlationID string) error {
-	key := o.knownKey(runID)
-	k, err := findRecord[knownRun](tx, key)
+	key := NoteKey(&o, runID)
+	k, err := FindRecord[InboundNote](tx, key)
 	if err != nil {
 		return err
 	}
 	if k == nil || k.TenantID == "" {
-		return (&knownRun{Canceled: true, Concluded: k != nil && k.Concluded}).save(tx, key)
+		return (&InboundNote{Canceled: true, Concluded: k != nil && k.Concluded}).Save(tx, key)
 	}
 	if k.TenantID != tenantID {
-		return errNoRun()
+		return ErrNoRun()
 	}
 	if origin, foreign, err := OriginOf(tx, tenantID, runID); err != nil {
 		return err
 	} else if !foreign || !origin.Owns(o) {
-		return errNoRun()
+		return ErrNoRun()
 	}
-	err = cancelRun(tx, cancelArgs{
+	err = CancelRun(tx, CancelArgs{
 		TenantID: tenantID, RunID: runID, EventID: eventID, By: by, CorrelationID: correlationID, Peer: o.TrustDomain,
 	}, OutboundPeer{})
 	if fault.Is(err, fault.Conflict) {

@@ -9,71 +9,71 @@ import (
 // The journal at a run's origin decides how the run ended. An executor shows the end that the run has here at once. If the origin
 // then reports another one, or none in time, the result here is superseded.
 
-// unreported marks the end of a run as superseded whose origin has not reported its own within the grace period: as far as this
+// CheckReport marks the end of a run as superseded whose origin has not reported its own within the grace period: as far as this
 // cluster can know, the run was given up there. If there is still time, unreported schedules the next check.
-func (st *state) unreported(tx storage.Tx, a Grace) error {
+func CheckReport(tx storage.Tx, st *State, a Grace) error {
 	if late := max(st.DeadlineMS, st.CompletedMS, a.ListeningMS) + a.GraceMS; tx.Now().UnixMilli() < late {
-		st.watch(tx, late)
+		st.SetCheckTime(tx, late)
 		return nil
 	}
-	in, err := readInbound(tx, st.keys)
+	in, err := ReadInbound(tx, st.Keys)
 	if err != nil {
 		return err
 	}
-	if err := st.reported(tx); err != nil {
+	if err := st.EndReportWait(tx); err != nil {
 		return err
 	}
 	in.Superseded = true
-	if err := in.save(tx, st.keys); err != nil {
+	if err := in.Save(tx, st.Keys); err != nil {
 		return err
 	}
-	return st.tellExecutor(tx, false)
+	return tellExecutor(tx, st, false)
 }
 
 // tellExecutor leases a relay for a run that has ended, if the organisation to which it was passed on
 // has yet to be told how. again says that it has to hear of another end, whatever it was told before.
-func (st *state) tellExecutor(tx storage.Tx, again bool) error {
-	if !st.Status.Final() || !st.Remote.out() {
+func tellExecutor(tx storage.Tx, st *State, again bool) error {
+	if !st.Status.Final() || !st.Remote.ToPeer() {
 		return nil
 	}
 	if again {
-		f, err := readForwarding(tx, st.keys)
+		f, err := ReadForwarding(tx, st.Keys)
 		if err != nil || f.Phase == Held || !f.Target().FinalAck {
 			return err
 		}
-		if st.Remote |= owing; st.Session != "" {
-			return st.renewRelay(tx)
+		if st.Remote |= AckPending; st.Session != "" {
+			return st.RenewRelay(tx)
 		}
 	}
-	if !st.Remote.owes() || st.Session != "" {
+	if !st.Remote.AckPending() || st.Session != "" {
 		return nil
 	}
-	return st.leaseRelay(tx, "", "")
+	return st.LeaseRelay(tx, "", "")
 }
 
-// reported ends the wait for the origin's report, whether or not the run has ended here.
-func (st *state) reported(tx storage.Tx) error {
-	st.Remote &^= awaiting
+// EndReportWait ends the wait for the origin's report, whether or not the run has ended here.
+func (st *State) EndReportWait(tx storage.Tx) error {
+	st.Remote &^= ReportPending
 	if st.Status.Final() {
-		st.watch(tx, 0)
+		st.SetCheckTime(tx, 0)
 	}
 	return st.unhide(tx)
 }
 
 // unhide removes what nodes of the first release leave behind: they hide the end of such a run until its origin has reported it,
 // and list the run under the status that it had before.
-func (st *state) unhide(tx storage.Tx) error {
-	mark, err := tx.Get(st.hidden())
+func (st *State) unhide(tx storage.Tx) error {
+	mark, err := tx.Get(st.hiddenKey())
 	if err != nil || mark == nil {
 		return err
 	}
-	tx.Delete(st.hidden())
+	tx.Delete(st.hiddenKey())
 	for _, former := range []Status{Queued, Running} {
 		if former != st.Status {
-			tx.Delete(statusPrefix(st.tenantID, former) + st.listEntry())
+			tx.Delete(StatusPrefix(st.TenantID, former) + st.ListEntry())
 		}
 	}
-	tx.Set(statusPrefix(st.tenantID, st.Status)+st.listEntry(), nil)
+	tx.Set(StatusPrefix(st.TenantID, st.Status)+st.ListEntry(), nil)
 	return nil
 }
 
@@ -108,8 +108,8 @@ type Concluded struct {
 // Calling Conclude again with the same values changes nothing.
 func (c *InboundCommands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 	done := Concluded{RunID: a.RunID, Superseded: true}
-	key := a.Origin.knownKey(a.RunID)
-	k, err := findRecord[knownRun](tx, key)
+	key := NoteKey(&a.Origin, a.RunID)
+	k, err := FindRecord[InboundNote](tx, key)
 	if err != nil {
 		return done, err
 	}
@@ -117,67 +117,67 @@ func (c *InboundCommands) Conclude(tx storage.Tx, a Conclusion) (Concluded, erro
 		if k != nil && k.Concluded {
 			return done, nil
 		}
-		return done, (&knownRun{Canceled: true, Concluded: true}).save(tx, key)
+		return done, (&InboundNote{Canceled: true, Concluded: true}).Save(tx, key)
 	}
-	at := keys{a.TenantID, a.RunID}
+	at := KeysOf(a.TenantID, a.RunID)
 	st, in, err := concludable(tx, at, k, &a)
 	if err != nil {
 		return done, err
 	}
-	if done.Superseded, err = st.endedOtherwise(tx, &a); err != nil {
+	if done.Superseded, err = endedOtherwise(tx, st, &a); err != nil {
 		return done, err
 	}
-	if st.Remote.awaits() {
-		if err := st.reported(tx); err != nil {
+	if st.Remote.ReportPending() {
+		if err := st.EndReportWait(tx); err != nil {
 			return done, err
 		}
 	}
 	if in.Final == nil {
-		if err := st.markConcluded(tx); err != nil {
+		if err := markConcluded(tx, st); err != nil {
 			return done, err
 		}
 	}
-	if err := st.tellExecutor(tx, in.Final == nil && done.Superseded); err != nil {
+	if err := tellExecutor(tx, st, in.Final == nil && done.Superseded); err != nil {
 		return done, err
 	}
 	if in.Superseded != done.Superseded || in.Final == nil {
-		in.Superseded, in.Final = done.Superseded, &final{a.Sequence, a.FinalID}
-		if err := in.save(tx, at); err != nil {
+		in.Superseded, in.Final = done.Superseded, &FinalEvent{Sequence: a.Sequence, ID: a.FinalID}
+		if err := in.Save(tx, at); err != nil {
 			return done, err
 		}
 	}
 	if a.Stop && !st.Status.Final() {
-		cancel := cancelArgs{TenantID: a.TenantID, RunID: a.RunID, EventID: a.EventID, By: a.By, CorrelationID: a.CorrelationID, Peer: a.Origin.TrustDomain}
-		if err := st.cancel(tx, &cancel, OutboundPeer{}); err != nil {
+		cancel := CancelArgs{TenantID: a.TenantID, RunID: a.RunID, EventID: a.EventID, By: a.By, CorrelationID: a.CorrelationID, Peer: a.Origin.TrustDomain}
+		if err := Cancel(tx, st, &cancel, OutboundPeer{}); err != nil {
 			return done, err
 		}
 	}
-	st.save(tx)
-	done.Status, done.CompletedAt = &st.Status, timeOrNil(st.CompletedMS)
+	st.Save(tx)
+	done.Status, done.CompletedAt = &st.Status, TimeOrNil(st.CompletedMS)
 	return done, nil
 }
 
 // concludable reads a run whose end is reported, and returns fault.NotFound if the sender is not the run's origin.
-func concludable(r storage.Reader, at keys, k *knownRun, a *Conclusion) (*state, *inboundRecord, error) {
+func concludable(r storage.Reader, at Keys, k *InboundNote, a *Conclusion) (*State, *InboundRecord, error) {
 	if k.TenantID != a.TenantID {
-		return nil, nil, errNoRun()
+		return nil, nil, ErrNoRun()
 	}
-	st, err := readState(r, at)
+	st, err := ReadState(r, at)
 	if err != nil {
 		return nil, nil, err
 	}
-	in, err := readInbound(r, at)
+	in, err := ReadInbound(r, at)
 	if err == nil && !in.Owns(a.Origin) {
-		err = errNoRun()
+		err = ErrNoRun()
 	}
 	return st, in, err
 }
 
 // endedOtherwise reports whether the run has not ended here with the event that ended it at its origin.
-func (st *state) endedOtherwise(r storage.Reader, a *Conclusion) (bool, error) {
+func endedOtherwise(r storage.Reader, st *State, a *Conclusion) (bool, error) {
 	if !st.Status.Final() || st.Sequence != a.Sequence {
 		return true, nil
 	}
-	same, err := endedBy(r, st, a.FinalID)
+	same, err := EndedBy(r, st, a.FinalID)
 	return !same, err
 }

@@ -20,45 +20,46 @@ import (
 type grant struct {
 	quota.GrantUsage
 	tenantID                   string
-	children, waiting, uploads string // key prefixes
+	children, waiting, Uploads string // key prefixes
 }
 
-func readGrant(r storage.Reader, tenantID string, o *Origin) (*grant, error) {
+// ReadGrant reads the counter of the grant that runs from an origin count under.
+func ReadGrant(r storage.Reader, tenantID string, o *Origin) (*grant, error) {
 	usage, err := quota.ReadGrantUsage(r, tenantID, o.PeeringID, o.TenantID)
 	prefix := tenancy.TenantKey(tenantID, "grant-run", o.PeeringID, o.TenantID)
 	return &grant{
-		GrantUsage: usage, tenantID: tenantID, children: prefix + "/child/", waiting: prefix + "/held/", uploads: prefix + "/upload/0/",
+		GrantUsage: usage, tenantID: tenantID, children: prefix + "/child/", waiting: prefix + "/held/", Uploads: prefix + "/upload/0/",
 	}, err
 }
 
-// inboundRoot returns the peer's run that st is, or is below, and its origin. It returns nil for
+// InboundRoot returns the peer's run that st is, or is below, and its origin. It returns nil for
 // this organisation's own runs, and if a run above st is gone.
-func (st *state) inboundRoot(r storage.Reader) (root *state, in *inboundRecord, err error) {
+func (st *State) InboundRoot(r storage.Reader) (root *State, in *InboundRecord, err error) {
 	for root = st; root.ParentID != ""; {
-		if root, err = readState(r, keys{st.tenantID, root.ParentID}); unreadable(err) {
+		if root, err = ReadState(r, Keys{st.TenantID, root.ParentID}); Unreadable(err) {
 			return nil, nil, nil
 		} else if err != nil {
 			return nil, nil, err
 		}
 	}
-	if !root.Remote.in() {
+	if !root.Remote.FromPeer() {
 		return nil, nil, nil
 	}
-	in, err = readInbound(r, root.keys)
+	in, err = ReadInbound(r, root.Keys)
 	return root, in, err
 }
 
-// grant returns the grant that the run counts under, or nil.
-func (st *state) grant(r storage.Reader) (*grant, error) {
-	_, in, err := st.inboundRoot(r)
+// Grant returns the grant that the run counts under, or nil.
+func (st *State) Grant(r storage.Reader) (*grant, error) {
+	_, in, err := st.InboundRoot(r)
 	if err != nil || in == nil {
 		return nil, err
 	}
-	return readGrant(r, st.tenantID, &in.Origin)
+	return ReadGrant(r, st.TenantID, &in.Origin)
 }
 
-// closed reports whether no run may continue under the grant.
-func (g *grant) closed() bool { return g != nil && g.Limit == 0 }
+// Closed reports whether no run may continue under the grant.
+func (g *grant) Closed() bool { return g != nil && g.Limit == 0 }
 
 // hasRoom reports whether another run may get a slot.
 func (g *grant) hasRoom(tx storage.Tx) (bool, error) {
@@ -66,18 +67,18 @@ func (g *grant) hasRoom(tx storage.Tx) (bool, error) {
 		return true, nil
 	}
 	free := g.Limit - g.Runs
-	children, err := g.list(tx, g.children, free, func(st *state) bool { return !st.Slotless })
+	children, err := g.list(tx, g.children, free, func(st *State) bool { return !st.Slotless })
 	return int64(len(children)) < free, err
 }
 
 // firstHeld returns the oldest run that waits for a slot, if there is one.
-func (g *grant) firstHeld(tx storage.Tx) ([]keys, error) {
-	return g.list(tx, g.waiting, 1, func(st *state) bool { return st.phase() == awaitingSlot })
+func (g *grant) firstHeld(tx storage.Tx) ([]Keys, error) {
+	return g.list(tx, g.waiting, 1, func(st *State) bool { return st.Phase() == AwaitingSlot })
 }
 
 // list returns the first n runs under prefix if there are that many, and fewer otherwise. In the
 // first case it has verified them, and deleted the entries of those that are not valid.
-func (g *grant) list(tx storage.Tx, prefix string, n int64, valid func(*state) bool) ([]keys, error) {
+func (g *grant) list(tx storage.Tx, prefix string, n int64, valid func(*State) bool) ([]Keys, error) {
 	for n > 0 {
 		var entries []string
 		err := tx.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
@@ -87,13 +88,13 @@ func (g *grant) list(tx storage.Tx, prefix string, n int64, valid func(*state) b
 		if err != nil || int64(len(entries)) < n {
 			return nil, err
 		}
-		var runs []keys
+		var runs []Keys
 		for _, key := range entries {
-			k := keys{g.tenantID, key[strings.LastIndexByte(key, '/')+1:]}
-			switch st, err := readState(tx, k); {
+			k := Keys{g.tenantID, key[strings.LastIndexByte(key, '/')+1:]}
+			switch st, err := ReadState(tx, k); {
 			case err == nil && !st.Status.Final() && valid(st):
 				runs = append(runs, k)
-			case err == nil || unreadable(err):
+			case err == nil || Unreadable(err):
 				tx.Delete(key)
 			default:
 				return nil, err
@@ -106,8 +107,8 @@ func (g *grant) list(tx storage.Tx, prefix string, n int64, valid func(*state) b
 	return nil, nil
 }
 
-// admit refuses a new run of the peer if there is no slot for it, or if older runs wait for one.
-func (g *grant) admit(tx storage.Tx, limit *int64) error {
+// Admit refuses a new run of the peer if there is no slot for it, or if older runs wait for one.
+func (g *grant) Admit(tx storage.Tx, limit *int64) error {
 	if g.Limit = quota.GrantLimit(limit); limit == nil {
 		return nil
 	}
@@ -123,14 +124,14 @@ func (g *grant) admit(tx storage.Tx, limit *int64) error {
 }
 
 // hold lists a run that waits for a slot.
-func (g *grant) hold(tx storage.Tx, st *state) {
+func (g *grant) hold(tx storage.Tx, st *State) {
 	if g != nil {
-		tx.Set(g.waiting+st.listEntry(), nil)
+		tx.Set(g.waiting+st.ListEntry(), nil)
 	}
 }
 
 // acquire counts the slot that a run has got.
-func (g *grant) acquire(tx storage.Tx, st *state) error {
+func (g *grant) acquire(tx storage.Tx, st *State) error {
 	if g == nil {
 		return nil
 	}
@@ -138,19 +139,19 @@ func (g *grant) acquire(tx storage.Tx, st *state) error {
 		g.Runs++
 		g.Save(tx)
 	} else {
-		tx.Set(g.children+st.listEntry(), nil)
+		tx.Set(g.children+st.ListEntry(), nil)
 	}
 	return g.advance(tx, st)
 }
 
 // leaveGrant stops counting the run's slot, or its wait for one.
-func (st *state) leaveGrant(tx storage.Tx) error {
-	g, err := st.grant(tx)
+func (st *State) leaveGrant(tx storage.Tx) error {
+	g, err := st.Grant(tx)
 	if err != nil || g == nil {
 		return err
 	}
 	if st.ParentID != "" {
-		tx.Delete(g.children + st.listEntry())
+		tx.Delete(g.children + st.ListEntry())
 	} else if !st.Slotless {
 		g.Runs--
 		g.Save(tx)
@@ -159,16 +160,16 @@ func (st *state) leaveGrant(tx storage.Tx) error {
 }
 
 // advance takes st off the list of runs that wait for a slot, and lets the next of them try.
-func (g *grant) advance(tx storage.Tx, st *state) error {
+func (g *grant) advance(tx storage.Tx, st *State) error {
 	if st.HasWaited {
-		tx.Delete(g.waiting + st.listEntry())
+		tx.Delete(g.waiting + st.ListEntry())
 	}
 	if g.Limit <= 0 {
 		return nil
 	}
 	next, err := g.firstHeld(tx)
 	for _, k := range next {
-		checkSoon(tx, k)
+		ScheduleCheckNow(tx, k)
 	}
 	return err
 }

@@ -11,52 +11,53 @@ import (
 	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
-// knownRun is what this cluster knows about another organisation's run, stored by the origin's cluster and the run's id: that the
+// InboundNote is what this cluster knows about another organisation's run, stored by the origin's cluster and the run's id: that the
 // run is here, and under which tenant; or, as a note about a run that isn't here, that it was refused, and up to which attempt, or
 // that it was canceled or had ended at its origin before it arrived.
-type knownRun struct {
+type InboundNote struct {
 	TenantID string   `json:"tenant_id,omitempty"` // the local one
 	Refused  *Refused `json:"refused,omitempty"`
 	Canceled bool     `json:"canceled,omitempty"`
 	// Concluded says that the run has ended at its origin, which therefore doesn't send it any more.
 	Concluded bool `json:"concluded,omitempty"`
 	// Expected is set while the run's files are on their way. They are discarded with it.
-	Expected *expectedFiles `json:"expected,omitempty"`
+	Expected *ExpectedFiles `json:"expected,omitempty"`
 	// Brief marks a note that is kept only for briefly, and not counted.
 	Brief bool `json:"brief,omitempty"`
-	// AtMS is when the run was accepted. A note is deleted knownFor after this time.
+	// AtMS is when the run was accepted. A note is deleted NoteLifetime after this time.
 	AtMS int64 `json:"at_ms"`
 }
 
 const (
-	// knownFor is how long notes are kept: far longer than any run may take.
-	knownFor = 7 * 24 * time.Hour
+	// NoteLifetime is how long notes are kept: far longer than any run may take.
+	NoteLifetime = 7 * 24 * time.Hour
 	// briefly is how long a note is kept if there are many. A copy of a request that was sent before the note arrives within this
 	// time or not at all, because its forward token expires after a minute, give or take the difference between two clocks.
 	briefly = 10 * time.Minute
-	// maxNotes limits how many notes about one peer's runs are kept for knownFor. Refusals take up no more than half of them. The
+	// maxNotes limits how many notes about one peer's runs are kept for NoteLifetime. Refusals take up no more than half of them. The
 	// others are for cancels, which can't be kept briefly: the origin may send such a run again until the run's deadline.
 	maxNotes = 10_000
 )
 
-func (o *Origin) knownKey(runID string) string {
+// NoteKey returns the key of the InboundNote for a run of o.
+func NoteKey(o *Origin, runID string) string {
 	return inboundKeys + o.TrustDomain + "/" + o.ClusterID + "/" + runID
 }
 
 // absent reports whether the run isn't here.
-func (k *knownRun) absent() bool { return k != nil && k.TenantID == "" }
+func (k *InboundNote) absent() bool { return k != nil && k.TenantID == "" }
 
 // counted reports whether k is one of the notes that maxNotes limits.
-func (k *knownRun) counted() bool { return k.absent() && !k.Brief }
+func (k *InboundNote) counted() bool { return k.absent() && !k.Brief }
 
-// save writes k. Each new note also deletes a few expired ones.
-func (k *knownRun) save(tx storage.Tx, key string) error {
+// Save writes k. Each new note also deletes a few expired ones.
+func (k *InboundNote) Save(tx storage.Tx, key string) error {
 	if k.absent() {
-		if _, err := deleteExpired(tx, 4); err != nil {
+		if _, err := DeleteExpiredNotes(tx, 4); err != nil {
 			return err
 		}
 	}
-	before, err := findRecord[knownRun](tx, key)
+	before, err := FindRecord[InboundNote](tx, key)
 	if err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (k *knownRun) save(tx storage.Tx, key string) error {
 	}
 	k.AtMS = tx.Now().UnixMilli()
 	if k.Brief {
-		k.AtMS -= (knownFor - briefly).Milliseconds()
+		k.AtMS -= (NoteLifetime - briefly).Milliseconds()
 	}
 	if k.absent() {
 		tx.Set(k.due(key), nil)
@@ -80,13 +81,13 @@ func (k *knownRun) save(tx storage.Tx, key string) error {
 }
 
 // due returns the key under which k, which is stored under key, is listed for deletion.
-func (k *knownRun) due(key string) string {
+func (k *InboundNote) due(key string) string {
 	return noteExpiries.Key(k.AtMS, key[len(inboundKeys):])
 }
 
 // count updates the number of the peer's notes, as k is about to replace before. If there are too many, a note of a refusal or of an
 // end is kept briefly. A cancel is refused then: its origin repeats it, and the run is canceled when it has arrived.
-func (k *knownRun) count(tx storage.Tx, key string, before *knownRun) error {
+func (k *InboundNote) count(tx storage.Tx, key string, before *InboundNote) error {
 	had, err := readCount(tx, notesKey(key))
 	if err != nil {
 		return err
@@ -119,10 +120,10 @@ func setNotes(tx storage.Tx, key string, n int64) {
 	tx.Set(notesKey(key), strconv.AppendInt(nil, max(n, 0), 10))
 }
 
-// deleteExpired deletes up to limit expired notes, and returns how many it has found.
-func deleteExpired(tx storage.Tx, limit int) (int, error) {
+// DeleteExpiredNotes deletes up to limit expired notes, and returns how many it has found.
+func DeleteExpiredNotes(tx storage.Tx, limit int) (int, error) {
 	var old []string
-	expired := tx.Now().Add(-knownFor).UnixMilli()
+	expired := tx.Now().Add(-NoteLifetime).UnixMilli()
 	err := tx.Scan(storage.Range{From: inboundOrder, To: noteExpiries.Key(expired)}, func(key string, _ []byte) bool {
 		old = append(old, key)
 		return len(old) < limit
@@ -130,7 +131,7 @@ func deleteExpired(tx storage.Tx, limit int) (int, error) {
 	for i := 0; i < len(old) && err == nil; i++ {
 		_, name, _ := strings.Cut(old[i][len(inboundOrder):], "/")
 		tx.Delete(old[i])
-		k, broken := findRecord[knownRun](tx, inboundKeys+name)
+		k, broken := FindRecord[InboundNote](tx, inboundKeys+name)
 		if errors.Is(broken, errBroken) {
 			continue // it stays, and must not keep new runs from arriving
 		}

@@ -29,7 +29,7 @@ const (
 // liftedCall is a call of a run below a peer's run. parentCallID is the call of the peer's run that
 // leads to it.
 type liftedCall struct {
-	*storedCall
+	*CallRecord
 	parentCallID string
 	// forwarded says that a further organisation executes the call's run.
 	forwarded bool
@@ -39,22 +39,22 @@ type liftedCall struct {
 // origin's decision is on the way to the executor, which may refuse it: once a call has left the
 // list, the origin reports its own decision as made.
 func (c *liftedCall) announced(origin *Origin) bool {
-	return c.open() || c.forwarded && c.Needs == NeedsApproval && origin.hasPrincipal(c.Resolved.By)
+	return c.IsOpen() || c.forwarded && c.Needs == NeedsApproval && origin.HasPrincipal(c.Resolved.By)
 }
 
-// alias returns the id under which the origin knows the call. It changes if the tool asks again, so
+// Alias returns the id under which the origin knows the call. It changes if the tool asks again, so
 // that a repeated answer can't reach the next question.
-func (c *liftedCall) alias() string {
+func (c *liftedCall) Alias() string {
 	return id.Derive(id.ToolCall, c.RunID+"/"+c.ID+"/"+string(c.Needs), int(c.RequestedAt.UnixMilli()))
 }
 
-// callsBelow returns the calls below a peer's run that its origin may resolve, oldest first. It
+// DescendantCalls returns the calls below a peer's run that its origin may resolve, oldest first. It
 // includes those whose outcomes are on their way to a further organisation.
-func (st *state) callsBelow(r storage.Reader, in *inboundRecord) (found []liftedCall, err error) {
+func (st *State) DescendantCalls(r storage.Reader, in *InboundRecord) (found []liftedCall, err error) {
 	if !in.LiftsCalls || !st.HasChildren {
 		return nil, nil
 	}
-	own, err := st.openCalls(r)
+	own, err := st.OpenCalls(r)
 	if err != nil {
 		return nil, err
 	}
@@ -62,18 +62,18 @@ func (st *state) callsBelow(r storage.Reader, in *inboundRecord) (found []lifted
 		if parent.ChildRunID == "" {
 			continue
 		}
-		tree, err := keys{st.tenantID, parent.ChildRunID}.unfinishedBelow(r)
+		tree, err := Keys{st.TenantID, parent.ChildRunID}.UnfinishedTree(r)
 		if err != nil {
 			return nil, err
 		}
 		for _, below := range tree {
-			calls, err := below.readCalls(r)
-			if err != nil && !unreadable(err) {
+			calls, err := below.ReadCalls(r)
+			if err != nil && !Unreadable(err) {
 				return nil, err
 			}
 			for _, c := range calls {
 				if c.Needs == NeedsAnswer || c.Needs == NeedsApproval && in.MayApprove && c.Elsewhere == "" {
-					found = append(found, liftedCall{c, parent.ID, below.Remote.out()})
+					found = append(found, liftedCall{c, parent.ID, below.Remote.ToPeer()})
 				}
 			}
 		}
@@ -82,42 +82,42 @@ func (st *state) callsBelow(r storage.Reader, in *inboundRecord) (found []lifted
 	return found, nil
 }
 
-// openBelow returns those of callsBelow that are announced, and a digest of them, which is "" if
+// OpenDescendantCalls returns those of DescendantCalls that are announced, and a digest of them, which is "" if
 // there are none.
-func (st *state) openBelow(r storage.Reader, in *inboundRecord) (open []liftedCall, digest string, err error) {
-	open, err = st.callsBelow(r, in)
+func (st *State) OpenDescendantCalls(r storage.Reader, in *InboundRecord) (open []liftedCall, digest string, err error) {
+	open, err = st.DescendantCalls(r, in)
 	open = slices.DeleteFunc(open, func(c liftedCall) bool { return !c.announced(&in.Origin) })
 	for i := range open {
-		digest = hashOf(digest, open[i].alias())
+		digest = Hash(digest, open[i].Alias())
 	}
 	return open, digest, err
 }
 
 // waitingForOrigin completes the payload of a run.waiting event of a peer's run with its deadline,
 // and with the open calls below it. Calls that don't fit follow when others have their outcomes.
-func (st *state) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
+func (st *State) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 	var w payload.RunWaiting
 	if err := json.Unmarshal(body, &w); err != nil {
 		return nil, fault.Invalid("events", "The payload of run.waiting can't be read.").Because(err)
 	}
-	w.Deadline = new(timeOf(st.hardDeadline()))
-	in, err := readInbound(tx, st.keys)
+	w.Deadline = new(TimeOf(st.HardDeadline()))
+	in, err := ReadInbound(tx, st.Keys)
 	if err != nil {
 		return nil, err
 	}
-	open, digest, err := st.openBelow(tx, in)
+	open, digest, err := st.OpenDescendantCalls(tx, in)
 	if err != nil {
 		return nil, err
 	}
 	room := liftedRoom - len(body)
 	for _, c := range open {
 		size := len(c.Input) + liftedOverhead
-		if size > room || len(w.Calls) >= maxWaitingCalls {
+		if size > room || len(w.Calls) >= MaxWaitingCalls {
 			continue
 		}
 		room -= size
 		lifted := payload.WaitingCall{
-			CallID: c.alias(), ToolID: c.ToolID, Needs: string(c.Needs), Until: c.Until, Input: c.Input, ParentCallID: c.parentCallID,
+			CallID: c.Alias(), ToolID: c.ToolID, Needs: string(c.Needs), Until: c.Until, Input: c.Input, ParentCallID: c.parentCallID,
 			SeparateApprover: c.SeparateApprover,
 		}
 		if c.Needs == NeedsAnswer {
@@ -127,7 +127,7 @@ func (st *state) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 	}
 	if in.Lifted != digest {
 		in.Lifted = digest
-		if err := in.save(tx, st.keys); err != nil {
+		if err := in.Save(tx, st.Keys); err != nil {
 			return nil, err
 		}
 	}
@@ -136,57 +136,57 @@ func (st *state) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 
 // addLiftedApprovals adds the approvals that are open below a peer's run to those that it waits for.
 // That is how the origin learns that a decision was refused further on.
-func (w *Waiting) addLiftedApprovals(r storage.Reader, k keys) error {
-	st, err := readState(r, k)
-	if err != nil || !st.Remote.waits() || st.Remote.out() || !st.HasChildren {
+func addLiftedApprovals(r storage.Reader, w *Waiting, k Keys) error {
+	st, err := ReadState(r, k)
+	if err != nil || !st.Remote.MayWait() || st.Remote.ToPeer() || !st.HasChildren {
 		return err
 	}
-	in, err := readInbound(r, k)
+	in, err := ReadInbound(r, k)
 	if err != nil {
 		return err
 	}
-	calls, err := st.callsBelow(r, in)
+	calls, err := st.DescendantCalls(r, in)
 	for _, c := range calls {
-		if c.open() && c.Needs == NeedsApproval {
-			w.Calls = append(w.Calls, WaitingCall{ID: c.alias(), ToolID: c.ToolID, Needs: c.Needs, Until: c.Until})
+		if c.IsOpen() && c.Needs == NeedsApproval {
+			w.Calls = append(w.Calls, WaitingCall{ID: c.Alias(), ToolID: c.ToolID, Needs: c.Needs, Until: c.Until})
 		}
 	}
 	return err
 }
 
-// callsChanged schedules liftCalls for the peer's run above st, if there is one. The leader's task
+// CallsChanged schedules LiftCalls for the peer's run above st, if there is one. The leader's task
 // does that in a command of its own, which sees all runs of the tree as they were saved.
-func (st *state) callsChanged(tx storage.Tx) error {
+func (st *State) CallsChanged(tx storage.Tx) error {
 	if st.ParentID == "" {
 		return nil
 	}
-	root, in, err := st.inboundRoot(tx)
+	root, in, err := st.InboundRoot(tx)
 	if err == nil && in != nil && in.LiftsCalls {
-		checkSoon(tx, root.keys)
+		ScheduleCheckNow(tx, root.Keys)
 	}
 	return err
 }
 
 // changesCalls reports whether an event of type t may change which calls st waits for.
-func (st *state) changesCalls(t event.Type) bool {
+func (st *State) changesCalls(t event.Type) bool {
 	outcome := t == event.ToolCallDecided || t == event.ToolCallAnswered || t == event.ToolCallCompleted
 	return t == event.RunWaiting || st.HasCalls && (outcome || t.Final())
 }
 
-// liftCalls appends another run.waiting to a parked run of a peer if the open calls below it have
+// LiftCalls appends another run.waiting to a parked run of a peer if the open calls below it have
 // changed. A run that isn't parked reports them when it parks.
-func (st *state) liftCalls(tx storage.Tx, eventID string) error {
-	if !st.Remote.waits() || st.Remote.out() || !st.HasChildren || st.phase() != awaitingCalls {
+func LiftCalls(tx storage.Tx, st *State, eventID string) error {
+	if !st.Remote.MayWait() || st.Remote.ToPeer() || !st.HasChildren || st.Phase() != AwaitingCalls {
 		return nil
 	}
-	in, err := readInbound(tx, st.keys)
+	in, err := ReadInbound(tx, st.Keys)
 	if err != nil {
 		return err
 	}
-	if _, digest, err := st.openBelow(tx, in); err != nil || digest == in.Lifted {
+	if _, digest, err := st.OpenDescendantCalls(tx, in); err != nil || digest == in.Lifted {
 		return err
 	}
-	own, err := st.openCalls(tx)
+	own, err := st.OpenCalls(tx)
 	if err != nil || len(own) == 0 {
 		return err
 	}
@@ -201,7 +201,7 @@ func (st *state) liftCalls(tx storage.Tx, eventID string) error {
 	if err != nil {
 		return fmt.Errorf("run: encode wait: %w", err)
 	}
-	return st.append(tx, &event.Draft{ID: id.Derive(id.Event, eventID, -1), Type: event.RunWaiting, Payload: body})
+	return st.Append(tx, &event.Draft{ID: id.Derive(id.Event, eventID, -1), Type: event.RunWaiting, Payload: body})
 }
 
 // Lifted identifies the call below a peer's run that a lifted call stands for.
@@ -215,28 +215,28 @@ type Lifted struct {
 // or the run has ended. The error is fault.NotFound if there is no such call.
 func (s *InboundService) FindLifted(ctx context.Context, tenantID, runID, callID string) (found *Lifted, err error) {
 	if !id.Valid(runID) || !id.Valid(callID) {
-		return nil, errNoCall()
+		return nil, ErrNoCall()
 	}
 	err = storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readState(r, keys{tenantID, runID})
+		st, err := ReadState(r, KeysOf(tenantID, runID))
 		if err != nil || st.Status.Final() {
 			return err
 		}
-		if _, err := st.readCall(r, callID); !fault.Is(err, fault.NotFound) {
+		if _, err := st.ReadCall(r, callID); !fault.Is(err, fault.NotFound) {
 			return err
 		}
-		in, err := readInbound(r, st.keys)
+		in, err := ReadInbound(r, st.Keys)
 		if err != nil {
 			return err
 		}
-		calls, err := st.callsBelow(r, in)
+		calls, err := st.DescendantCalls(r, in)
 		for _, c := range calls {
-			if c.alias() == callID {
+			if c.Alias() == callID {
 				found = &Lifted{RunID: c.RunID, CallID: c.ID, shown: Call{ID: callID, RunID: runID, AgentID: st.AgentID}}
 				return nil
 			}
 		}
-		return cmp.Or(err, errNoCall())
+		return cmp.Or(err, ErrNoCall())
 	})
 	return found, err
 }
@@ -251,21 +251,21 @@ func (l *Lifted) Show(c *Call) Call {
 	return shown
 }
 
-// answeredAt returns the organisation whose people answer the questions of st, or "" for this one.
-func (st *state) answeredAt(r storage.Reader) (string, error) {
-	root, in, err := st.inboundRoot(r)
-	if err != nil || in == nil || !root.Remote.waits() {
+// AnsweredAt returns the organisation whose people answer the questions of st, or "" for this one.
+func (st *State) AnsweredAt(r storage.Reader) (string, error) {
+	root, in, err := st.InboundRoot(r)
+	if err != nil || in == nil || !root.Remote.MayWait() {
 		return "", err
 	}
 	return in.Organization, nil
 }
 
 // dropLifted forgets the lifted calls below a call at the executor that has ended, and returns the others.
-func (st *state) dropLifted(tx storage.Tx, calls []*storedCall, endedCallID string) (rest []*storedCall, err error) {
+func dropLifted(tx storage.Tx, st *State, calls []*CallRecord, endedCallID string) (rest []*CallRecord, err error) {
 	for _, c := range calls {
 		if c.ParentCallID == "" || c.ParentCallID != endedCallID {
 			rest = append(rest, c)
-		} else if err := st.dropRemoteCall(tx, c); err != nil {
+		} else if err := dropRemoteCall(tx, st, c); err != nil {
 			return nil, err
 		}
 	}
@@ -274,12 +274,12 @@ func (st *state) dropLifted(tx storage.Tx, calls []*storedCall, endedCallID stri
 
 // dropRemoteCall forgets a call that the executor no longer waits for. One that was given its
 // outcome here is archived, so that the outcome can be repeated.
-func (st *state) dropRemoteCall(tx storage.Tx, c *storedCall) error {
+func dropRemoteCall(tx storage.Tx, st *State, c *CallRecord) error {
 	if c.Resolved != nil {
 		c.Journaled = true
-		return st.archiveCall(tx, c)
+		return st.ArchiveCall(tx, c)
 	}
-	tx.Delete(st.call(c.ID))
-	tx.Delete(c.listKey(st.tenantID))
+	tx.Delete(st.CallKey(c.ID))
+	tx.Delete(c.ListKey(st.TenantID))
 	return nil
 }

@@ -39,25 +39,25 @@ func (a *Arrival) inboundTooling() *inboundTooling {
 
 // narrow reduces a partner's request, whose complete options are o, to what the partner may ask for.
 func (c *InboundCommands) narrow(r storage.Reader, in *Inbound, o *RunOptions) error {
-	own, err := c.runs.runDefaults(r, &in.Create)
+	own, err := c.runs.RunDefaults(r, &in.Create)
 	if err != nil {
 		return err
 	}
-	o.lowerTo(own, in.Terms != nil)
+	lowerOptions(o, own, in.Terms != nil)
 	switch t := in.Tooling; {
 	case t == nil:
 	case in.Withheld && (t.Explicit || in.Settlement): // an earlier origin doesn't always say which lists it needs
-		return in.Create.restrictTooling(t.Explicit)
+		return restrictTooling(&in.Create, t.Explicit)
 	case t.UnknownTool != nil:
 		return &fault.Error{Code: fault.Code(t.UnknownTool.Code), Message: t.UnknownTool.Message, Details: t.UnknownTool.Details}
 	}
 	return nil
 }
 
-// lowerTo lowers o to the agent's defaults. The terms of an offer were set for the runs that the agent
+// lowerOptions lowers o to the agent's defaults. The terms of an offer were set for the runs that the agent
 // makes by itself, so there the platform's defaults count too. Waiting takes no slot, and is bounded
 // only by an agent that says so.
-func (o *RunOptions) lowerTo(own agent.RunDefaults, offered bool) {
+func lowerOptions(o *RunOptions, own agent.RunDefaults, offered bool) {
 	if offered {
 		own.TimeoutMS = cmp.Or(own.TimeoutMS, new(int64(DefaultTimeoutMS)))
 		own.MaxSteps = cmp.Or(own.MaxSteps, new(DefaultMaxSteps))
@@ -84,8 +84,8 @@ func lower[T cmp.Ordered](option, most *T) {
 
 // restrictTooling restricts the lists of tools of a withheld run to the built-in tools. Any effect
 // on one of the host's own would confirm its name. Explicit lists that need more are refused.
-func (a *createArgs) restrictTooling(explicit bool) error {
-	var rec record
+func restrictTooling(a *CreateArgs, explicit bool) error {
+	var rec Record
 	var req Request
 	err := json.Unmarshal(a.Record, &rec)
 	if err == nil {
@@ -117,7 +117,7 @@ func (a *createArgs) restrictTooling(explicit bool) error {
 }
 
 // privateMemory reports whether st is, or is below, a partner's run that must not use shared memory.
-func (st *state) privateMemory(r storage.Reader) (bool, error) {
-	_, in, err := st.inboundRoot(r)
+func privateMemory(r storage.Reader, st *State) (bool, error) {
+	_, in, err := st.InboundRoot(r)
 	return in != nil && in.PrivateMemory, err
 }

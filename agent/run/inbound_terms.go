@@ -12,7 +12,7 @@ import (
 )
 
 // withTerms returns frames for a run's origin with what it charges by: the terms of this cluster's
-// offer in run.started, and feeDueMember in the final event. In the journal of a run that was passed
+// offer in run.started, and FeeDueMember in the final event. In the journal of a run that was passed
 // on, the events have those of the next organisation, and withheld ones have none.
 func (v *originView) withTerms(ctx context.Context, frames []byte) ([]byte, error) {
 	if v.inbound.Terms == nil {
@@ -24,13 +24,13 @@ func (v *originView) withTerms(ctx context.Context, frames []byte) ([]byte, erro
 	}
 	var fee *bool
 	err = v.s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
-		fee, err = v.statedFee(r)
+		fee, err = v.StatedFee(r)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return withMember(frames, feeDueMember, fee, event.RunFailed, event.RunCanceled)
+	return withMember(frames, FeeDueMember, fee, event.RunFailed, event.RunCanceled)
 }
 
 func mentions(frames []byte, types ...event.Type) bool {

@@ -28,32 +28,34 @@ type News struct {
 	RunID    string `json:"run_id"`
 	Sequence uint64 `json:"sequence"`
 
-	local string // the tenant here
+	// LocalTenantID is the run's tenant here.
+	LocalTenantID string `json:"-"`
 }
 
-func (n *News) key(peeringID string) string {
-	return NewsKeys + peeringID + "/" + n.TenantID + "/" + n.local + "/" + n.RunID
+// Key returns the store key of the notification for a peering.
+func (n *News) Key(peeringID string) string {
+	return NewsKeys + peeringID + "/" + n.TenantID + "/" + n.LocalTenantID + "/" + n.RunID
 }
 
-// notifyOrigin records that the origin of a run that waits has to be told of an event which was just appended.
-func (st *state) notifyOrigin(tx storage.Tx, t event.Type) error {
+// NotifyOrigin records that the origin of a run that waits has to be told of an event which was just appended.
+func (st *State) NotifyOrigin(tx storage.Tx, t event.Type) error {
 	if st.ParentID != "" && st.changesCalls(t) {
-		return st.callsChanged(tx)
+		return st.CallsChanged(tx)
 	}
-	if st.phase() != awaitingCalls || !st.Remote.waits() {
+	if st.Phase() != AwaitingCalls || !st.Remote.MayWait() {
 		return nil
 	}
-	in, err := readInbound(tx, st.keys)
+	in, err := ReadInbound(tx, st.Keys)
 	if err != nil {
 		return err
 	}
-	n := News{TenantID: in.TenantID, RunID: st.runID, local: st.tenantID}
-	tx.Set(n.key(in.PeeringID), strconv.AppendUint(nil, st.Sequence, 10))
+	n := News{TenantID: in.TenantID, RunID: st.RunID, LocalTenantID: st.TenantID}
+	tx.Set(n.Key(in.PeeringID), strconv.AppendUint(nil, st.Sequence, 10))
 	return nil
 }
 
-// remoteWaitsEnabled reports whether all members of this cluster know runs that cross organisations and wait.
-func remoteWaitsEnabled(ctx context.Context, store storage.Store) (yes bool, err error) {
+// RemoteWaitsEnabled reports whether all members of this cluster know runs that cross organisations and wait.
+func RemoteWaitsEnabled(ctx context.Context, store storage.Store) (yes bool, err error) {
 	if err = feature.RemoteWaiting.Check(ctx, store, storage.Read{}); fault.Is(err, fault.UnsupportedCapability) {
 		return false, nil
 	}
@@ -77,7 +79,7 @@ func (s *InboundService) ListNews(ctx context.Context) (map[string][]News, error
 			err = r.Scan(storage.Prefix(NewsKeys+peeringID+"/"), func(key string, value []byte) bool {
 				part := strings.Split(strings.Clone(key[len(NewsKeys):]), "/")
 				if n, err := strconv.ParseUint(string(value), 10, 64); err == nil && len(part) == 4 {
-					all[peeringID] = append(all[peeringID], News{TenantID: part[1], local: part[2], RunID: part[3], Sequence: n})
+					all[peeringID] = append(all[peeringID], News{TenantID: part[1], LocalTenantID: part[2], RunID: part[3], Sequence: n})
 				}
 				return len(all[peeringID]) < MaxNews
 			})
@@ -90,12 +92,12 @@ func (s *InboundService) ListNews(ctx context.Context) (map[string][]News, error
 	return all, err
 }
 
-type toldArgs struct {
+type dropNotificationsArgs struct {
 	Told map[string]uint64 `json:"told"` // the sequence numbers, by key
 }
 
-// evalTold deletes what origins have been told, unless there is more by now.
-func evalTold(tx storage.Tx, a toldArgs) (none struct{}, err error) {
+// evalDropNotifications deletes what origins have been told, unless there is more by now.
+func evalDropNotifications(tx storage.Tx, a dropNotificationsArgs) (none struct{}, err error) {
 	for key, sequence := range a.Told {
 		raw, err := tx.Get(key)
 		if err != nil {
@@ -110,9 +112,9 @@ func evalTold(tx storage.Tx, a toldArgs) (none struct{}, err error) {
 
 // DropNews forgets what an origin has been told, or can't be told.
 func (s *InboundService) DropNews(ctx context.Context, peeringID string, told []News) error {
-	a := toldArgs{Told: make(map[string]uint64, len(told))}
+	a := dropNotificationsArgs{Told: make(map[string]uint64, len(told))}
 	for i := range told {
-		a.Told[told[i].key(peeringID)] = told[i].Sequence
+		a.Told[told[i].Key(peeringID)] = told[i].Sequence
 	}
 	_, _, err := s.commands.dropNotifications.Do(ctx, s.store, "", a)
 	return err

@@ -16,16 +16,16 @@ import (
 
 // The types of an input.
 const (
-	textInput     = "text"
-	messagesInput = "messages"
+	TextInput     = "text"
+	MessagesInput = "messages"
 )
 
 // Limits of an input that is a list of messages.
 const (
 	// MaxMessages limits the number of messages.
 	MaxMessages = 1024
-	// maxMessageBytes limits the messages and the tools together, in bytes of JSON: the run's record has to fit one command.
-	maxMessageBytes = 512 << 10
+	// MaxMessageBytes limits the messages and the tools together, in bytes of JSON: the run's record has to fit one command.
+	MaxMessageBytes = 512 << 10
 )
 
 // Input is the input of a run: a text, or messages of which the last is the user's or a tool's.
@@ -51,9 +51,9 @@ type InputMessage struct {
 
 // The types of a part.
 const (
-	textPart  = "text"
-	imagePart = "image"
-	filePart  = "file"
+	TextPart  = "text"
+	ImagePart = "image"
+	FilePart  = "file"
 )
 
 // Part is a part of a message: a text, or an uploaded file, which the model gets before the texts.
@@ -66,7 +66,7 @@ type Part struct {
 
 // MarshalJSON implements json.Marshaler. Only a text has the member text.
 func (p Part) MarshalJSON() ([]byte, error) {
-	if p.Type != textPart {
+	if p.Type != TextPart {
 		return json.Marshal(struct {
 			Type   string `json:"type"`
 			FileID string `json:"file_id"`
@@ -82,7 +82,7 @@ func (p Part) MarshalJSON() ([]byte, error) {
 func (m *InputMessage) text() string {
 	var texts []string
 	for i := range m.Content {
-		if m.Content[i].Type == textPart {
+		if m.Content[i].Type == TextPart {
 			texts = append(texts, m.Content[i].Text)
 		}
 	}
@@ -95,18 +95,18 @@ func (m *InputMessage) mayBeEmpty() bool { return m.Role == "tool" || len(m.Tool
 // files returns what models get beside the text.
 func (m *InputMessage) files() (list []model.File) {
 	for i := range m.Content {
-		if m.Content[i].Type != textPart {
+		if m.Content[i].Type != TextPart {
 			list = append(list, model.File{ID: m.Content[i].FileID})
 		}
 	}
 	return list
 }
 
-// fileIDs returns the files that the input names, each once.
-func (in *Input) fileIDs() (ids []string) {
+// FileIDs returns the files that the input names, each once.
+func (in *Input) FileIDs() (ids []string) {
 	for i := range in.Messages {
 		for _, p := range in.Messages[i].Content {
-			if p.Type != textPart && !slices.Contains(ids, p.FileID) {
+			if p.Type != TextPart && !slices.Contains(ids, p.FileID) {
 				ids = append(ids, p.FileID)
 			}
 		}
@@ -116,7 +116,7 @@ func (in *Input) fileIDs() (ids []string) {
 
 // ForModel returns the input as models get it, without its Instructions. There is a message of the user.
 func (in *Input) ForModel() []model.Message {
-	if in.Type != messagesInput {
+	if in.Type != MessagesInput {
 		return []model.Message{{Role: "user", Content: in.Text}}
 	}
 	messages := make([]model.Message, 0, len(in.Messages))
@@ -146,38 +146,39 @@ func TaskOf(input []model.Message) int {
 	return task
 }
 
-// complete fills in what follows from the rest.
-func (in *Input) complete() {
-	in.Type = cmp.Or(in.Type, textInput)
+// SetDefaults fills in what follows from the rest.
+func (in *Input) SetDefaults() {
+	in.Type = cmp.Or(in.Type, TextInput)
 	for i := range in.Messages {
 		if m := &in.Messages[i]; len(m.Content) == 0 && m.mayBeEmpty() {
-			m.Content = []Part{{Type: textPart}} // readers expect a part
+			m.Content = []Part{{Type: TextPart}} // readers expect a part
 		}
 	}
 	for _, m := range slices.Backward(in.Messages) {
-		if in.Type == messagesInput && m.Role == "user" {
+		if in.Type == MessagesInput && m.Role == "user" {
 			in.Text = m.text()
 			return
 		}
 	}
 }
 
-func (in *Input) validate() error {
+// Validate checks the input, and returns an error that names the invalid field.
+func (in *Input) Validate() error {
 	if err := cmp.Or(in.validateTools(), in.Parameters.validate()); err != nil {
 		return err
 	}
 	switch {
-	case in.Type != textInput && in.Type != messagesInput:
+	case in.Type != TextInput && in.Type != MessagesInput:
 		return fault.Invalid("input.type", "An input is of type text or messages.")
-	case in.Type == textInput && in.Messages != nil:
+	case in.Type == TextInput && in.Messages != nil:
 		return fault.Invalid("input.messages", "An input with messages is of type messages.")
 	case len(in.Text) > MaxInput:
 		return fault.New(fault.PayloadTooLarge, "An input has at most %d bytes; send less, or put it where a tool can read it.", MaxInput).With("field", "input."+in.Type)
 	case !utf8.ValidString(in.Text):
 		return fault.Invalid("input.text", "The input has to be UTF-8.")
-	case in.Type == textInput && in.needsChatInput():
+	case in.Type == TextInput && in.NeedsChatInput():
 		return fault.Invalid("input.type", "An input with tools or parameters is of type messages.")
-	case in.Type == textInput:
+	case in.Type == TextInput:
 		return nil
 	case len(in.Messages) == 0 || len(in.Messages) > MaxMessages:
 		return fault.Invalid("input.messages", "An input has 1 to %d messages.", MaxMessages)
@@ -191,11 +192,11 @@ func (in *Input) validate() error {
 			return err
 		}
 	}
-	if n := len(in.fileIDs()); n > model.MaxFiles {
+	if n := len(in.FileIDs()); n > model.MaxFiles {
 		return fault.Invalid("input.messages", "The messages name %d files, and at most %d may be; leave some out.", n, model.MaxFiles)
 	}
-	if raw, err := json.Marshal(in.Messages); err != nil || len(raw)+in.toolBytes() > maxMessageBytes {
-		return fault.New(fault.PayloadTooLarge, "The messages and tools have at most %d bytes together; leave out the oldest.", maxMessageBytes).With("field", "input.messages")
+	if raw, err := json.Marshal(in.Messages); err != nil || len(raw)+in.toolBytes() > MaxMessageBytes {
+		return fault.New(fault.PayloadTooLarge, "The messages and tools have at most %d bytes together; leave out the oldest.", MaxMessageBytes).With("field", "input.messages")
 	}
 	return nil
 }
@@ -210,14 +211,14 @@ func (m *InputMessage) validate(field string) error {
 	for i := range m.Content {
 		at := fmt.Sprintf("%s.content[%d]", field, i)
 		switch p := &m.Content[i]; {
-		case p.Type == imagePart || p.Type == filePart:
+		case p.Type == ImagePart || p.Type == FilePart:
 			if !id.Valid(p.FileID) {
 				return fault.Invalid(at+".file_id", "This part needs the id of a file that was uploaded with POST /v1/files.")
 			}
 			if m.Role != "user" && m.Role != "tool" {
 				return fault.Invalid(at+".type", "Only messages of the user and of tools have images and files.")
 			}
-		case p.Type != textPart:
+		case p.Type != TextPart:
 			return fault.Invalid(at+".type", "A part must be of type text, image or file.")
 		case p.Text == "" && !m.mayBeEmpty():
 			return fault.Invalid(at+".text", "The part has no text; leave it out, or say something.")
@@ -228,23 +229,23 @@ func (m *InputMessage) validate(field string) error {
 	return m.validateCalls(field)
 }
 
-// newMessage returns a message with files and a text, of which one may be empty.
-func newMessage(role string, fileIDs []string, text string) InputMessage {
+// NewMessage returns a message with files and a text, of which one may be empty.
+func NewMessage(role string, fileIDs []string, text string) InputMessage {
 	m := InputMessage{Role: role}
 	for _, fileID := range fileIDs {
-		m.Content = append(m.Content, Part{Type: filePart, FileID: fileID})
+		m.Content = append(m.Content, Part{Type: FilePart, FileID: fileID})
 	}
 	if text != "" {
-		m.Content = append(m.Content, Part{Type: textPart, Text: text})
+		m.Content = append(m.Content, Part{Type: TextPart, Text: text})
 	}
 	return m
 }
 
 // After returns in with earlier messages before it, for an organisation that takes messages. Tool calls stay here. Of the files in history,
-// those among fileIDs go along, each once. If there is too much, the oldest messages are left out.
+// those among FileIDs go along, each once. If there is too much, the oldest messages are left out.
 func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 	var before []InputMessage
-	placed := in.fileIDs()
+	placed := in.FileIDs()
 	for i := range history {
 		m := &history[i]
 		text, from, stay := m.Content, len(placed), false
@@ -258,7 +259,7 @@ func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 		if stay {
 			text = strings.TrimPrefix(text+"\n\n[Files were here, which stay at their organisation.]", "\n\n")
 		}
-		if next := newMessage(m.Role, placed[from:], text); m.Role != "tool" && len(next.Content) > 0 {
+		if next := NewMessage(m.Role, placed[from:], text); m.Role != "tool" && len(next.Content) > 0 {
 			before = append(before, next)
 		}
 	}
@@ -266,10 +267,10 @@ func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 		return *in
 	}
 	own := in.Messages
-	if in.Type != messagesInput {
+	if in.Type != MessagesInput {
 		own = []InputMessage{{Role: "user", Content: []Part{{Type: "text", Text: in.Text}}}}
 	}
-	left, from := maxMessageBytes-sizeOf(own)-in.toolBytes(), len(before)
+	left, from := MaxMessageBytes-sizeOf(own)-in.toolBytes(), len(before)
 	for from > 0 && len(before)-from+len(own) < MaxMessages {
 		if left -= sizeOf(before[from-1 : from]); left < 0 {
 			break
@@ -280,7 +281,7 @@ func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 		from++
 	}
 	after := *in
-	after.Type, after.Messages = messagesInput, slices.Concat(before[from:], own)
+	after.Type, after.Messages = MessagesInput, slices.Concat(before[from:], own)
 	return after
 }
 
@@ -288,7 +289,7 @@ func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 func sizeOf(messages []InputMessage) int {
 	raw, err := json.Marshal(messages)
 	if err != nil {
-		return maxMessageBytes
+		return MaxMessageBytes
 	}
 	return len(raw)
 }

@@ -46,8 +46,8 @@ type Parameters struct {
 	ParallelToolCalls *bool    `json:"parallel_tool_calls,omitempty"`
 }
 
-// needsChatInput reports whether the input has anything that needs the feature ChatInput.
-func (in *Input) needsChatInput() bool {
+// NeedsChatInput reports whether the input has anything that needs the feature ChatInput.
+func (in *Input) NeedsChatInput() bool {
 	return len(in.Tools) > 0 || in.Parameters != nil || slices.ContainsFunc(in.Messages, func(m InputMessage) bool {
 		return m.Role == "system" || m.Role == "tool" || len(m.ToolCalls) > 0
 	})
@@ -71,7 +71,7 @@ func (in *Input) toolBytes() int {
 	}
 	raw, err := json.Marshal(in.Tools)
 	if err != nil {
-		return maxMessageBytes
+		return MaxMessageBytes
 	}
 	return len(raw)
 }
@@ -101,7 +101,7 @@ func (in *Input) validateTools() error {
 }
 
 func validToolName(name string) bool {
-	return name != "" && len(name) <= maxToolName && printable(name)
+	return name != "" && len(name) <= maxToolName && Printable(name)
 }
 
 func isObject(raw json.RawMessage) bool {
@@ -120,7 +120,7 @@ func (p *Parameters) validate() error {
 	switch {
 	case len(p.Stop) > maxStops || slices.ContainsFunc(p.Stop, unfit):
 		return fault.Invalid("input.parameters.stop", "There are at most %d stop sequences of %d bytes.", maxStops, maxStopBytes)
-	case len(p.ReasoningEffort) > maxToolName || !printable(p.ReasoningEffort):
+	case len(p.ReasoningEffort) > maxToolName || !Printable(p.ReasoningEffort):
 		return fault.Invalid("input.parameters.reasoning_effort", "A reasoning effort is a word such as low or high.")
 	}
 	return nil
@@ -128,7 +128,7 @@ func (p *Parameters) validate() error {
 
 // validateCalls checks the members of a message that belong to the client's tool calls.
 func (m *InputMessage) validateCalls(field string) error {
-	validID := func(callID string) bool { return callID != "" && len(callID) <= maxCallID && printable(callID) }
+	validID := func(callID string) bool { return callID != "" && len(callID) <= maxCallID && Printable(callID) }
 	switch {
 	case len(m.ToolCalls) > 0 && m.Role != "assistant":
 		return fault.Invalid(field+".tool_calls", "Only messages of the assistant have tool calls.")
@@ -149,9 +149,9 @@ func (m *InputMessage) validateCalls(field string) error {
 	return nil
 }
 
-// documents returns what deny rules have to check of the input beside its texts.
-func (in *Input) documents() []json.RawMessage {
-	if !in.needsChatInput() {
+// Documents returns what deny rules have to check of the input beside its texts.
+func (in *Input) Documents() []json.RawMessage {
+	if !in.NeedsChatInput() {
 		return nil
 	}
 	parts := []any{in.Tools, in.Parameters}
@@ -192,7 +192,7 @@ func redactCalls(rules *policy.Rules, calls []payload.ClientCall) []payload.Clie
 // It is nil if the run ends with calls of the client's tools, which are no answer yet.
 func (r *Request) AnswerSchema(completed []byte) json.RawMessage {
 	if len(r.Input.Tools) > 0 && len(r.OutputSchema) > 0 {
-		if o, err := outcomeOf(completed); err == nil && o.Output != nil && r.Input.Offers(o.Output.ToolCalls) {
+		if o, err := DecodeOutcome(completed); err == nil && o.Output != nil && r.Input.Offers(o.Output.ToolCalls) {
 			return nil
 		}
 	}

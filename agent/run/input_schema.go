@@ -10,7 +10,7 @@ import (
 // checkInput refuses an input that doesn't fit the input schema of the agent: the local one's, or the
 // one that the route has pinned for a partner's. A missing agent is left to the create command. If
 // this node's copy of the agent is outdated, the run's worker finds the misfit.
-func (s *Service) checkInput(ctx context.Context, a *createArgs, in *Input, placed *Placed) error {
+func (s *Service) checkInput(ctx context.Context, a *CreateArgs, in *Input, placed *Placed) error {
 	if s.checks.InputValue == nil || a.Peer != "" && !placed.Local { // a partner must not see a supplier's schema
 		return nil
 	}

@@ -27,8 +27,8 @@ func ClientCallID(runID string, n int) string {
 	return clientCallPrefix + strings.TrimPrefix(runID, string(id.Run)) + "_" + strconv.Itoa(n)
 }
 
-// runOfCalls returns the id of the run that may have ended with the calls in m, or "".
-func runOfCalls(m *model.Message) string {
+// RunOfCalls returns the id of the run that may have ended with the calls in m, or "".
+func RunOfCalls(m *model.Message) string {
 	if len(m.ToolCalls) == 0 {
 		return ""
 	}
@@ -56,26 +56,26 @@ func (s *HistoryService) InputMessages(ctx context.Context, a *Assignment) (mess
 }
 
 // stepsAt returns Placing.StepsAt for an input that goes on with the results of the client's tools.
-func (s *Service) stepsAt(ctx context.Context, a *createArgs, in *Input) (peeringID *string, err error) {
+func (s *Service) stepsAt(ctx context.Context, a *CreateArgs, in *Input) (peeringID *string, err error) {
 	if !in.HasToolCalls() {
 		return nil, nil
 	}
 	messages := in.ForModel()
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		for _, m := range slices.Backward(messages[TaskOf(messages):]) {
-			runID := runOfCalls(&m)
+			runID := RunOfCalls(&m)
 			if runID == "" {
 				continue
 			}
-			switch st, err := readState(r, keys{a.TenantID, runID}); {
-			case err != nil && !unreadable(err):
+			switch st, err := ReadState(r, KeysOf(a.TenantID, runID)); {
+			case err != nil && !Unreadable(err):
 				return err
 			case err != nil || st.AgentID != a.AgentID || st.Summary.ToolCalls == 0:
-			case !st.Remote.out():
+			case !st.Remote.ToPeer():
 				peeringID = new("")
 				return nil
 			default:
-				f, err := readForwarding(r, st.keys)
+				f, err := ReadForwarding(r, st.Keys)
 				if err == nil {
 					peeringID = &f.Target().PeeringID
 				}
@@ -99,13 +99,13 @@ func (s stepReader) restore(messages []model.Message) ([]model.Message, error) {
 	seen := make(map[string]bool) // a client may repeat an id, also that of a run it gets nothing from
 	restored, left := 0, maxSteps/2
 	for i := len(messages) - 1; i >= 0 && left > 0 && restored < maxStepRuns; i-- {
-		runID := runOfCalls(&messages[i])
+		runID := RunOfCalls(&messages[i])
 		if runID == "" || seen[runID] {
 			continue
 		}
 		seen[runID] = true
 		steps, err := s.read(runID, left)
-		if err != nil && !unreadable(err) {
+		if err != nil && !Unreadable(err) {
 			return nil, err
 		}
 		if len(steps) > 0 {
@@ -118,8 +118,8 @@ func (s stepReader) restore(messages []model.Message) ([]model.Message, error) {
 
 // read returns the calls of the agent's tools that a run has made, with their results.
 func (s stepReader) read(runID string, limit int) ([]model.Message, error) {
-	st, err := readState(s.r, keys{s.tenantID, runID})
-	if err != nil || st.Status != Completed || st.AgentID != s.agentID || st.Summary.ToolCalls == 0 || st.Remote.out() {
+	st, err := ReadState(s.r, KeysOf(s.tenantID, runID))
+	if err != nil || st.Status != Completed || st.AgentID != s.agentID || st.Summary.ToolCalls == 0 || st.Remote.ToPeer() {
 		return nil, err
 	}
 	t := transcript{maxSteps: limit, ownOnly: true}

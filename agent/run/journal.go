@@ -21,23 +21,23 @@ type Journal struct {
 
 // Journal reads a run and its journal up to an event. The error is fault.NotFound if the run has been deleted.
 func (s *QueryService) Journal(ctx context.Context, tenantID, runID string, last uint64) (*Journal, error) {
-	k, j := keys{tenantID, runID}, new(Journal)
+	k, j := KeysOf(tenantID, runID), new(Journal)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readState(r, k)
+		st, err := ReadState(r, k)
 		if err != nil {
 			return err
 		}
-		rec, err := readRecord(r, k)
+		rec, err := ReadRecord(r, k)
 		if err != nil {
 			return err
 		}
-		if j.Run, err = read(r, k, true); err != nil {
+		if j.Run, err = ReadRun(r, k, true); err != nil {
 			return err
 		}
-		j.Traceparent, j.ParentSpan, j.Elsewhere = rec.Traceparent, rec.ParentSpan, st.Remote.out()
+		j.Traceparent, j.ParentSpan, j.Elsewhere = rec.Traceparent, rec.ParentSpan, st.Remote.ToPeer()
 		if j.ParentSpan == "" && st.ParentID != "" { // a run of an earlier release has the span of the call that created it
 			j.ParentSpan = event.SpanOf(rec.Traceparent)
-			j.Traceparent = event.WithSpan(rec.Traceparent, hashOf(runID)[:16])
+			j.Traceparent = event.WithSpan(rec.Traceparent, Hash(runID)[:16])
 		}
 		return event.Read(r, tenantID, runID, 1, min(last, st.Sequence), func(_ uint64, raw []byte) bool {
 			j.Events = append(j.Events, bytes.Clone(raw))

@@ -8,56 +8,57 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// beginPack makes append collect the next n events, which endPack then stores under one key. In
+// BeginPack makes append collect the next n events, which EndPack then stores under one key. In
 // between, they can't be read from tx. Until the store has feature.PackedJournals, and for a single
 // event, it does nothing.
-func (st *state) beginPack(tx storage.Tx, n int) {
+func (st *State) BeginPack(tx storage.Tx, n int) {
 	if n > 1 && n <= event.MaxPacked && feature.PackedJournals.Enabled(tx) {
-		st.pack = &event.Pack{Head: st.head(), Time: tx.Now(), Events: make([]event.Draft, 0, n)}
+		st.pack = &event.Pack{Head: st.Head(), Time: tx.Now(), Events: make([]event.Draft, 0, n)}
 	}
 }
 
-func (st *state) endPack(tx storage.Tx) {
+// EndPack stores the events that were appended since BeginPack.
+func (st *State) EndPack(tx storage.Tx) {
 	if st.pack != nil {
-		tx.Set(event.Key(st.tenantID, st.runID, st.Sequence), st.pack.Encode())
+		tx.Set(event.Key(st.TenantID, st.RunID, st.Sequence), st.pack.Encode())
 		st.pack = nil
 	}
 }
 
 // storeEvent stores d as the event with the sequence st.Sequence.
-func (st *state) storeEvent(tx storage.Tx, d *event.Draft) {
+func (st *State) storeEvent(tx storage.Tx, d *event.Draft) {
 	if st.pack != nil {
 		st.pack.Events = append(st.pack.Events, *d)
 		return
 	}
-	head := st.head()
+	head := st.Head()
 	envelope := event.AppendEnvelope(make([]byte, 0, 512+len(d.Payload)), &head, d, st.Sequence, tx.Now())
-	tx.Set(event.Key(st.tenantID, st.runID, st.Sequence), envelope)
+	tx.Set(event.Key(st.TenantID, st.RunID, st.Sequence), envelope)
 }
 
-// lastEvent reads the newest event of the journal.
-func (st *state) lastEvent(r storage.Reader) (event.View, error) {
-	return st.readEvent(r, st.Sequence)
+// LastEvent reads the newest event of the journal.
+func (st *State) LastEvent(r storage.Reader) (event.View, error) {
+	return st.ReadEvent(r, st.Sequence)
 }
 
-// readEvent reads one event of the journal. One that is missing or damaged is unreadable.
-func (k keys) readEvent(r storage.Reader, sequence uint64) (found event.View, err error) {
-	err = k.readEvents(r, sequence, sequence, func(v *event.View) error {
+// ReadEvent reads one event of the journal. One that is missing or damaged is unreadable.
+func (k Keys) ReadEvent(r storage.Reader, sequence uint64) (found event.View, err error) {
+	err = k.ReadEvents(r, sequence, sequence, func(v *event.View) error {
 		found = *v
 		return nil
 	})
 	return found, err
 }
 
-// readEvents calls visit for the events with the sequences from to to. A view is valid until the
+// ReadEvents calls visit for the events with the sequences from to to. A view is valid until the
 // next call of visit. An event that is missing or damaged is unreadable.
-func (k keys) readEvents(r storage.Reader, from, to uint64, visit func(*event.View) error) error {
+func (k Keys) ReadEvents(r storage.Reader, from, to uint64, visit func(*event.View) error) error {
 	next := from
 	var failure error
-	err := event.Read(r, k.tenantID, k.runID, from, to, func(sequence uint64, envelope []byte) bool {
+	err := event.Read(r, k.TenantID, k.RunID, from, to, func(sequence uint64, envelope []byte) bool {
 		v, err := event.ScanOwn(envelope)
 		if err != nil || sequence != next {
-			failure = broken(fmt.Sprint("event ", next), k, err)
+			failure = ErrDamaged(fmt.Sprint("event ", next), k, err)
 			return false
 		}
 		next++
@@ -68,7 +69,7 @@ func (k keys) readEvents(r storage.Reader, from, to uint64, visit func(*event.Vi
 	case err != nil:
 		return fmt.Errorf("run: read event: %w", err)
 	case failure == nil && next <= to:
-		return broken(fmt.Sprint("event ", next), k, nil)
+		return ErrDamaged(fmt.Sprint("event ", next), k, nil)
 	}
 	return failure
 }

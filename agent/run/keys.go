@@ -13,72 +13,94 @@ import (
 
 // The prefixes of keys outside the tenants' own. DeclareKeys lists the keys of runs.
 const (
-	deadlineKeys = "deadline/"
-	waitKeys     = "relay-wait/"
-	inboundKeys  = "inbound/"
-	inboundCount = "inbound-count/"
-	inboundOrder = "inbound-due/" // inbound-due/{Unix ms}/…: notes to delete after knownFor
+	deadlineKeys  = "deadline/"
+	RelayWaitKeys = "relay-wait/"
+	inboundKeys   = "inbound/"
+	inboundCount  = "inbound-count/"
+	inboundOrder  = "inbound-due/" // inbound-due/{Unix ms}/…: notes to delete after NoteLifetime
 )
 
-// Keys returns the range of a tenant's keys that holds its runs, and the indexes of them.
-func Keys(tenantID string) storage.Range {
+// KeyRange returns the range of a tenant's keys that holds its runs, and the indexes of them.
+func KeyRange(tenantID string) storage.Range {
 	return storage.Range{From: "tenant/" + tenantID + "/run-", To: storage.PrefixEnd("tenant/" + tenantID + "/runs/")}
 }
 
-// keys identifies one run.
-type keys struct{ tenantID, runID string }
+// Keys identifies one run.
+type Keys struct{ TenantID, RunID string }
 
-func (k keys) record() string    { return k.join("/runs/", "") }
-func (k keys) state() string     { return k.join("/runs/", "/state") }
-func (k keys) waiting() string   { return k.join("/runs/", "/waiting") }
-func (k keys) forward() string   { return k.join("/runs/", "/forward") }
-func (k keys) origin() string    { return k.join("/runs/", "/origin") }
-func (k keys) hidden() string    { return k.join("/runs/", "/veil") }
-func (k keys) relayWait() string { return waitKeys + k.tenantID + "/" + k.runID }
+// KeysOf returns the keys of a run.
+func KeysOf(tenantID, runID string) Keys { return Keys{tenantID, runID} }
 
-func (k keys) turn(eventID string) string { return k.join("/runs/", "/turns/"+eventID) }
+// RecordKey returns the key of the run's Record.
+func (k Keys) RecordKey() string { return k.join("/runs/", "") }
 
-func (k keys) join(part, tail string) string {
-	return "tenant/" + k.tenantID + part + k.runID + tail
+// StateKey returns the key of the run's State.
+func (k Keys) StateKey() string { return k.join("/runs/", "/state") }
+
+// WaitingKey returns the key that says what the run's worker waits for.
+func (k Keys) WaitingKey() string { return k.join("/runs/", "/waiting") }
+
+// ForwardKey returns the key of the run's Forwarding.
+func (k Keys) ForwardKey() string { return k.join("/runs/", "/forward") }
+
+// OriginKey returns the key of the run's InboundRecord.
+func (k Keys) OriginKey() string { return k.join("/runs/", "/origin") }
+func (k Keys) hiddenKey() string { return k.join("/runs/", "/veil") }
+
+// RelayWaitKey returns the key that is set while the run's relay waits for a session.
+func (k Keys) RelayWaitKey() string { return RelayWaitKeys + k.TenantID + "/" + k.RunID }
+
+func (k Keys) turnKey(eventID string) string { return k.join("/runs/", "/turns/"+eventID) }
+
+func (k Keys) join(part, tail string) string {
+	return "tenant/" + k.TenantID + part + k.RunID + tail
 }
 
-func listPrefix(tenantID string) string { return "tenant/" + tenantID + "/run-list/" }
+// ListPrefix returns the prefix of the index of all of a tenant's runs.
+func ListPrefix(tenantID string) string { return "tenant/" + tenantID + "/run-list/" }
 
-func agentPrefix(tenantID, agentID string) string {
+// AgentPrefix returns the prefix of the index of an agent's runs.
+func AgentPrefix(tenantID, agentID string) string {
 	return "tenant/" + tenantID + "/run-agent/" + agentID + "/"
 }
 
-func statusPrefix(tenantID string, s Status) string {
+// StatusPrefix returns the prefix of the index of the runs with a status.
+func StatusPrefix(tenantID string, s Status) string {
 	return "tenant/" + tenantID + "/run-status/" + string(s) + "/"
 }
 
-func parentPrefix(tenantID, runID string) string {
+// ParentPrefix returns the prefix of the index of a run's children.
+func ParentPrefix(tenantID, runID string) string {
 	return "tenant/" + tenantID + "/run-parent/" + runID + "/"
 }
 
-func labelPrefix(tenantID, key, value string) string {
-	return "tenant/" + tenantID + "/run-label/" + hashOf(key, value)[:32] + "/"
+// LabelPrefix returns the prefix of the index of the runs with a label.
+func LabelPrefix(tenantID, key, value string) string {
+	return "tenant/" + tenantID + "/run-label/" + Hash(key, value)[:32] + "/"
 }
 
-func userPrefix(tenantID, user string) string {
-	return "tenant/" + tenantID + "/run-user/" + hashOf(user)[:32] + "/"
+// UserPrefix returns the prefix of the index of a user's runs.
+func UserPrefix(tenantID, user string) string {
+	return "tenant/" + tenantID + "/run-user/" + Hash(user)[:32] + "/"
 }
 
-func idempotencyKey(tenantID, principal, agentID, key string) string {
-	return "tenant/" + tenantID + "/run-key/" + hashOf(principal, agentID, key)
+// IdempotencyKey returns the store key of a create request's idempotency record.
+func IdempotencyKey(tenantID, principal, agentID, key string) string {
+	return "tenant/" + tenantID + "/run-key/" + Hash(principal, agentID, key)
 }
 
 // The time indexes of this package.
 var (
-	deadlines        = leader.Index{Prefix: deadlineKeys}
-	toolWorkerChecks = leader.Index{Prefix: toolWorkerDue}
+	Deadlines        = leader.Index{Prefix: deadlineKeys}
+	ToolWorkerChecks = leader.Index{Prefix: toolWorkerDue}
 	noteExpiries     = leader.Index{Prefix: inboundOrder}
 )
 
-func deadlineKey(ms int64, tenantID, runID string) string { return deadlines.Key(ms, tenantID, runID) }
+// DeadlineKey returns a run's entry in the deadline index at ms.
+func DeadlineKey(ms int64, tenantID, runID string) string { return Deadlines.Key(ms, tenantID, runID) }
 
-// sortableMS formats Unix milliseconds as a time index does, so that keys sort by time.
-func sortableMS(ms int64) string { return leader.Index{}.Key(ms) }
+// SortableMS formats Unix milliseconds as a time index does, so that keys sort by time.
+func SortableMS(ms int64) string { return leader.Index{}.Key(ms) }
 
 // readCount reads a counter, which is 0 if there is none.
 func readCount(r storage.Reader, key string) (n int64, err error) {
@@ -92,8 +114,8 @@ func readCount(r storage.Reader, key string) (n int64, err error) {
 	return n, nil
 }
 
-// hashOf hashes texts, each preceded by its length, so that different lists of texts never produce the same input.
-func hashOf(texts ...string) string {
+// Hash hashes texts, each preceded by its length, so that different lists of texts never produce the same input.
+func Hash(texts ...string) string {
 	h := sha256.New()
 	for _, t := range texts {
 		var size [8]byte

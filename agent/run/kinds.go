@@ -12,16 +12,16 @@ import (
 func DeclareExports(reg *storage.Registry) {
 	const t = "tenant/{tenant}/"
 	tenancy.DeclareExported(reg, "run", t+"runs/{run}", func(e tenancy.Entry) (any, error) {
-		return read(e.Reader, keys{e.TenantID, e.Parts[0]}, true)
+		return ReadRun(e.Reader, KeysOf(e.TenantID, e.Parts[0]), true)
 	})
 	tenancy.DeclareExported(reg, "event", t+"runs/{run}/events/{sequence}", exportEvents)
 	tenancy.DeclareExported(reg, "call", t+"runs/{run}/calls/{call}", tenancy.ExportJSON(tenancy.Whole[Call]))
 	tenancy.DeclareExported(reg, "conversation", t+"conversation/{id}", func(e tenancy.Entry) (any, error) {
 		c := struct {
 			ID string `json:"conversation_id"`
-			conversation
+			ConversationRecord
 		}{ID: e.Parts[0]}
-		return &c, json.Unmarshal(e.Value, &c.conversation)
+		return &c, json.Unmarshal(e.Value, &c.ConversationRecord)
 	})
 }
 
@@ -56,14 +56,14 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"grant-run/{peering}/{origin tenant}/{child or held or upload}/{ms}/{run}",
 		t+"tool-offers/{queue}",
 		deadlineKeys+"{ms}/{tenant}/{run}",           // when to check a run
-		waitKeys+"{tenant}/{run}",                    // a forwarded run that no node relays at the moment
-		inboundKeys+"{trust domain}/{cluster}/{run}", // a knownRun
+		RelayWaitKeys+"{tenant}/{run}",               // a forwarded run that no node relays at the moment
+		inboundKeys+"{trust domain}/{cluster}/{run}", // a InboundNote
 		MarkerKeys+"{tenant}/{run}/{side}",
 		NewsKeys+"{peering}/{origin tenant}/{tenant}/{run}",
-		toolCallKeys+"{tenant}/queue/{queue}/{ms}/{run}/{call}",
-		toolCallKeys+"{tenant}/worker/{worker}/{call}",
-		toolCallKeys+"{tenant}/reserved/{worker}/{ms}/{run}/{call}",
-		toolWorkerKeys+"{tenant}/{worker}",
+		ToolCallKeys+"{tenant}/queue/{queue}/{ms}/{run}/{call}",
+		ToolCallKeys+"{tenant}/worker/{worker}/{call}",
+		ToolCallKeys+"{tenant}/reserved/{worker}/{ms}/{run}/{call}",
+		ToolWorkerKeys+"{tenant}/{worker}",
 		toolWorkerDue+"{ms}/{tenant}/{worker}",
 		taskPollKeys+"{ms}/{tenant}/{run}/{call}",
 		taskPollKeys+"{ms}/{tenant}/{run}/{call}/cancel",

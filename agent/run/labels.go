@@ -29,10 +29,10 @@ func (c *Context) HasLabel(name, value string) bool {
 
 func ascii(s string) bool { return utf8.RuneCountInString(s) == len(s) }
 
-// labelKeys returns the key prefixes of the indexes that a run with this label is added to: that of the composed spelling, and that
+// LabelKeys returns the key prefixes of the indexes that a run with this label is added to: that of the composed spelling, and that
 // of the label as it was given, where older nodes look.
-func labelKeys(tenantID, key, value string) []string {
-	given, composed := labelPrefix(tenantID, key, value), labelPrefix(tenantID, norm.NFC.String(key), norm.NFC.String(value))
+func LabelKeys(tenantID, key, value string) []string {
+	given, composed := LabelPrefix(tenantID, key, value), LabelPrefix(tenantID, norm.NFC.String(key), norm.NFC.String(value))
 	if given == composed {
 		return []string{given}
 	}
@@ -42,7 +42,7 @@ func labelKeys(tenantID, key, value string) []string {
 // labelList returns the index of the runs with a label. Older nodes have added runs to that of the spelling alone which they were
 // given.
 func labelList(tenantID, key, value string) list {
-	l := append(list(labelKeys(tenantID, key, value)), labelPrefix(tenantID, norm.NFD.String(key), norm.NFD.String(value)))
+	l := append(list(LabelKeys(tenantID, key, value)), LabelPrefix(tenantID, norm.NFD.String(key), norm.NFD.String(value)))
 	slices.Sort(l)
 	return slices.Compact(l)
 }

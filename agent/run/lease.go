@@ -7,12 +7,12 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// batch is the maximum number of runs that one command of the leader's tasks changes.
-const batch = 64
+// BatchSize is the maximum number of runs that one command of the leader's tasks changes.
+const BatchSize = 64
 
-// leaseOrQueue queues st, or leases it immediately if nothing of equal or higher priority is waiting and a session has a free worker.
+// LeaseOrQueue queues st, or leases it immediately if nothing of equal or higher priority is waiting and a session has a free worker.
 // The named session is preferred if it is suitable, otherwise the one with the most free workers.
-func leaseOrQueue(tx storage.Tx, st *state, session string) error {
+func LeaseOrQueue(tx storage.Tx, st *State, session string) error {
 	s, err := queue.GetSession(tx, session)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ func leaseOrQueue(tx storage.Tx, st *state, session string) error {
 		}
 	}
 	if waits || s == nil {
-		st.Place, err = queue.Push(tx, st.item(), st.Weight)
+		st.Place, err = queue.Push(tx, st.QueueItem(), st.Weight)
 		return err
 	}
 	st.assign(tx, s)
@@ -42,13 +42,13 @@ func leaseOrQueue(tx storage.Tx, st *state, session string) error {
 }
 
 // assign leases st to s under a new epoch.
-func (st *state) assign(tx storage.Tx, s *queue.Session) {
+func (st *State) assign(tx storage.Tx, s *queue.Session) {
 	st.Place, st.Session, st.StackID = "", s.ID, s.StackID
 	st.Epoch++
-	if !st.Remote.out() {
+	if !st.Remote.ToPeer() {
 		st.Stalled++
 	}
-	queue.Acquire(tx, s, st.lease())
+	queue.Acquire(tx, s, st.Lease())
 }
 
 // fill leases waiting runs to s while s has free workers, at most limit of them. It returns how many it leased.
@@ -59,37 +59,37 @@ func fill(tx storage.Tx, s *queue.Session, limit int) (int, error) {
 		if err != nil || !ok {
 			return n, err
 		}
-		st, err := readState(tx, keys{it.TenantID, it.RunID})
-		if unreadable(err) {
-			checkSoon(tx, keys{it.TenantID, it.RunID})
+		st, err := ReadState(tx, Keys{it.TenantID, it.RunID})
+		if Unreadable(err) {
+			ScheduleCheckNow(tx, Keys{it.TenantID, it.RunID})
 			continue
 		}
 		if err != nil {
 			return n, err
 		}
 		st.assign(tx, s)
-		st.save(tx)
+		st.Save(tx)
 		n++
 	}
 	return n, nil
 }
 
-// release ends the lease of st, and returns its session.
-func (st *state) release(tx storage.Tx) (*queue.Session, error) {
-	s, err := queue.Release(tx, st.lease())
+// ReleaseLease ends the lease of st, and returns its session.
+func (st *State) ReleaseLease(tx storage.Tx) (*queue.Session, error) {
+	s, err := queue.Release(tx, st.Lease())
 	st.Session = ""
 	return s, err
 }
 
-// vacate ends the lease of a run that its worker has left, and saves st.
-func (st *state) vacate(tx storage.Tx, eventID string, peer Executor) error {
+// Vacate ends the lease of a run that its worker has left, and saves st.
+func Vacate(tx storage.Tx, st *State, eventID string, peer Executor) error {
 	former := st.Session
-	_, err := st.release(tx)
-	if err == nil && (!st.Status.Final() || st.Remote.owes()) {
-		err = st.executor(peer).released(tx, st, former, eventID)
+	_, err := st.ReleaseLease(tx)
+	if err == nil && (!st.Status.Final() || st.Remote.AckPending()) {
+		err = ExecutorOf(st, peer).Released(tx, st, former, eventID)
 	}
 	if err == nil {
-		st.save(tx)
+		st.Save(tx)
 	}
 	return err
 }
@@ -103,8 +103,8 @@ type releaseArgs struct {
 // evalRelease ends leases that a worker gives up. Leases that have changed hands in the meantime are skipped.
 func (c *Commands) evalRelease(tx storage.Tx, a releaseArgs) (none struct{}, err error) {
 	for i, l := range a.Leases {
-		st, err := readState(tx, keys{l.TenantID, l.RunID})
-		if unreadable(err) {
+		st, err := ReadState(tx, KeysOf(l.TenantID, l.RunID))
+		if Unreadable(err) {
 			continue
 		}
 		if err != nil {
@@ -120,11 +120,11 @@ func (c *Commands) evalRelease(tx storage.Tx, a releaseArgs) (none struct{}, err
 		if s != nil && s.Workers == 0 { // the node is draining: the missing progress is not the run's fault
 			st.Stalled = max(st.Stalled-1, 0)
 		}
-		if err := st.vacate(tx, a.EventIDs[i], c.peer); err != nil {
+		if err := Vacate(tx, st, a.EventIDs[i], c.peer); err != nil {
 			return none, err
 		}
 	}
-	_, err = dispatch(tx, len(a.Leases))
+	_, err = Dispatch(tx, len(a.Leases))
 	return none, err
 }
 
@@ -148,15 +148,15 @@ func evalReclaim(tx storage.Tx, a reclaimArgs) (more bool, err error) {
 		} else if !held {
 			continue
 		}
-		st, err := readState(tx, keys{l.TenantID, l.RunID})
+		st, err := ReadState(tx, KeysOf(l.TenantID, l.RunID))
 		switch {
-		case unreadable(err):
-			checkSoon(tx, keys{l.TenantID, l.RunID})
+		case Unreadable(err):
+			ScheduleCheckNow(tx, KeysOf(l.TenantID, l.RunID))
 			_, err = queue.Release(tx, l)
 		case err == nil && st.Session != l.SessionID:
 			_, err = queue.Release(tx, l)
 		case err == nil:
-			err = st.vacate(tx, a.EventIDs[i], OutboundPeer{})
+			err = Vacate(tx, st, a.EventIDs[i], OutboundPeer{})
 		}
 		if err != nil {
 			return false, err
@@ -169,7 +169,7 @@ func evalReclaim(tx storage.Tx, a reclaimArgs) (more bool, err error) {
 	if more = len(left) > 0; !more {
 		queue.DeleteSession(tx, a.SessionID)
 	}
-	_, err = dispatch(tx, len(a.Leases))
+	_, err = Dispatch(tx, len(a.Leases))
 	return more, err
 }
 
@@ -193,12 +193,12 @@ func evalDispatch(tx storage.Tx, a dispatchArgs) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	n, err := dispatch(tx, a.Limit)
+	n, err := Dispatch(tx, a.Limit)
 	return n >= a.Limit || relays >= a.Limit, err
 }
 
-// dispatch leases up to limit runs, each to the session with the most free workers at that time.
-func dispatch(tx storage.Tx, limit int) (int, error) {
+// Dispatch leases up to limit runs, each to the session with the most free workers at that time.
+func Dispatch(tx storage.Tx, limit int) (int, error) {
 	var free []*queue.Session
 	err := queue.EachSession(tx, func(s *queue.Session) bool {
 		if s.Free() > 0 {

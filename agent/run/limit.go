@@ -20,52 +20,55 @@ import (
 // runLimits is the feature of organisations that apply max_tokens and max_cost_usd.
 const runLimits = "run_limits"
 
-// unit indexes an amount.
-type unit int
+// Unit indexes an amount.
+type Unit int
 
+// The units of a limit.
 const (
-	tokens unit = iota
-	cost        // in nano-dollars
+	Tokens Unit = iota
+	Cost        // in nano-dollars
 )
 
-// amount has a number for each unit.
-type amount [2]int64
+// Amount has a number for each unit.
+type Amount [2]int64
 
-// unlimited is the limit in a unit that has none.
-const unlimited = math.MaxInt64
+// Unlimited is the limit in a unit that has none.
+const Unlimited = math.MaxInt64
 
-func noLimit() amount { return amount{unlimited, unlimited} }
+// NoLimit returns the amount that limits nothing.
+func NoLimit() Amount { return Amount{Unlimited, Unlimited} }
 
-func (s spent) amount() amount {
-	return amount{max(s.TotalTokens, s.InputTokens+s.OutputTokens, 0), max(s.CostNUSD, 0)}
+// AmountOf returns the tokens and the cost of s.
+func AmountOf(s Spend) Amount {
+	return Amount{max(s.TotalTokens, s.InputTokens+s.OutputTokens, 0), max(s.CostNUSD, 0)}
 }
 
-// limit returns the limits in the options.
-func (o *RunOptions) limit() amount {
-	limit := noLimit()
+// LimitOf returns the limits in the options.
+func LimitOf(o *RunOptions) Amount {
+	limit := NoLimit()
 	if o.MaxTokens != nil {
-		limit[tokens] = *o.MaxTokens
+		limit[Tokens] = *o.MaxTokens
 	}
 	if o.MaxCostUSD != nil {
-		limit[cost] = quota.NUSD(*o.MaxCostUSD)
+		limit[Cost] = quota.NUSD(*o.MaxCostUSD)
 	}
 	return limit
 }
 
-// options returns a limit as the values of max_tokens and max_cost_usd.
-func (a amount) options() (maxTokens *int64, maxCostUSD *float64) {
-	if a[tokens] != unlimited {
-		maxTokens = new(a[tokens])
+// Options returns a limit as the values of max_tokens and max_cost_usd.
+func (a Amount) Options() (maxTokens *int64, maxCostUSD *float64) {
+	if a[Tokens] != Unlimited {
+		maxTokens = new(a[Tokens])
 	}
-	if a[cost] != unlimited {
-		maxCostUSD = new(quota.USD(a[cost]))
+	if a[Cost] != Unlimited {
+		maxCostUSD = new(quota.USD(a[Cost]))
 	}
 	return maxTokens, maxCostUSD
 }
 
 // checkLimits refuses a request with limits while a member of the cluster would ignore them.
 func (s *Service) checkLimits(ctx context.Context, r *Request) error {
-	if r.Options.limit() == noLimit() {
+	if LimitOf(&r.Options) == NoLimit() {
 		return nil
 	}
 	return feature.RunLimits.Check(ctx, s.store, storage.Read{})
@@ -80,122 +83,126 @@ type billing struct {
 	ChargeNUSD int64
 }
 
-// source says who has set a limit.
-type source string
+// Source says who has set a limit.
+type Source string
 
+// The sources of a limit.
 const (
-	byRequest source = ""      // or by the agent's defaults, for a run of this organisation
-	byGrant   source = "grant" // for a peer's run
-	byOffer   source = "offer" // the cap of a peer's run
-	byHost    source = "host"  // by the agent's defaults, for a peer's run
+	ByRequest Source = ""      // or by the agent's defaults, for a run of this organisation
+	ByGrant   Source = "grant" // for a peer's run
+	ByOffer   Source = "offer" // the cap of a peer's run
+	ByHost    Source = "host"  // by the agent's defaults, for a peer's run
 )
 
-// counter is the state of one run's limits.
-type counter struct {
-	Limit    amount    `json:"limit"`
-	Spent    amount    `json:"spent"`
-	Reserved amount    `json:"reserved"`
-	Source   [2]source `json:"source,omitzero"`
+// Counter is the state of one run's limits.
+type Counter struct {
+	Limit    Amount    `json:"limit"`
+	Spent    Amount    `json:"spent"`
+	Reserved Amount    `json:"reserved"`
+	Source   [2]Source `json:"source,omitzero"`
 	// Inbound is set for a peer's run. Its errors must not show the cost, which is the host's own.
 	Inbound bool `json:"inbound,omitempty"`
 	// Closed is set once the run has ended. Runs below it may still settle, but not reserve.
 	Closed bool `json:"closed,omitempty"`
 	// Grant is the budget that was charged for Reserved when the run ended, and gets the rest back.
-	Grant *grantHold `json:"grant,omitempty"`
+	Grant *GrantHold `json:"grant,omitempty"`
 }
 
-// left returns what has not been spent, and free the part of it that isn't reserved.
-func (c *counter) left(u unit) int64 { return max(c.Limit[u]-c.Spent[u], 0) }
-func (c *counter) free(u unit) int64 { return max(c.left(u)-c.Reserved[u], 0) }
+// Left returns what has not been spent, and free the part of it that isn't reserved.
+func (c *Counter) Left(u Unit) int64 { return max(c.Limit[u]-c.Spent[u], 0) }
 
-// account is what one run has to do with limits and prices.
-type account struct {
-	Shares []share `json:"shares,omitempty"`
+// Free returns what is neither spent nor reserved.
+func (c *Counter) Free(u Unit) int64 { return max(c.Left(u)-c.Reserved[u], 0) }
+
+// Account is what one run has to do with limits and prices.
+type Account struct {
+	Shares []Share `json:"shares,omitempty"`
 	// Held is what the run has reserved in each of the counters.
-	Held amount `json:"held,omitzero"`
+	Held Amount `json:"held,omitzero"`
 	// Slice is set while another organisation has the run, or may have it.
-	Slice *slice `json:"slice,omitempty"`
+	Slice *Slice `json:"slice,omitempty"`
 	// Bought replaces Slice when a priced run with a receipt ends.
-	Bought *purchase `json:"bought,omitempty"`
+	Bought *PurchaseRecord `json:"bought,omitempty"`
 	// Sale and Grant are set for a peer's run that has a price, and whose grant has a budget.
-	Sale  *sale      `json:"sale,omitempty"`
-	Grant *grantHold `json:"grant,omitempty"`
+	Sale  *Sale      `json:"sale,omitempty"`
+	Grant *GrantHold `json:"grant,omitempty"`
 }
 
-// share names a counter that binds a run. Ways is the number of equal parts into which the calls
+// Share names a counter that binds a run. Ways is the number of equal parts into which the calls
 // between the counter's run and this one divide it.
-type share struct {
+type Share struct {
 	RunID string `json:"run_id"`
 	Ways  int64  `json:"ways"`
 }
 
-func (k keys) counter() string { return k.join("/runs/", "/limit") }
-func (k keys) account() string { return k.join("/runs/", "/account") }
+func (k Keys) counter() string    { return k.join("/runs/", "/limit") }
+func (k Keys) accountKey() string { return k.join("/runs/", "/account") }
 
-// readAccount returns the run's account, which is empty if it has none.
-func (st *state) readAccount(r storage.Reader) (*account, error) {
+// ReadAccount returns the run's account, which is empty if it has none.
+func (st *State) ReadAccount(r storage.Reader) (*Account, error) {
 	if !st.HasAccount {
-		return new(account), nil
+		return new(Account), nil
 	}
-	a, err := findRecord[account](r, st.account())
+	a, err := FindRecord[Account](r, st.accountKey())
 	if err == nil && a == nil {
-		err = broken("account", st.keys, nil)
+		err = ErrDamaged("account", st.Keys, nil)
 	}
 	return a, err
 }
 
-func (st *state) saveAccount(tx storage.Tx, a *account) error {
+// SaveAccount stores the run's account.
+func (st *State) SaveAccount(tx storage.Tx, a *Account) error {
 	st.HasAccount = true
-	return jsonkv.Set(tx, st.account(), a)
+	return jsonkv.Set(tx, st.accountKey(), a)
 }
 
-// readCounters returns the counters of a's shares, in their order. That of a run which has been
+// ReadCounters returns the counters of a's shares, in their order. That of a run which has been
 // deleted is closed.
-func (st *state) readCounters(r storage.Reader, a *account) ([]*counter, error) {
-	counters := make([]*counter, len(a.Shares))
+func (st *State) ReadCounters(r storage.Reader, a *Account) ([]*Counter, error) {
+	counters := make([]*Counter, len(a.Shares))
 	for i, s := range a.Shares {
-		c, err := findRecord[counter](r, keys{st.tenantID, s.RunID}.counter())
+		c, err := FindRecord[Counter](r, Keys{st.TenantID, s.RunID}.counter())
 		if err != nil {
 			return nil, err
 		}
 		if counters[i] = c; c == nil {
-			counters[i] = &counter{Limit: noLimit(), Closed: true}
+			counters[i] = &Counter{Limit: NoLimit(), Closed: true}
 		}
 	}
 	return counters, nil
 }
 
-// addLimit binds the run, which has spent nothing yet, and those below it to a limit. For a peer's
+// AddLimit binds the run, which has spent nothing yet, and those below it to a limit. For a peer's
 // run it is the host's limit; admitLimits has set the others.
-func (st *state) addLimit(tx storage.Tx, limit amount) error {
-	if limit == noLimit() {
+func (st *State) AddLimit(tx storage.Tx, limit Amount) error {
+	if limit == NoLimit() {
 		return nil
 	}
-	c, err := findRecord[counter](tx, st.counter())
+	c, err := FindRecord[Counter](tx, st.counter())
 	if err != nil {
 		return err
 	}
 	exists := c != nil
 	if !exists {
-		c = &counter{Limit: noLimit(), Inbound: st.Remote.in()}
+		c = &Counter{Limit: NoLimit(), Inbound: st.Remote.FromPeer()}
 	}
-	by := byRequest
+	by := ByRequest
 	if c.Inbound {
-		by = byHost
+		by = ByHost
 	}
-	c.lower(limit, by)
+	c.Lower(limit, by)
 	if exists {
 		return jsonkv.Set(tx, st.counter(), c)
 	}
-	a, err := st.readAccount(tx)
+	a, err := st.ReadAccount(tx)
 	if err != nil {
 		return err
 	}
-	return st.addCounter(tx, a, c)
+	return st.AddCounter(tx, a, c)
 }
 
-// lower applies those parts of limit that are below the counter's.
-func (c *counter) lower(limit amount, by source) {
+// Lower applies those parts of limit that are below the counter's.
+func (c *Counter) Lower(limit Amount, by Source) {
 	for u := range limit {
 		if limit[u] < c.Limit[u] {
 			c.Limit[u], c.Source[u] = limit[u], by
@@ -203,26 +210,26 @@ func (c *counter) lower(limit amount, by source) {
 	}
 }
 
-// agentLimit returns the limits in the defaults of a run's agent, whatever the run's own are.
-func (c *Commands) agentLimit(r storage.Reader, a createArgs) (amount, error) {
+// AgentLimit returns the limits in the defaults of a run's agent, whatever the run's own are.
+func (c *Commands) AgentLimit(r storage.Reader, a CreateArgs) (Amount, error) {
 	a.Options.MaxTokens, a.Options.MaxCostUSD = nil, nil
-	defaults, err := c.admissible(r, &a)
-	return defaults.limit(), err
+	defaults, err := c.Admit(r, &a)
+	return LimitOf(&defaults), err
 }
 
-// addCounter stores the run's own counter, and a with a share in it.
-func (st *state) addCounter(tx storage.Tx, a *account, c *counter) error {
-	a.Shares = append(a.Shares, share{RunID: st.runID, Ways: 1})
+// AddCounter stores the run's own counter, and a with a share in it.
+func (st *State) AddCounter(tx storage.Tx, a *Account, c *Counter) error {
+	a.Shares = append(a.Shares, Share{RunID: st.RunID, Ways: 1})
 	if err := jsonkv.Set(tx, st.counter(), c); err != nil {
 		return err
 	}
-	return st.saveAccount(tx, a)
+	return st.SaveAccount(tx, a)
 }
 
-// inheritLimits binds a new child to its parent's limits and to its own. together is the number of
+// InheritLimits binds a new child to its parent's limits and to its own. together is the number of
 // the parent's children that may spend at the same time.
-func (st *state) inheritLimits(tx storage.Tx, parent *state, together int, own amount) error {
-	above, err := parent.readAccount(tx)
+func (st *State) InheritLimits(tx storage.Tx, parent *State, together int, own Amount) error {
+	above, err := parent.ReadAccount(tx)
 	if err != nil {
 		return err
 	}
@@ -230,19 +237,19 @@ func (st *state) inheritLimits(tx storage.Tx, parent *state, together int, own a
 		above.Shares[i].Ways *= int64(max(together, 1))
 	}
 	if len(above.Shares) > 0 {
-		if err := st.saveAccount(tx, &account{Shares: above.Shares}); err != nil {
+		if err := st.SaveAccount(tx, &Account{Shares: above.Shares}); err != nil {
 			return err
 		}
 	}
-	return st.addLimit(tx, own)
+	return st.AddLimit(tx, own)
 }
 
-// checkFree returns fault.RateLimited unless need is free in all counters. A run below a closed
+// CheckFree returns fault.RateLimited unless need is free in all counters. A run below a closed
 // counter waits too: it is about to be canceled.
-func checkFree(counters []*counter, need amount) error {
+func CheckFree(counters []*Counter, need Amount) error {
 	for _, c := range counters {
-		for u := range cost + 1 {
-			if c.Closed || c.Limit[u] != unlimited && need[u] > c.free(u) {
+		for u := range Cost + 1 {
+			if c.Closed || c.Limit[u] != Unlimited && need[u] > c.Free(u) {
 				return fault.New(fault.RateLimited, "Other runs have reserved the rest of the run's limit.").
 					With("limit", u.option()).After(LimitRetry)
 			}
@@ -251,23 +258,23 @@ func checkFree(counters []*counter, need amount) error {
 	return nil
 }
 
-// reserve reserves need, which has passed checkFree, in all counters. It saves a.
-func (st *state) reserve(tx storage.Tx, a *account, counters []*counter, need amount) error {
+// Reserve reserves need, which has passed CheckFree, in all counters. It saves a.
+func (st *State) Reserve(tx storage.Tx, a *Account, counters []*Counter, need Amount) error {
 	for i, c := range counters {
-		c.Reserved = amount{c.Reserved[tokens] + need[tokens], c.Reserved[cost] + need[cost]}
-		if err := jsonkv.Set(tx, keys{st.tenantID, a.Shares[i].RunID}.counter(), c); err != nil {
+		c.Reserved = Amount{c.Reserved[Tokens] + need[Tokens], c.Reserved[Cost] + need[Cost]}
+		if err := jsonkv.Set(tx, Keys{st.TenantID, a.Shares[i].RunID}.counter(), c); err != nil {
 			return err
 		}
 	}
 	a.Held = need
-	return st.saveAccount(tx, a)
+	return st.SaveAccount(tx, a)
 }
 
-// settle replaces what the run has reserved by what it has used. It saves a.
-func (st *state) settle(tx storage.Tx, a *account, used amount) error {
+// Settle replaces what the run has reserved by what it has used. It saves a.
+func (st *State) Settle(tx storage.Tx, a *Account, used Amount) error {
 	for _, s := range a.Shares {
-		key := keys{st.tenantID, s.RunID}.counter()
-		c, err := findRecord[counter](tx, key)
+		key := Keys{st.TenantID, s.RunID}.counter()
+		c, err := FindRecord[Counter](tx, key)
 		if err != nil {
 			return err
 		}
@@ -276,44 +283,44 @@ func (st *state) settle(tx storage.Tx, a *account, used amount) error {
 		}
 		for u := range used {
 			c.Reserved[u] = max(c.Reserved[u]-a.Held[u], 0)
-			c.Spent[u] += min(used[u], unlimited-c.Spent[u])
+			c.Spent[u] += min(used[u], Unlimited-c.Spent[u])
 		}
-		if err := c.Grant.settle(tx, st.tenantID, 0, used[cost]-a.Held[cost]); err != nil {
+		if err := c.Grant.settle(tx, st.TenantID, 0, used[Cost]-a.Held[Cost]); err != nil {
 			return err
 		}
 		if err := jsonkv.Set(tx, key, c); err != nil {
 			return err
 		}
 	}
-	a.Held = amount{}
-	return st.saveAccount(tx, a)
+	a.Held = Amount{}
+	return st.SaveAccount(tx, a)
 }
 
-// abandonAccount settles what a run has reserved that is about to be ended by somebody other than its
+// AbandonAccount settles what a run has reserved that is about to be ended by somebody other than its
 // worker or its executor, so that its final event can report it.
-func (st *state) abandonAccount(tx storage.Tx) error {
+func (st *State) AbandonAccount(tx storage.Tx) error {
 	if !st.HasAccount {
 		return nil
 	}
-	if err := st.forfeit(tx); err != nil {
+	if err := st.ForfeitReservation(tx); err != nil {
 		return err
 	}
 	return st.abandonSlice(tx)
 }
 
 // closeAccount settles the account of a run that has ended, and closes its counter.
-func (st *state) closeAccount(tx storage.Tx) error {
+func (st *State) closeAccount(tx storage.Tx) error {
 	if !st.HasAccount {
 		return nil
 	}
-	a, err := st.readAccount(tx)
+	a, err := st.ReadAccount(tx)
 	if err == nil {
 		err = st.settleSlice(tx, a, false)
 	}
 	if err != nil {
 		return err
 	}
-	own, err := findRecord[counter](tx, st.counter())
+	own, err := FindRecord[Counter](tx, st.counter())
 	if err == nil {
 		err = st.settleGrant(tx, a, own)
 	}
@@ -327,46 +334,46 @@ func (st *state) closeAccount(tx storage.Tx) error {
 // LimitRetry is how long a run waits for the reservations of other runs before it tries again.
 const LimitRetry = 200 * time.Millisecond
 
-func (u unit) option() string { return [...]string{quota.MaxTokens, quota.MaxCost}[u] }
+func (u Unit) option() string { return [...]string{quota.MaxTokens, quota.MaxCost}[u] }
 
-// text returns n with its unit, for a message.
-func (u unit) text(n int64) string {
-	if u == cost {
+// Format returns n with its unit, for a message.
+func (u Unit) Format(n int64) string {
+	if u == Cost {
 		return quota.FormatUSD(n) + " USD"
 	}
 	return strconv.FormatInt(n, 10) + " tokens"
 }
 
 // number returns n as the API shows it.
-func (u unit) number(n int64) any {
-	if u == cost {
+func (u Unit) number(n int64) any {
+	if u == Cost {
 		return quota.USD(n)
 	}
 	return n
 }
 
-// exceeded returns the error for something that doesn't fit into what is left of the limit in u.
-func (c *counter) exceeded(u unit, what string) *fault.Error {
+// Exceeded returns the error for something that doesn't fit into what is left of the limit in u.
+func (c *Counter) Exceeded(u Unit, what string) *fault.Error {
 	whose, advice := "The run's limit", "allow more with run_options."+u.option()
 	switch c.Source[u] {
-	case byGrant:
+	case ByGrant:
 		whose, advice = "The grant's limit", "the host can allow more with --max-run-cost"
-	case byOffer:
+	case ByOffer:
 		whose, advice = "The offer's cap", "ask for less at once"
-	case byHost:
+	case ByHost:
 		whose, advice = "The agent's limit", "allow more with run_defaults."+u.option()
 	}
-	used := ", of which " + u.text(c.Spent[u]) + " are spent,"
-	hidden := c.Inbound && u == cost
+	used := ", of which " + u.Format(c.Spent[u]) + " are spent,"
+	hidden := c.Inbound && u == Cost
 	if hidden || c.Spent[u] == 0 {
 		used = ""
 	}
-	err := fault.New(fault.QuotaExceeded, "%s of %s%s has no room for %s; %s.", whose, u.text(c.Limit[u]), used, what, advice).
+	err := fault.New(fault.QuotaExceeded, "%s of %s%s has no room for %s; %s.", whose, u.Format(c.Limit[u]), used, what, advice).
 		With("quota", u.option()).With("limit", u.number(c.Limit[u]))
 	if !hidden {
 		err = err.With("used", u.number(c.Spent[u])).With("reserved", u.number(c.Reserved[u]))
 	}
-	if c.Source[u] == byHost { // without the reason, the peer learns only that there is a limit
+	if c.Source[u] == ByHost { // without the reason, the peer learns only that there is a limit
 		return err
 	}
 	return err.With("reason", quota.ReasonRunLimit)

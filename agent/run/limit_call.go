@@ -17,36 +17,36 @@ const nextModelCall = "the next model call"
 func (s *Service) Limits(ctx context.Context, l Lease, after uint64) (*model.RunLimits, error) {
 	limits := new(model.RunLimits)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readLeased(r, l)
+		st, err := ReadLeased(r, l)
 		if err != nil {
 			return err
 		}
 		if st.Sequence < after {
 			return fault.New(fault.Unavailable, "This node's copy of the run is behind.")
 		}
-		a, err := st.readAccount(r)
+		a, err := st.ReadAccount(r)
 		if err != nil {
 			return err
 		}
-		counters, err := st.readCounters(r, a)
+		counters, err := st.ReadCounters(r, a)
 		for i, c := range counters {
-			limits.Allowances = append(limits.Allowances, c.allowances(a.Shares[i].Ways)...)
+			limits.Allowances = append(limits.Allowances, counterAllowances(c, a.Shares[i].Ways)...)
 		}
 		if a.Sale != nil {
-			limits.Allowances = append(limits.Allowances, a.Sale.allowance(st.InputTokens, st.OutputTokens))
+			limits.Allowances = append(limits.Allowances, saleAllowance(a.Sale, st.InputTokens, st.OutputTokens))
 		}
 		return err
 	})
 	return limits, err
 }
 
-// allowances returns what remains of the counter's limits for one of so many runs.
-func (c *counter) allowances(ways int64) (list []model.Allowance) {
-	for u := range cost + 1 {
-		if c.Limit[u] != unlimited {
+// counterAllowances returns what remains of the counter's limits for one of so many runs.
+func counterAllowances(c *Counter, ways int64) (list []model.Allowance) {
+	for u := range Cost + 1 {
+		if c.Limit[u] != Unlimited {
 			list = append(list, model.Allowance{
-				Left: c.left(u), Free: c.free(u), Share: c.left(u) / ways, Exceeded: c.exceeded(u, nextModelCall),
-				Measure: func(call model.Usage) int64 { return amount{call.TotalTokens, call.CostNUSD}[u] },
+				Left: c.Left(u), Free: c.Free(u), Share: c.Left(u) / ways, Exceeded: c.Exceeded(u, nextModelCall),
+				Measure: func(call model.Usage) int64 { return Amount{call.TotalTokens, call.CostNUSD}[u] },
 			})
 		}
 	}
@@ -54,28 +54,28 @@ func (c *counter) allowances(ways int64) (list []model.Allowance) {
 }
 
 // reserveCall reserves the most that a model call can spend in the run's counters.
-func (st *state) reserveCall(tx storage.Tx, r *quota.Reservation) error {
+func reserveCall(tx storage.Tx, st *State, r *quota.Reservation) error {
 	if !st.HasAccount {
 		return nil
 	}
-	a, err := st.readAccount(tx)
+	a, err := st.ReadAccount(tx)
 	if err != nil {
 		return err
 	}
-	counters, err := st.readCounters(tx, a)
+	counters, err := st.ReadCounters(tx, a)
 	if err != nil || len(counters) == 0 {
 		return err
 	}
-	need := amount{max(r.Tokens, r.MaxTokens), max(r.CostNUSD, r.MaxCostNUSD)}
-	if err := checkFree(counters, need); err != nil {
+	need := Amount{max(r.Tokens, r.MaxTokens), max(r.CostNUSD, r.MaxCostNUSD)}
+	if err := CheckFree(counters, need); err != nil {
 		return err
 	}
-	return st.reserve(tx, a, counters, need)
+	return st.Reserve(tx, a, counters, need)
 }
 
-// settleCall settles the run's open model call in its counters, if it is among the settlements. A
+// SettleCall settles the run's open model call in its counters, if it is among the settlements. A
 // lost call counts as in the tenant's budget, so this must precede its quota.Settle.
-func (st *state) settleCall(tx storage.Tx, settlements ...quota.Settlement) error {
+func (st *State) SettleCall(tx storage.Tx, settlements ...quota.Settlement) error {
 	if !st.HasAccount {
 		return nil
 	}
@@ -83,29 +83,29 @@ func (st *state) settleCall(tx storage.Tx, settlements ...quota.Settlement) erro
 		if s.ReservationID != st.Reserved {
 			continue
 		}
-		a, err := st.readAccount(tx)
+		a, err := st.ReadAccount(tx)
 		if err == nil && a.Sale != nil && a.Grant != nil && s.Usage != nil && s.Usage.Estimated {
 			a.Sale.Estimated.Input += s.Usage.InputTokens
 			a.Sale.Estimated.Output += s.Usage.OutputTokens
-			err = st.saveAccount(tx, a)
+			err = st.SaveAccount(tx, a)
 		}
-		if err != nil || a.Held == (amount{}) {
+		if err != nil || a.Held == (Amount{}) {
 			return err
 		}
-		var used amount
+		var used Amount
 		switch {
 		case s.Lost:
-			r, err := quota.GetReservation(tx, st.tenantID, s.ReservationID)
+			r, err := quota.GetReservation(tx, st.TenantID, s.ReservationID)
 			if err != nil {
 				return err
 			}
 			if used = a.Held; r != nil {
-				used = amount{r.Tokens, r.CostNUSD}
+				used = Amount{r.Tokens, r.CostNUSD}
 			}
 		case s.Usage != nil:
-			used = spent{InputTokens: s.Usage.InputTokens, OutputTokens: s.Usage.OutputTokens, CostNUSD: s.Usage.CostNUSD}.amount()
+			used = AmountOf(Spend{InputTokens: s.Usage.InputTokens, OutputTokens: s.Usage.OutputTokens, CostNUSD: s.Usage.CostNUSD})
 		}
-		return st.settle(tx, a, used)
+		return st.Settle(tx, a, used)
 	}
 	return nil
 }

@@ -24,8 +24,8 @@ const (
 	NeverArrived Ending = "never_arrived" // the executor has said so, and has no line
 )
 
-// giveUp sets the ending of a run that is about to be ended here. why is nil if the executor is lost.
-func (f *Forwarding) giveUp(st *state, why *Error) {
+// recordEnding sets the ending of a run that is about to be ended here. why is nil if the executor is lost.
+func recordEnding(f *Forwarding, st *State, why *Error) {
 	switch {
 	case f.Phase == Held || !f.Target().Settlement:
 	case why != nil && why.Details["reason"] != nil && why.Details["peer_lost"] != true &&
@@ -37,17 +37,17 @@ func (f *Forwarding) giveUp(st *state, why *Error) {
 	}
 }
 
-func (s *slice) price() bill.Price {
-	return bill.Price{Terms: *s.Terms, Limit: negotiation.Amount(s.Limit[cost])}
+func (s *Slice) price() bill.Price {
+	return bill.Price{Terms: *s.Terms, Limit: negotiation.Amount(s.Limit[Cost])}
 }
 
 // buyerOwesFee reports whether the origin owes the fee of a run whose latest event this is.
-func (st *state) buyerOwesFee(f *Forwarding, t event.Type, body []byte) bool {
+func (st *State) buyerOwesFee(f *Forwarding, t event.Type, body []byte) bool {
 	if !f.Target().Settlement || t == event.RunCompleted {
 		return st.feeDue(t, body, st.CancelBy != "")
 	}
 	possible := t == event.RunFailed || t == event.RunCanceled && st.CancelBy != ""
-	return possible && st.Summary.ModelCalls+st.Summary.ToolCalls > 0 && string(member(body, feeDueMember)) == "true"
+	return possible && st.Summary.ModelCalls+st.Summary.ToolCalls > 0 && string(JSONMember(body, FeeDueMember)) == "true"
 }
 
 // Purchase is a priced run in its buyer's usage and budget.
@@ -59,8 +59,8 @@ type Purchase struct {
 	MaxTokens int64 `json:"max_tokens"`
 }
 
-func (st *state) purchaseOf(s *slice) *Purchase {
-	return &Purchase{st.tenantID, st.runID, *s.Reservation, s.price(), s.Limit[tokens]}
+func (st *State) purchaseOf(s *Slice) *Purchase {
+	return &Purchase{TenantID: st.TenantID, RunID: st.RunID, Reservation: *s.Reservation, Price: s.price(), MaxTokens: s.Limit[Tokens]}
 }
 
 // Owed is what an executor has reported for a run.
@@ -71,7 +71,8 @@ type Owed struct {
 	CompletedAt  time.Time          `json:"completed_at"`
 }
 
-func (p *Purchase) usage(o Owed) *quota.Usage {
+// Usage returns the usage record for what the buyer owes.
+func (p *Purchase) Usage(o Owed) *quota.Usage {
 	r, input := &p.Reservation, min(max(o.InputTokens, 0), p.MaxTokens)
 	return &quota.Usage{
 		PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: p.RunID, Model: r.Model, Operation: quota.BoughtRun,
@@ -80,8 +81,8 @@ func (p *Purchase) usage(o Owed) *quota.Usage {
 	}
 }
 
-// release ends the purchase's reservation unspent. p may be nil, and may still be settled later.
-func (p *Purchase) release(tx storage.Tx) error {
+// ReleaseReservation ends the purchase's reservation unspent. p may be nil, and may still be settled later.
+func ReleaseReservation(tx storage.Tx, p *Purchase) error {
 	if p == nil {
 		return nil
 	}
@@ -89,7 +90,7 @@ func (p *Purchase) release(tx storage.Tx) error {
 }
 
 // ReleasePurchase ends a purchase's reservation unspent. p may be nil, and may still be settled later.
-func ReleasePurchase(tx storage.Tx, p *Purchase) error { return p.release(tx) }
+func ReleasePurchase(tx storage.Tx, p *Purchase) error { return ReleaseReservation(tx, p) }
 
 // SettlePurchase books the amount of a run that its buyer has ended, and makes it the run's cost. It must be
 // called at most once.
@@ -97,49 +98,49 @@ func SettlePurchase(tx storage.Tx, p *Purchase, o Owed) error {
 	if deleted, err := tenancy.Deleting(tx, p.TenantID); deleted || err != nil {
 		return err
 	}
-	if _, err := quota.SettleRun(tx, p.TenantID, p.Reservation.ID, p.usage(o), o.CompletedAt); err != nil {
+	if _, err := quota.SettleRun(tx, p.TenantID, p.Reservation.ID, p.Usage(o), o.CompletedAt); err != nil {
 		return err
 	}
-	err := update(tx, keys{p.TenantID, p.RunID}, func(st *state) error { return st.setCharge(tx, int64(o.Amount)) })
-	if unreadable(err) { // retention may have deleted it
+	err := Update(tx, KeysOf(p.TenantID, p.RunID), func(st *State) error { return st.SetCharge(tx, int64(o.Amount)) })
+	if Unreadable(err) { // retention may have deleted it
 		return nil
 	}
 	return err
 }
 
-// setCharge changes the cost of a priced run, also in the runs above it.
-func (st *state) setCharge(tx storage.Tx, nusd int64) error {
-	before := st.total()
+// SetCharge changes the cost of a priced run, also in the runs above it.
+func (st *State) SetCharge(tx storage.Tx, nusd int64) error {
+	before := st.TotalSpend()
 	st.ChargeNUSD = nusd
-	return st.spendAbove(tx, before)
+	return st.AddSpendToAncestors(tx, before)
 }
 
 // deferPurchase takes the reservation out of the slice of a priced run that ends here under the
 // feature settlement. Only the executor's line can make it cost anything. a is not saved.
-func (st *state) deferPurchase(tx storage.Tx, a *account, ending Ending) error {
+func (st *State) deferPurchase(tx storage.Tx, a *Account, ending Ending) error {
 	p := st.purchaseOf(a.Slice)
-	a.Bought, a.Slice.Reservation = &purchase{Terms: p.Terms}, nil
+	a.Bought, a.Slice.Reservation = &PurchaseRecord{Terms: p.Terms}, nil
 	if ending == EndedByBuyer {
 		a.Bought.Open = p
-	} else if err := p.release(tx); err != nil {
+	} else if err := ReleaseReservation(tx, p); err != nil {
 		return err
 	}
-	return st.setCharge(tx, 0)
+	return st.SetCharge(tx, 0)
 }
 
 // bookPurchase settles the reservation of a priced run with its charge, in the month of its end. If
 // the executor is lost, the charge is an estimate. a is not saved.
-func (st *state) bookPurchase(tx storage.Tx, a *account, lost bool) error {
+func (st *State) bookPurchase(tx storage.Tx, a *Account, lost bool) error {
 	s, p := a.Slice, st.purchaseOf(a.Slice)
-	usage, at := p.usage(Owed{st.InputTokens, st.OutputTokens, negotiation.Amount(st.ChargeNUSD), time.Time{}}), tx.Now()
+	usage, at := p.Usage(Owed{InputTokens: st.InputTokens, OutputTokens: st.OutputTokens, Amount: negotiation.Amount(st.ChargeNUSD), CompletedAt: time.Time{}}), tx.Now()
 	if usage.Estimated = lost; st.Status.Final() {
-		at = timeOf(st.CompletedMS)
+		at = TimeOf(st.CompletedMS)
 	}
-	charge, err := quota.SettleRun(tx, st.tenantID, p.Reservation.ID, usage, at)
-	if err != nil || st.Remote&receiptOut == 0 {
+	charge, err := quota.SettleRun(tx, st.TenantID, p.Reservation.ID, usage, at)
+	if err != nil || st.Remote&ReceiptOut == 0 {
 		return err
 	}
-	a.Bought = &purchase{Terms: p.Terms}
+	a.Bought = &PurchaseRecord{Terms: p.Terms}
 	if s.Charge != nil {
 		a.Bought.Charge = s.Charge
 		return nil

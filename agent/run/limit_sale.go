@@ -10,11 +10,11 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// feeDueMember is the member of run.failed and run.canceled by which the origin of a priced run
+// FeeDueMember is the member of run.failed and run.canceled by which the origin of a priced run
 // learns whether it owes the fee. Only the executor knows whose limit has ended the run.
-const feeDueMember = "fee_due"
+const FeeDueMember = "fee_due"
 
-func (s *sale) price() bill.Price {
+func (s *Sale) price() bill.Price {
 	return bill.Price{Terms: s.Terms, Limit: negotiation.Amount(s.LimitNUSD)}
 }
 
@@ -22,48 +22,48 @@ func (s *sale) price() bill.Price {
 func (c *InboundCommands) buyersLimits(r storage.Reader, in *Inbound, options *RunOptions, ad *admission) (bill.Buyer, error) {
 	asked, unasked := &in.Create, in.Create
 	unasked.Given = 0
-	own, err := c.runs.admissible(r, &unasked)
-	binds := func(option given, value, buyers, sellers int64) bool { // a supplier says if its own limit was lower
+	own, err := c.runs.Admit(r, &unasked)
+	binds := func(option GivenOptions, value, buyers, sellers int64) bool { // a supplier says if its own limit was lower
 		return asked.Given&option != 0 && value >= buyers && (asked.Forwarding != nil || value < sellers)
 	}
 	// The origin's deadline binds too. If both sides have the same default, it is always a little earlier.
 	deadline := options.TimeoutMS >= in.RemainingMS && options.TimeoutMS < own.TimeoutMS/10*9
 	return bill.Buyer{
-		Steps:  binds(givenSteps, int64(options.MaxSteps), int64(asked.Options.MaxSteps), int64(own.MaxSteps)),
-		Time:   deadline || binds(givenTimeout, options.TimeoutMS, min(asked.Options.TimeoutMS, in.RemainingMS), own.TimeoutMS),
-		Wait:   binds(givenWait, options.MaxWaitMS, asked.Options.MaxWaitMS, own.MaxWaitMS),
-		Tokens: ad.counter.Limit[tokens] != unlimited && ad.counter.Source[tokens] == byRequest,
-		Cost:   ad.Sale.Source == byRequest,
-		Schema: member(member(asked.Record, "request"), "output_schema") != nil, Approvals: in.MayApprove,
+		Steps:  binds(GivenSteps, int64(options.MaxSteps), int64(asked.Options.MaxSteps), int64(own.MaxSteps)),
+		Time:   deadline || binds(GivenTimeout, options.TimeoutMS, min(asked.Options.TimeoutMS, in.RemainingMS), own.TimeoutMS),
+		Wait:   binds(GivenWait, options.MaxWaitMS, asked.Options.MaxWaitMS, own.MaxWaitMS),
+		Tokens: ad.counter.Limit[Tokens] != Unlimited && ad.counter.Source[Tokens] == ByRequest,
+		Cost:   ad.Sale.Source == ByRequest,
+		Schema: JSONMember(JSONMember(asked.Record, "request"), "output_schema") != nil, Approvals: in.MayApprove,
 	}, err
 }
 
 // computeBill returns the bill of a priced run that has ended. A damaged journal owes no fee.
-func (st *state) computeBill(r storage.Reader, s *sale) (bill.Bill, error) {
+func (st *State) computeBill(r storage.Reader, s *Sale) (bill.Bill, error) {
 	j, from := bill.Journal{InputTokens: st.InputTokens, OutputTokens: st.OutputTokens, Estimated: s.Estimated}, uint64(1)
 	if st.Status == Completed {
 		from = st.Sequence
 	}
-	err := st.readEvents(r, from, st.Sequence, func(v *event.View) error {
+	err := st.ReadEvents(r, from, st.Sequence, func(v *event.View) error {
 		j.Add(event.Type(v.Type), v.Payload)
 		return nil
 	})
-	if unreadable(err) {
+	if Unreadable(err) {
 		err = nil
 	}
 	buyer := s.Causes
 	buyer.Cancel = st.canceledBy(s)
-	buyer.Cost = buyer.Cost && !st.Remote.out() // a supplier's limits on cost are about the seller's money
+	buyer.Cost = buyer.Cost && !st.Remote.ToPeer() // a supplier's limits on cost are about the seller's money
 	return bill.Compute(&j, s.price(), buyer), err
 }
 
-func (st *state) canceledBy(s *sale) bool { return strings.HasSuffix(st.CancelBy, "@"+s.Buyer) }
+func (st *State) canceledBy(s *Sale) bool { return strings.HasSuffix(st.CancelBy, "@"+s.Buyer) }
 
-// saleCharge returns the charge of a priced run whose sale has been booked.
-func (st *state) saleCharge(r storage.Reader, s *sale) (bill.Charge, error) {
+// SaleCharge returns the charge of a priced run whose sale has been booked.
+func (st *State) SaleCharge(r storage.Reader, s *Sale) (bill.Charge, error) {
 	fee := s.FeeDue
 	if !s.Settlement {
-		last, err := st.lastEvent(r)
+		last, err := st.LastEvent(r)
 		if err != nil {
 			return bill.Charge{}, err
 		}
@@ -74,33 +74,33 @@ func (st *state) saleCharge(r storage.Reader, s *sale) (bill.Charge, error) {
 
 // bookSale adds the charge of a priced run that has ended to the tenant's sales, and returns what the
 // run counts in its grant's budget. It saves a.
-func (st *state) bookSale(tx storage.Tx, a *account) (counted int64, err error) {
+func (st *State) bookSale(tx storage.Tx, a *Account) (counted int64, err error) {
 	b, err := st.computeBill(tx, a.Sale)
 	if err == nil && a.Sale.Settlement {
 		a.Sale.FeeDue = b.FeeDue
-		err = st.saveAccount(tx, a)
+		err = st.SaveAccount(tx, a)
 	}
 	if err != nil {
 		return 0, err
 	}
-	charge, err := st.saleCharge(tx, a.Sale)
+	charge, err := st.SaleCharge(tx, a.Sale)
 	if err != nil {
 		return 0, err
 	}
 	counted = int64(max(charge.Amount, b.Counted))
-	in, err := readInbound(tx, st.keys)
+	in, err := ReadInbound(tx, st.Keys)
 	if err != nil || charge.Amount == 0 {
 		return counted, err
 	}
-	return counted, quota.BookSale(tx, st.tenantID, timeOf(st.CompletedMS), quota.Sale{
+	return counted, quota.BookSale(tx, st.TenantID, TimeOf(st.CompletedMS), quota.Sale{
 		Organization: in.Organization, PartnerTenantID: in.TenantID, AgentID: st.AgentID,
 		Runs: 1, ChargedNUSD: int64(charge.Amount),
 	})
 }
 
-// statedFee returns the value of feeDueMember for the origin of a run that has ended, or nil.
-func (k keys) statedFee(r storage.Reader) (*bool, error) {
-	a, err := findRecord[account](r, k.account())
+// StatedFee returns the value of FeeDueMember for the origin of a run that has ended, or nil.
+func (k Keys) StatedFee(r storage.Reader) (*bool, error) {
+	a, err := FindRecord[Account](r, k.accountKey())
 	if err != nil || a == nil || a.Sale == nil || !a.Sale.Settlement {
 		return nil, err
 	}

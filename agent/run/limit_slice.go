@@ -14,10 +14,10 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// slice is the part of its limits that a run takes to another organisation. It is reserved with the
+// Slice is the part of its limits that a run takes to another organisation. It is reserved with the
 // offer, and settled when the offer is withdrawn or the run ends.
-type slice struct {
-	Limit amount `json:"limit"`
+type Slice struct {
+	Limit Amount `json:"limit"`
 	// Terms are set if the run has a price. Reservation is then its reservation in the tenant's budget.
 	Terms       *negotiation.Terms `json:"terms,omitempty"`
 	Reservation *quota.Reservation `json:"reservation,omitempty"`
@@ -26,65 +26,65 @@ type slice struct {
 	// Charge is that of the run's final event, if it has a price and its executor has the feature settlement.
 	Charge *bill.Charge `json:"charge,omitempty"`
 	// Unsettled is what the executor's final event counts against the slice beyond its usage.
-	Unsettled amount `json:"unsettled,omitzero"`
+	Unsettled Amount `json:"unsettled,omitzero"`
 }
 
-// reservationGrace is how long the reservation of a priced run outlives the run's latest possible
+// ReservationGrace is how long the reservation of a priced run outlives the run's latest possible
 // deadline. The run's end always settles it, however long the cluster was down.
-const reservationGrace = 30 * 24 * time.Hour
+const ReservationGrace = 30 * 24 * time.Hour
 
 // reserveSlice reserves what the run may spend at t. The error is fault.RateLimited if other runs'
 // reservations are in the way, and fault.QuotaExceeded if there isn't enough; nothing is written then.
-func (st *state) reserveSlice(tx storage.Tx, t *Target, offerID string) error {
+func reserveSlice(tx storage.Tx, st *State, t *Target, offerID string) error {
 	if !st.HasAccount && !t.Terms.Priced() {
 		return nil
 	}
-	a, err := st.readAccount(tx)
+	a, err := st.ReadAccount(tx)
 	if err != nil {
 		return err
 	}
-	counters, err := st.readCounters(tx, a)
+	counters, err := st.ReadCounters(tx, a)
 	if err != nil {
 		return err
 	}
 	if a.Slice, err = newSlice(a.Shares, counters, t.Terms); err != nil {
 		return err
 	}
-	var held amount
+	var held Amount
 	for u, limit := range a.Slice.Limit {
-		if limit != unlimited {
+		if limit != Unlimited {
 			held[u] = limit
 		}
 	}
-	if err := checkFree(counters, held); err != nil {
+	if err := CheckFree(counters, held); err != nil {
 		return err
 	}
 	if a.Slice.Terms != nil {
-		if err := storage.Attempt(tx, func() error { return st.reservePrice(tx, a.Slice, t.Organization, offerID) }); err != nil {
+		if err := storage.Attempt(tx, func() error { return reservePrice(tx, st, a.Slice, t.Organization, offerID) }); err != nil {
 			return err
 		}
 		st.Charged = true
 	}
-	return st.reserve(tx, a, counters, held)
+	return st.Reserve(tx, a, counters, held)
 }
 
 // newSlice returns the slice of a run: the offer's cap, or else an equal share, and never more than
 // is left. It may be more than is free.
-func newSlice(shares []share, counters []*counter, terms *negotiation.Terms) (*slice, error) {
-	s := &slice{Limit: noLimit()}
+func newSlice(shares []Share, counters []*Counter, terms *negotiation.Terms) (*Slice, error) {
+	s := &Slice{Limit: NoLimit()}
 	if terms.Priced() {
-		s.Terms, s.Limit[cost] = terms, int64(terms.Cap)
+		s.Terms, s.Limit[Cost] = terms, int64(terms.Cap)
 	}
 	for i, c := range counters {
-		for u := range cost + 1 {
-			switch left, equal := c.left(u), c.left(u)/shares[i].Ways; {
-			case c.Limit[u] == unlimited:
-			case u == cost && s.Terms != nil && left < int64(terms.Fee):
-				return nil, c.exceeded(u, "the price of "+cost.text(int64(terms.Fee))+" per run")
-			case u == cost && s.Terms != nil:
+		for u := range Cost + 1 {
+			switch left, equal := c.Left(u), c.Left(u)/shares[i].Ways; {
+			case c.Limit[u] == Unlimited:
+			case u == Cost && s.Terms != nil && left < int64(terms.Fee):
+				return nil, c.Exceeded(u, "the price of "+Cost.Format(int64(terms.Fee))+" per run")
+			case u == Cost && s.Terms != nil:
 				s.Limit[u] = min(s.Limit[u], left)
 			default: // half a share now is better than waiting for a sibling, which may take days
-				s.Limit[u] = min(s.Limit[u], equal, max(c.free(u), equal/2))
+				s.Limit[u] = min(s.Limit[u], equal, max(c.Free(u), equal/2))
 			}
 		}
 	}
@@ -92,17 +92,17 @@ func newSlice(shares []share, counters []*counter, terms *negotiation.Terms) (*s
 }
 
 // reservePrice reserves the slice of a priced run in the tenant's budget.
-func (st *state) reservePrice(tx storage.Tx, s *slice, organization, offerID string) error {
-	tenant, err := tenancy.GetTenant(tx, st.tenantID)
+func reservePrice(tx storage.Tx, st *State, s *Slice, organization, offerID string) error {
+	tenant, err := tenancy.GetTenant(tx, st.TenantID)
 	if err != nil {
 		return err
 	}
-	rec, err := readRecord(tx, st.keys)
+	rec, err := ReadRecord(tx, st.Keys)
 	if err != nil {
 		return err
 	}
 	s.Reservation = &quota.Reservation{
-		ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[cost], Expires: timeOf(st.hardDeadline()).Add(reservationGrace),
+		ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[Cost], Expires: TimeOf(st.HardDeadline()).Add(ReservationGrace),
 		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: quota.PeerModels + organization,
 	}
 	return quota.Reserve(tx, tenant, *s.Reservation)
@@ -114,109 +114,109 @@ func sliceRefused(err error) bool {
 }
 
 // skipTarget moves on from a target that the run can't afford, or ends the run if it was the last.
-func (c *OutboundCommands) skipTarget(tx storage.Tx, st *state, f *Forwarding, why *fault.Error, eventID string) error {
+func (c *OutboundCommands) skipTarget(tx storage.Tx, st *State, f *Forwarding, why *fault.Error, eventID string) error {
 	t := f.Target()
 	f.OfferID = eventID // so that a retry of the command is recognised
-	if f.refuse(Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true}) {
+	if recordRefusal(f, Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true}) {
 		return c.proceed(tx, st, f, eventID)
 	}
-	if err := f.save(tx, st.keys); err != nil {
+	if err := st.SaveForwarding(tx, f); err != nil {
 		return err
 	}
-	return st.endFailed(tx, eventID, why)
+	return st.EndFailed(tx, eventID, why)
 }
 
 // releaseSlice returns the slice of a run that its target has definitely not taken.
-func (st *state) releaseSlice(tx storage.Tx) error {
-	a, err := st.readAccount(tx)
+func releaseSlice(tx storage.Tx, st *State) error {
+	a, err := st.ReadAccount(tx)
 	if err != nil || a.Slice == nil {
 		return err
 	}
 	if r := a.Slice.Reservation; r != nil {
-		if err := quota.Settle(tx, st.tenantID, quota.Settlement{ReservationID: r.ID}); err != nil {
+		if err := quota.Settle(tx, st.TenantID, quota.Settlement{ReservationID: r.ID}); err != nil {
 			return err
 		}
 	}
 	a.Slice, st.Charged = nil, false
-	return st.settle(tx, a, amount{})
+	return st.Settle(tx, a, Amount{})
 }
 
-// followSlice updates the run's charge for an event of its executor, which has just been applied.
-func (st *state) followSlice(tx storage.Tx, f *Forwarding, t event.Type, body []byte) error {
+// FollowSlice updates the run's charge for an event of its executor, which has just been applied.
+func (st *State) FollowSlice(tx storage.Tx, f *Forwarding, t event.Type, body []byte) error {
 	if !st.HasAccount || t != event.RunStarted && t != event.ModelCompleted && !t.Final() {
 		return nil
 	}
-	a, err := st.readAccount(tx)
+	a, err := st.ReadAccount(tx)
 	if err != nil || a.Slice == nil {
 		return err
 	}
 	s := a.Slice
 	if t == event.RunStarted && !s.Started && s.Terms != nil {
 		var named *negotiation.Terms
-		if json.Unmarshal(member(body, "terms"), &named) == nil && named != nil && !named.Exceeds(s.Terms) {
+		if json.Unmarshal(JSONMember(body, "terms"), &named) == nil && named != nil && !named.Exceeds(s.Terms) {
 			s.Terms = named
 		}
 	}
 	s.Started = s.Started || t == event.RunStarted
-	if unsettled, err := usageIn(body, unsettledUsage); err == nil && t.Final() {
-		s.Unsettled = unsettled.amount()
+	if unsettled, err := UsageIn(body, unsettledUsage); err == nil && t.Final() {
+		s.Unsettled = AmountOf(unsettled)
 	}
 	if s.Terms != nil {
 		charge := s.price().Charge(st.InputTokens, st.OutputTokens, st.buyerOwesFee(f, t, body))
 		if st.ChargeNUSD = int64(charge.Amount); f.Target().Settlement {
 			s.Charge = &charge
 		}
-	} else if st.total().CostNUSD > s.Limit[cost] {
-		st.Charged, st.ChargeNUSD = true, s.Limit[cost]
+	} else if st.TotalSpend().CostNUSD > s.Limit[Cost] {
+		st.Charged, st.ChargeNUSD = true, s.Limit[Cost]
 	}
 	if t == event.ModelCompleted {
 		return nil
 	}
-	return st.saveAccount(tx, a)
+	return st.SaveAccount(tx, a)
 }
 
 // feeDue is the rule for the fee between organisations without the feature settlement: the run, whose
 // latest event this is, has completed, or the buyer's cancel or a limit has stopped it after its start.
-func (st *state) feeDue(t event.Type, body []byte, canceledByBuyer bool) bool {
+func (st *State) feeDue(t event.Type, body []byte, canceledByBuyer bool) bool {
 	switch t {
 	case event.RunCompleted:
 		return true
 	case event.RunCanceled:
 		return st.StartedMS != 0 && canceledByBuyer
 	case event.RunFailed:
-		o, err := outcomeOf(body)
+		o, err := DecodeOutcome(body)
 		return st.StartedMS != 0 && err == nil && o.Error != nil && o.Error.Details["reason"] == quota.ReasonRunLimit
 	}
 	return false
 }
 
 // enforceSlice cancels an unfinished run whose executor has reported more than its slice.
-func (st *state) enforceSlice(tx storage.Tx) error {
+func enforceSlice(tx storage.Tx, st *State) error {
 	if !st.HasAccount || st.Status.Final() || st.CancelMS != 0 {
 		return nil
 	}
-	a, err := st.readAccount(tx)
+	a, err := st.ReadAccount(tx)
 	if err != nil || a.Slice == nil {
 		return err
 	}
-	s, reported := a.Slice, st.spent().amount()
+	s, reported := a.Slice, AmountOf(st.Spend())
 	if s.Terms != nil {
-		reported[cost] = int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, true))
+		reported[Cost] = int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, true))
 	}
-	if reported[tokens] <= s.Limit[tokens] && reported[cost] <= s.Limit[cost] {
+	if reported[Tokens] <= s.Limit[Tokens] && reported[Cost] <= s.Limit[Cost] {
 		return nil
 	}
 	// A peer has the run, so this appends no event.
-	return st.cancel(tx, &cancelArgs{By: tenancy.NodePrincipal}, OutboundPeer{})
+	return Cancel(tx, st, &CancelArgs{By: tenancy.NodePrincipal}, OutboundPeer{})
 }
 
 // abandonSlice settles the slice of a run that ends without its executor's final event.
-func (st *state) abandonSlice(tx storage.Tx) error {
-	a, err := st.readAccount(tx)
+func (st *State) abandonSlice(tx storage.Tx) error {
+	a, err := st.ReadAccount(tx)
 	if err != nil || a.Slice == nil {
 		return err
 	}
-	f, err := readForwarding(tx, st.keys)
+	f, err := ReadForwarding(tx, st.Keys)
 	if err != nil {
 		return err
 	}
@@ -225,7 +225,7 @@ func (st *state) abandonSlice(tx storage.Tx) error {
 	case f.Target().Settlement:
 		err = st.deferPurchase(tx, a, f.Ending)
 	case f.Lost:
-		err = st.setCharge(tx, min(a.Slice.Limit[cost], int64(a.Slice.Terms.Cap)))
+		err = st.SetCharge(tx, min(a.Slice.Limit[Cost], int64(a.Slice.Terms.Cap)))
 	}
 	if err != nil {
 		return err
@@ -235,37 +235,37 @@ func (st *state) abandonSlice(tx storage.Tx) error {
 
 // settleSlice replaces the slice, if the run has one, by what the executor has reported, which counts
 // up to the slice. If the executor is lost, all of the slice counts. It saves a.
-func (st *state) settleSlice(tx storage.Tx, a *account, lost bool) error {
+func (st *State) settleSlice(tx storage.Tx, a *Account, lost bool) error {
 	s := a.Slice
 	if s == nil {
 		return nil
 	}
-	used := st.total().amount()
+	used := AmountOf(st.TotalSpend())
 	for u := range used {
-		if lost && s.Limit[u] != unlimited {
+		if lost && s.Limit[u] != Unlimited {
 			used[u] = s.Limit[u]
 		}
 		used[u] = min(used[u]+s.Unsettled[u], s.Limit[u])
 	}
 	if s.Reservation != nil {
-		used[cost] = st.ChargeNUSD
+		used[Cost] = st.ChargeNUSD
 		if err := st.bookPurchase(tx, a, lost); err != nil {
 			return err
 		}
 	}
 	a.Slice = nil
-	return st.settle(tx, a, used)
+	return st.Settle(tx, a, used)
 }
 
 // sliceLimit returns the limits with which the run is sent to its executor, or nil.
-func (st *state) sliceLimit(r storage.Reader) (*amount, error) {
-	a, err := st.readAccount(r)
+func sliceLimit(r storage.Reader, st *State) (*Amount, error) {
+	a, err := st.ReadAccount(r)
 	if err != nil || a.Slice == nil {
 		return nil, err
 	}
 	limit := a.Slice.Limit
-	if t := a.Slice.Terms; t != nil && limit[cost] >= int64(t.Cap) { // the terms say so
-		limit[cost] = unlimited
+	if t := a.Slice.Terms; t != nil && limit[Cost] >= int64(t.Cap) { // the terms say so
+		limit[Cost] = Unlimited
 	}
 	return &limit, nil
 }

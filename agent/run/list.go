@@ -39,17 +39,17 @@ func (f *Filter) validate() error {
 		return fault.Invalid("agent_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case f.ParentRunID != "" && !id.Valid(f.ParentRunID):
 		return fault.Invalid("parent_run_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
-	case f.Status != "" && f.Status != StatusWaiting && statusNumber(f.Status) == 0:
+	case f.Status != "" && f.Status != StatusWaiting && StatusNumber(f.Status) == 0:
 		return fault.Invalid("status", "A status must be queued, running, waiting, completed, failed or canceled.")
-	case len(f.UserID) > maxContextText || !printable(f.UserID):
-		return fault.Invalid("user_id", "The text has at most %d bytes and no control characters.", maxContextText)
+	case len(f.UserID) > MaxContextText || !Printable(f.UserID):
+		return fault.Invalid("user_id", "The text has at most %d bytes and no control characters.", MaxContextText)
 	case f.ConversationID != "" && !id.Valid(f.ConversationID):
 		return fault.Invalid("conversation_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
-	case len(f.Labels) > maxLabels:
-		return fault.Invalid("label", "A run has at most %d labels.", maxLabels)
+	case len(f.Labels) > MaxLabels:
+		return fault.Invalid("label", "A run has at most %d labels.", MaxLabels)
 	}
 	for key, value := range f.Labels {
-		if err := validLabel(key, value); err != nil {
+		if err := ValidateLabel(key, value); err != nil {
 			return fault.Invalid("label", "A label is given as name:value; %q can't be one.", key)
 		}
 	}
@@ -68,7 +68,7 @@ func (f *Filter) String() string {
 	if !f.From.IsZero() || !f.To.IsZero() {
 		b = append(b, "", f.UserID, f.ConversationID, f.ParentRunID, firstEntry(f.From), firstEntry(f.To))
 	}
-	return hashOf(b...)
+	return Hash(b...)
 }
 
 // firstEntry returns what all entries of runs created at t or later have before them, and all earlier ones behind; "" if t is zero.
@@ -76,14 +76,14 @@ func firstEntry(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return sortableMS(t.Add(time.Millisecond - time.Nanosecond).UnixMilli())
+	return SortableMS(t.Add(time.Millisecond - time.Nanosecond).UnixMilli())
 }
 
 // index chooses the index to scan, and those that must contain an entry as well.
 func (f *Filter) index(tenantID string) (walk list, also []list) {
 	var lists []list
 	if f.ParentRunID != "" {
-		lists = append(lists, list{parentPrefix(tenantID, f.ParentRunID)})
+		lists = append(lists, list{ParentPrefix(tenantID, f.ParentRunID)})
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
 		lists = append(lists, labelList(tenantID, key, f.Labels[key]))
@@ -91,29 +91,29 @@ func (f *Filter) index(tenantID string) (walk list, also []list) {
 	switch f.Status {
 	case "":
 	case StatusWaiting:
-		lists = append(lists, list{statusPrefix(tenantID, Running)})
+		lists = append(lists, list{StatusPrefix(tenantID, Running)})
 	default:
-		lists = append(lists, list{statusPrefix(tenantID, f.Status)})
+		lists = append(lists, list{StatusPrefix(tenantID, f.Status)})
 	}
 	if f.AgentID != "" {
-		lists = append(lists, list{agentPrefix(tenantID, f.AgentID)})
+		lists = append(lists, list{AgentPrefix(tenantID, f.AgentID)})
 	}
 	if f.UserID != "" {
-		lists = append(lists, list{userPrefix(tenantID, f.UserID)})
+		lists = append(lists, list{UserPrefix(tenantID, f.UserID)})
 	}
 	if f.conversation != "" {
 		lists = append(lists, list{f.conversation})
 	}
 	if len(lists) == 0 {
-		return list{listPrefix(tenantID)}, nil
+		return list{ListPrefix(tenantID)}, nil
 	}
 	return lists[0], lists[1:]
 }
 
-// maxLooked is how many entries of an index one read examines at most.
-const maxLooked = 20_000
+// MaxScanned is how many entries of an index one read examines at most.
+const MaxScanned = 20_000
 
-// Limits of one page. After examining maxLooked entries, or with more than maxPage bytes of outputs,
+// Limits of one page. After examining MaxScanned entries, or with more than maxPage bytes of outputs,
 // the page ends early, with a cursor to continue.
 const (
 	lookAhead = 128 // entries read at once, and firstLook after entries were skipped
@@ -140,11 +140,11 @@ func (s *QueryService) List(ctx context.Context, r storage.Read, tenantID string
 	err = s.store.View(ctx, r, func(v storage.Snapshot) error {
 		index = v.Index()
 		if f.ConversationID != "" {
-			c, err := readConversation(v, tenantID, f.ConversationID)
+			c, err := ReadConversation(v, tenantID, f.ConversationID)
 			if err != nil || c == nil {
 				return err
 			}
-			f.conversation = c.runsPrefix(tenantID)
+			f.conversation = c.RunsPrefix(tenantID)
 		}
 		entries, more, err := f.find(v, tenantID, before, limit)
 		if err != nil {
@@ -153,8 +153,8 @@ func (s *QueryService) List(ctx context.Context, r storage.Read, tenantID string
 		size := 0
 		for i, entry := range entries {
 			_, runID, _ := strings.Cut(entry, "/")
-			one, err := read(v, keys{tenantID, runID}, false)
-			if unreadable(err) {
+			one, err := ReadRun(v, KeysOf(tenantID, runID), false)
+			if Unreadable(err) {
 				s.log.Error("run can't be read, and is left out of a list", zap.Error(err))
 				continue
 			}
@@ -191,7 +191,7 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 	if end := firstEntry(f.To); end != "" && (before == "" || end < before) {
 		before = end
 	}
-	for looked := 0; looked < maxLooked; size = min(2*size, lookAhead) {
+	for looked := 0; looked < MaxScanned; size = min(2*size, lookAhead) {
 		ahead, err := walk.older(r, before, size)
 		if err != nil {
 			return nil, "", err
@@ -241,19 +241,19 @@ func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err
 		return true, nil
 	}
 	_, runID, _ := strings.Cut(entry, "/")
-	st, err := readState(r, keys{tenantID, runID})
-	ok = err == nil && (f.UserID == "" || !st.Remote.in()) && (f.Status != StatusWaiting || !st.Status.Final())
+	st, err := ReadState(r, KeysOf(tenantID, runID))
+	ok = err == nil && (f.UserID == "" || !st.Remote.FromPeer()) && (f.Status != StatusWaiting || !st.Status.Final())
 	if ok && f.UserID != "" && st.ParentID != "" {
-		var rec *record
-		rec, err = readRecord(r, st.keys)
+		var rec *Record
+		rec, err = ReadRecord(r, st.Keys)
 		ok = err == nil && rec.Origin == ""
 	}
 	if ok && f.Status == StatusWaiting {
 		var w *Waiting
-		w, err = st.waitsFor(r, new(Placement))
+		w, err = readWaitsFor(r, st, new(Placement))
 		ok = w != nil
 	}
-	if unreadable(err) {
+	if Unreadable(err) {
 		return false, nil
 	}
 	return ok, err

@@ -25,11 +25,11 @@ func (s *QueryService) ListBriefs(ctx context.Context, tenantID string, f Filter
 	}
 	err = s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) error {
 		if f.ConversationID != "" {
-			c, err := readConversation(v, tenantID, f.ConversationID)
+			c, err := ReadConversation(v, tenantID, f.ConversationID)
 			if err != nil || c == nil {
 				return err
 			}
-			f.conversation = c.runsPrefix(tenantID)
+			f.conversation = c.RunsPrefix(tenantID)
 		}
 		var entries []string
 		for before, more := "", true; more; more = before != "" && len(entries) < limit {
@@ -41,17 +41,17 @@ func (s *QueryService) ListBriefs(ctx context.Context, tenantID string, f Filter
 		}
 		for _, entry := range entries {
 			_, runID, _ := strings.Cut(entry, "/")
-			st, err := readState(v, keys{tenantID, runID})
-			if unreadable(err) { // List logs it
+			st, err := ReadState(v, KeysOf(tenantID, runID))
+			if Unreadable(err) { // List logs it
 				continue
 			}
 			if err != nil {
 				return err
 			}
-			if runID, _ := st.replacedBy(v); runID != "" {
+			if runID, _ := st.ReplacedBy(v); runID != "" {
 				continue
 			}
-			list = append(list, Brief{runID, st.Status, timeOf(cmp.Or(st.CompletedMS, st.StartedMS, st.CreatedMS))})
+			list = append(list, Brief{runID, st.Status, TimeOf(cmp.Or(st.CompletedMS, st.StartedMS, st.CreatedMS))})
 		}
 		return nil
 	})

@@ -45,14 +45,14 @@ func NewScreener(o ScreenerOptions) *OutboundScreener {
 	}
 }
 
-// planForwarding returns the forwarding of a new run that has been placed at other organisations.
-func (s *OutboundScreener) planForwarding(ctx context.Context, c *Constraints, asked *Placing, placed *Placed) (*Forwarding, error) {
+// PlanForwarding returns the forwarding of a new run that has been placed at other organisations.
+func (s *OutboundScreener) PlanForwarding(ctx context.Context, c *Constraints, asked *Placing, placed *Placed) (*Forwarding, error) {
 	f := &Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
-	f.prepareReceipts(s.clusterID)
+	prepareReceipts(f, s.clusterID)
 	if placed.Replace {
-		f.Failover = &Failover{Restrictions: &restrictions{asked.Selector, asked.Features, asked.StepsAt}}
+		f.Failover = &Failover{Restrictions: &Restrictions{Selector: asked.Selector, Features: asked.Features, StepsAt: asked.StepsAt}}
 	}
-	f.forwardHops(c, asked, placed)
+	forwardHops(f, c, asked, placed)
 	return f, s.agreeToWait(ctx, f, c.MultiHopWaiting)
 }
 
@@ -151,7 +151,7 @@ func (s *OutboundScreener) screenRun(ctx context.Context, o *outboundRules, f *F
 		}
 	}
 	err = cmp.Or(
-		o.check("the input", f.Request.Input.texts(), f.Request.Input.documents()...),
+		o.check("the input", f.Request.Input.Texts(), f.Request.Input.Documents()...),
 		o.check("an earlier turn of the conversation", earlier),
 		o.check("the run's context", described, metadata),
 		o.check("the output schema", nil, f.Request.OutputSchema),
@@ -159,7 +159,7 @@ func (s *OutboundScreener) screenRun(ctx context.Context, o *outboundRules, f *F
 	if err != nil {
 		return err
 	}
-	for _, fileID := range f.Input.fileIDs() {
+	for _, fileID := range f.Input.FileIDs() {
 		// A deleted file isn't sent, so there is nothing to check.
 		if err := s.screenFile(ctx, o, f.TenantID, fileID); err != nil && !fault.Is(err, fault.NotFound) {
 			return err
@@ -168,8 +168,8 @@ func (s *OutboundScreener) screenRun(ctx context.Context, o *outboundRules, f *F
 	return nil
 }
 
-// texts returns the text of the input, or that of each of its messages.
-func (in *Input) texts() []string {
+// Texts returns the text of the input, or that of each of its messages.
+func (in *Input) Texts() []string {
 	if len(in.Messages) == 0 {
 		return []string{in.Text}
 	}
@@ -201,9 +201,9 @@ func (s *OutboundScreener) screenFile(ctx context.Context, o *outboundRules, ten
 	return o.check("the file "+fileID, []string{f.Name, string(f.Data)})
 }
 
-// mayOfferAtOnce reports whether no rule applies to a new run, so that it can be offered by the
+// MayOfferAtOnce reports whether no rule applies to a new run, so that it can be offered by the
 // command that creates it. Otherwise its relay screens it first.
-func (s *OutboundScreener) mayOfferAtOnce(ctx context.Context, a *createArgs) bool {
+func (s *OutboundScreener) MayOfferAtOnce(ctx context.Context, a *CreateArgs) bool {
 	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, a.Forwarding.Redact)
 	return err == nil && o.empty()
 }
@@ -228,7 +228,7 @@ func (s *OutboundService) screenHeld(ctx context.Context, l Lease, target int) (
 	if target >= 0 {
 		f.Next = target
 	}
-	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.rulesetFor(f.Target()))
+	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.RulesetFor(f.Target()))
 	if err == nil {
 		err = s.screenRun(ctx, o, f)
 	}
@@ -241,20 +241,20 @@ func (s *OutboundService) screenHeld(ctx context.Context, l Lease, target int) (
 	return &Redaction{Ruleset: *o.redacting.Ruleset(), PseudonymKey: o.pseudonymKey}, false, nil
 }
 
-// screenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
-func (s *OutboundScreener) screenOutcome(ctx context.Context, k keys, needs Needs, r *Resolve) error {
-	var st *state
+// ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
+func (s *OutboundScreener) ScreenOutcome(ctx context.Context, k Keys, needs Needs, r *Resolve) error {
+	var st *State
 	var f *Forwarding
 	err := storage.Find(ctx, s.store, storage.Read{}, func(v storage.Snapshot) (err error) {
-		if st, err = readState(v, k); err == nil && st.Remote.out() {
-			f, err = readForwarding(v, k)
+		if st, err = ReadState(v, k); err == nil && st.Remote.ToPeer() {
+			f, err = ReadForwarding(v, k)
 		}
 		return err
 	})
 	if err != nil || f == nil {
 		return err
 	}
-	o, err := s.outboundRules(ctx, k.tenantID, st.AgentID, f.rulesetFor(f.Target()))
+	o, err := s.outboundRules(ctx, k.TenantID, st.AgentID, f.RulesetFor(f.Target()))
 	if err != nil {
 		return err
 	}
@@ -274,8 +274,8 @@ func (s *OutboundScreener) screenOutcome(ctx context.Context, k keys, needs Need
 		return fault.New(fault.PolicyBlocked, "The run's route would redact the edited input; remove what it redacts, or deny the call.").
 			With("field", "resolve.input")
 	}
-	r.redact(o.redacting)
-	return r.validate(needs) // replacements can be longer than the originals
+	redactResolve(r, o.redacting)
+	return ValidateResolve(r, needs) // replacements can be longer than the originals
 }
 
 // ScreenMessage returns fault.PolicyBlocked if the rules deny a message that a run of the agent is
@@ -288,8 +288,8 @@ func (s *OutboundScreener) ScreenMessage(ctx context.Context, tenantID, agentID,
 	return o.check("the message", []string{text})
 }
 
-// dryRunOutbound returns what the policy would do to a run that goes to another organisation.
-func (s *OutboundScreener) dryRunOutbound(ctx context.Context, a *createArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error) {
+// DryRun returns what the policy would do to a run that goes to another organisation.
+func (s *OutboundScreener) DryRun(ctx context.Context, a *CreateArgs, req *Request, placed *Placed) (*model.PolicyOutcome, error) {
 	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, placed.Redact)
 	if err != nil {
 		return nil, err
@@ -315,17 +315,17 @@ func (s *OutboundScreener) dryRunOutbound(ctx context.Context, a *createArgs, re
 
 // loadNextTurn completes f with the history that the next turn of a conversation would have.
 func (f *Forward) loadNextTurn(r storage.Reader, conversationID string) error {
-	c, err := readConversation(r, f.TenantID, conversationID)
+	c, err := ReadConversation(r, f.TenantID, conversationID)
 	if err != nil || c == nil {
 		return err
 	}
-	next := state{keys: keys{tenantID: f.TenantID}}
+	next := State{Keys: Keys{TenantID: f.TenantID}}
 	next.Previous = c.LastRunID
-	before, err := next.history(r, f.Auth.PolicyContext, maxMessageBytes)
+	before, err := Dialogue(r, &next, f.Auth.PolicyContext, MaxMessageBytes)
 	if err != nil {
 		return err
 	}
 	f.history = before.Messages
-	f.Input, err = f.input(r, f.history)
+	f.Input, err = f.InputAfter(r, f.history)
 	return err
 }

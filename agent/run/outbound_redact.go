@@ -31,15 +31,15 @@ type Redaction struct {
 // pseudonymKey returns the key of a tenant's pseudonyms. It never changes, and includes the
 // nanosecond of the tenant's creation, which other organisations are not told.
 func pseudonymKey(t *tenancy.Tenant) string {
-	return hashOf(t.ID, strconv.FormatInt(t.CreatedAt.UnixNano(), 10))
+	return Hash(t.ID, strconv.FormatInt(t.CreatedAt.UnixNano(), 10))
 }
 
-// rulesetFor returns the id of the ruleset that redacts what is sent to t, or "" for none.
-func (f *Forwarding) rulesetFor(t *Target) string { return *cmp.Or(t.Redact, &f.Redact) }
+// RulesetFor returns the id of the ruleset that redacts what is sent to t, or "" for none.
+func (f *Forwarding) RulesetFor(t *Target) string { return *cmp.Or(t.Redact, &f.Redact) }
 
-// redacts reports whether what is sent to any of the targets is redacted.
-func (f *Forwarding) redacts() bool {
-	return slices.ContainsFunc(f.Targets, func(t Target) bool { return f.rulesetFor(&t) != "" })
+// Redacts reports whether what is sent to any of the targets is redacted.
+func (f *Forwarding) Redacts() bool {
+	return slices.ContainsFunc(f.Targets, func(t Target) bool { return f.RulesetFor(&t) != "" })
 }
 
 // checkSchema returns fault.PolicyBlocked if redaction would change which answers fit an output
@@ -91,15 +91,15 @@ func withoutAnnotations(schema json.RawMessage, named bool) json.RawMessage {
 
 // forTarget returns an event of the journal as it is sent to the current target, which must not learn
 // who else was asked. The id of a route that uses offers names the first seller.
-func (f *Forwarding) forTarget(raw []byte) ([]byte, error) {
+func forTarget(f *Forwarding, raw []byte) ([]byte, error) {
 	v, err := event.ScanOwn(raw)
 	if err != nil || event.Type(v.Type) != event.RunForwarded {
 		return slices.Clone(raw), err
 	}
-	t, p := f.Target(), decodePayload[payload.RunForwarded](&v)
+	t, p := f.Target(), DecodePayload[payload.RunForwarded](&v)
 	switch {
-	case p.Organization != t.Organization && max(p.Hop, 1) == f.hop():
-		p.Organization, p.StackID, p.RouteID = withheldName, withheldName, ""
+	case p.Organization != t.Organization && max(p.Hop, 1) == hopNumber(f):
+		p.Organization, p.StackID, p.RouteID = WithheldName, WithheldName, ""
 	case p.Organization == t.Organization && t.Terms != nil && !strings.Contains(p.RouteID, t.Organization):
 		p.RouteID = ""
 	default:
@@ -126,9 +126,9 @@ func (f *Forward) Outbound() (*Outbound, error) {
 	if err != nil {
 		return nil, fmt.Errorf("run: compile the route's ruleset: %w", err)
 	}
-	out.Input.redact(rules, f.earlierMessages())
+	out.Input.Redact(rules, f.earlierMessages())
 	out.OutputSchema = rules.RedactJSON(out.OutputSchema)
-	return out, out.Context.redact(rules, f.Redaction.PseudonymKey)
+	return out, redactContext(&out.Context, rules, f.Redaction.PseudonymKey)
 }
 
 // earlierMessages returns how many messages of f.Input come from earlier turns of the conversation.
@@ -153,9 +153,9 @@ func (f *Forward) RedactFile(file model.File) (model.File, error) {
 	return file, nil
 }
 
-// redact replaces the input's texts, without modifying the messages that it shares. Replacements
+// Redact replaces the input's texts, without modifying the messages that it shares. Replacements
 // can be longer than the originals, so it drops as many of the first earlier messages as necessary.
-func (in *Input) redact(rules *policy.Rules, earlier int) {
+func (in *Input) Redact(rules *policy.Rules, earlier int) {
 	if len(in.Messages) == 0 {
 		in.Text = rules.Redact(in.Text)
 		return
@@ -169,19 +169,19 @@ func (in *Input) redact(rules *policy.Rules, earlier int) {
 		messages[i].Content, messages[i].ToolCalls = parts, redactCalls(rules, messages[i].ToolCalls)
 	}
 	in.redactTools(rules)
-	if size := sizeOf(messages) + in.toolBytes(); size > maxMessageBytes {
-		for ; earlier > 0 && (size > maxMessageBytes || messages[0].Role != "user"); earlier-- {
+	if size := sizeOf(messages) + in.toolBytes(); size > MaxMessageBytes {
+		for ; earlier > 0 && (size > MaxMessageBytes || messages[0].Role != "user"); earlier-- {
 			size -= sizeOf(messages[:1]) - len("[]") + len(",")
 			messages = messages[1:]
 		}
 	}
 	in.Messages = messages
-	in.complete()
+	in.SetDefaults()
 }
 
-// redact replaces the context's texts, without modifying the maps that it shares. Identifiers get
+// redactContext replaces the context's texts, without modifying the maps that it shares. Identifiers get
 // a pseudonym instead of a placeholder: the executor keeps users' memories apart by them.
-func (c *Context) redact(rules *policy.Rules, key string) error {
+func redactContext(c *Context, rules *policy.Rules, key string) error {
 	pseudonym := func(text string) string {
 		if rules.Redact(text) == text {
 			return text
@@ -208,8 +208,8 @@ func (c *Context) redact(rules *policy.Rules, key string) error {
 	return decoder.Decode(&c.Metadata)
 }
 
-// redact replaces the texts of a call's outcome.
-func (r *Resolve) redact(rules *policy.Rules) {
+// redactResolve replaces the texts of a call's outcome.
+func redactResolve(r *Resolve, rules *policy.Rules) {
 	r.Reason, r.Output = rules.Redact(r.Reason), rules.RedactJSON(r.Output)
 	if r.Error == nil {
 		return

@@ -38,20 +38,20 @@ type OpenCall struct {
 	Task json.RawMessage `json:"task,omitempty"`
 }
 
-// register stores calls whose outcomes come from outside.
-func (st *state) register(tx storage.Tx, calls []OpenCall) error {
+// registerCall stores calls whose outcomes come from outside.
+func registerCall(tx storage.Tx, st *State, calls []OpenCall) error {
 	now := tx.Now()
 	for i := range calls {
 		c := &calls[i]
-		former, err := st.readCall(tx, c.ID)
+		former, err := st.ReadCall(tx, c.ID)
 		switch {
-		case err == nil && former.open(): // a retry, because the first answer was lost
+		case err == nil && former.IsOpen(): // a retry, because the first answer was lost
 			continue
 		case err != nil && !fault.Is(err, fault.NotFound):
 			return err
 		}
-		stored := storedCall{StepID: c.StepID, SpanID: c.SpanID, Digest: c.Digest, EffectID: c.EffectID, Served: c.Served, Question: c.Question, Call: Call{
-			ID: c.ID, ToolID: c.ToolID, Needs: c.Needs, RunID: st.runID, AgentID: st.AgentID, Input: c.Input, RequestedAt: now,
+		stored := CallRecord{StepID: c.StepID, SpanID: c.SpanID, Digest: c.Digest, EffectID: c.EffectID, Served: c.Served, Question: c.Question, Call: Call{
+			ID: c.ID, ToolID: c.ToolID, Needs: c.Needs, RunID: st.RunID, AgentID: st.AgentID, Input: c.Input, RequestedAt: now,
 			SeparateApprover: c.SeparateApprover,
 		}}
 		if former != nil && former.Resolved.Decision == Approve && c.Needs != NeedsApproval {
@@ -64,7 +64,7 @@ func (st *state) register(tx storage.Tx, calls []OpenCall) error {
 			stored.ChildRunID, stored.EndID = c.Child.RunID, c.Child.EventID
 		}
 		if c.Needs == NeedsAnswer { // those who have created the run answer
-			if stored.Elsewhere, err = st.answeredAt(tx); err != nil {
+			if stored.Elsewhere, err = st.AnsweredAt(tx); err != nil {
 				return err
 			}
 		}
@@ -73,13 +73,13 @@ func (st *state) register(tx storage.Tx, calls []OpenCall) error {
 			stored.Until = &until
 		}
 		if c.Task != nil {
-			former.pollAt(tx, st.tenantID, 0)
-			stored.Task = &task{State: c.Task}
-			st.schedulePoll(tx, &stored)
+			former.PollAt(tx, st.TenantID, 0)
+			stored.Task = &Task{State: c.Task}
+			SchedulePoll(tx, st, &stored)
 		} else if stored.Until != nil {
-			st.watch(tx, min(st.WatchMS, stored.dueMS()))
+			st.SetCheckTime(tx, min(st.WatchMS, stored.DueMS()))
 		}
-		if err := st.saveCall(tx, &stored); err != nil {
+		if err := st.SaveCall(tx, &stored); err != nil {
 			return err
 		}
 		st.HasCalls = true
@@ -87,19 +87,19 @@ func (st *state) register(tx storage.Tx, calls []OpenCall) error {
 	return nil
 }
 
-// suspend ends the lease of a run that only waits for outcomes from outside or, if pause isn't 0,
+// Suspend ends the lease of a run that only waits for outcomes from outside or, if pause isn't 0,
 // for its model. It gives the worker the next run.
-func (st *state) suspend(tx storage.Tx, pause time.Duration) error {
+func (st *State) Suspend(tx storage.Tx, pause time.Duration) error {
 	if pause > 0 {
-		st.park(awaitingModel, tx.Now().Add(pause))
-	} else if open, err := st.openCalls(tx); err != nil {
+		st.Park(AwaitingModel, tx.Now().Add(pause))
+	} else if open, err := st.OpenCalls(tx); err != nil {
 		return err
 	} else if len(open) == 0 {
 		return fault.Invalid("park", "The run has nothing to wait for.")
 	} else {
-		st.park(awaitingCalls, tx.Now())
+		st.Park(AwaitingCalls, tx.Now())
 	}
-	if err := st.scheduleCheck(tx); err != nil {
+	if err := st.ScheduleCheck(tx); err != nil {
 		return err
 	}
 	if err := st.yieldSlot(tx, false); err != nil {
@@ -108,28 +108,28 @@ func (st *state) suspend(tx storage.Tx, pause time.Duration) error {
 	return st.freeWorker(tx)
 }
 
-// expire ends a call whose time has come, and wakes a run whose wait for its model or for a slot may
+// ExpireWait ends a call whose time has come, and wakes a run whose wait for its model or for a slot may
 // be over.
-func (st *state) expire(tx storage.Tx, eventID string) error {
-	calls, err := st.openCalls(tx)
+func (st *State) ExpireWait(tx storage.Tx, eventID string) error {
+	calls, err := st.OpenCalls(tx)
 	if err != nil {
 		return err
 	}
-	now, before := tx.Now().UnixMilli(), st.phase()
+	now, before := tx.Now().UnixMilli(), st.Phase()
 	// There is one event id. Further calls are due at once.
-	if i := slices.IndexFunc(calls, func(c *storedCall) bool { return c.dueMS() <= now }); i >= 0 {
-		if err := st.resolve(tx, calls[i], calls[i].timedOut(), eventID); err != nil {
+	if i := slices.IndexFunc(calls, func(c *CallRecord) bool { return c.DueMS() <= now }); i >= 0 {
+		if err := st.ResolveCall(tx, calls[i], calls[i].timedOut(), eventID); err != nil {
 			return err
 		}
 	}
-	if before == awaitingSlot || before == awaitingModel && st.modelRetryMS() <= now {
-		return st.wake(tx)
+	if before == AwaitingSlot || before == AwaitingModel && st.ModelRetryMS() <= now {
+		return st.Wake(tx)
 	}
-	return st.scheduleCheck(tx)
+	return st.ScheduleCheck(tx)
 }
 
 // timedOut returns the outcome of a call whose time has come.
-func (c *storedCall) timedOut() Resolution {
+func (c *CallRecord) timedOut() Resolution {
 	switch c.Needs {
 	case NeedsTimer:
 		return Resolution{Output: json.RawMessage("{}")}
@@ -139,17 +139,17 @@ func (c *storedCall) timedOut() Resolution {
 	return Resolution{Error: &CallError{Code: string(fault.Timeout), Message: "Nobody answered in time."}}
 }
 
-// resolve gives an open call its outcome and writes that to the journal, whoever it comes from; without a principal in o.By, it is the node's.
+// ResolveCall gives an open call its outcome and writes that to the journal, whoever it comes from; without a principal in o.By, it is the node's.
 // A parked run is queued again if it has something to do: a call can start or go on, or nothing is missing any more.
-func (st *state) resolve(tx storage.Tx, c *storedCall, o Resolution, eventID string) error {
+func (st *State) ResolveCall(tx storage.Tx, c *CallRecord, o Resolution, eventID string) error {
 	o.By, o.At = cmp.Or(o.By, tenancy.NodePrincipal), tx.Now().UTC()
 	if o.By != c.ChildRunID {
-		c.abandon(tx, st.tenantID)
+		c.abandon(tx, st.TenantID)
 	}
 	c.Resolved = &o
-	continues, save := o.Decision == Approve || c.answered(), st.archiveCall
+	continues, save := o.Decision == Approve || c.Answered(), st.ArchiveCall
 	if continues {
-		save = st.saveCall
+		save = st.SaveCall
 	}
 	if err := save(tx, c); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (st *state) resolve(tx storage.Tx, c *storedCall, o Resolution, eventID str
 	case c.Needs == NeedsApproval:
 		d.Type = event.ToolCallDecided
 		d.Payload, err = payload.Encode(c.decided())
-	case c.answered():
+	case c.Answered():
 		d.Type = event.ToolCallAnswered
 		d.Payload, err = payload.Encode(&payload.ToolCallAnswered{CallID: c.ID, By: payload.Text(o.By), Output: o.Output})
 	default:
@@ -169,16 +169,16 @@ func (st *state) resolve(tx storage.Tx, c *storedCall, o Resolution, eventID str
 	if err != nil {
 		return err
 	}
-	if err := st.append(tx, &d); err != nil || st.phase() != awaitingCalls {
+	if err := st.Append(tx, &d); err != nil || st.Phase() != AwaitingCalls {
 		return err
 	}
-	if open, err := st.openCalls(tx); err != nil || len(open) > 0 && !continues {
+	if open, err := st.OpenCalls(tx); err != nil || len(open) > 0 && !continues {
 		return err
 	}
-	return st.wake(tx)
+	return st.Wake(tx)
 }
 
-func (c *storedCall) decided() *payload.ToolCallDecided {
+func (c *CallRecord) decided() *payload.ToolCallDecided {
 	p := &payload.ToolCallDecided{CallID: c.ID, Decision: c.Resolved.Decision, By: payload.Text(c.Resolved.By), Input: c.Resolved.Input}
 	if c.Resolved.Reason != "" {
 		p.Reason = new(payload.Text(c.Resolved.Reason))
@@ -186,14 +186,14 @@ func (c *storedCall) decided() *payload.ToolCallDecided {
 	return p
 }
 
-func (c *storedCall) completed() *payload.ToolCallCompleted {
+func (c *CallRecord) completed() *payload.ToolCallCompleted {
 	o := c.Resolved
 	p := &payload.ToolCallCompleted{
 		CallID: c.ID, ToolID: c.ToolID, Status: "ok", Output: o.Output, By: payload.Text(o.By), DurationMS: o.At.Sub(c.RequestedAt).Milliseconds(),
 		Attachments: c.Attachments,
 	}
 	if o.Error != nil {
-		p.Status, p.Error = o.Error.journaled(c.Needs, c.Repeatable)
+		p.Status, p.Error = o.Error.ForJournal(c.Needs, c.Repeatable)
 	}
 	c.polled.complete(p)
 	return p

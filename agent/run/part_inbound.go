@@ -13,13 +13,13 @@ type InboundCommands struct {
 	agents  *agent.Commands
 	runs    *Commands
 
-	dropNotifications storage.Call[toldArgs, struct{}]
+	dropNotifications storage.Call[dropNotificationsArgs, struct{}]
 }
 
 // DefineInbound adds the commands to reg. The other arguments must belong to the same registry.
 func DefineInbound(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Commands, runs *Commands) *InboundCommands {
 	c := &InboundCommands{tenants: tenants, agents: agents, runs: runs}
-	c.dropNotifications = storage.Define(reg, "run.origin_told", evalTold)
+	c.dropNotifications = storage.Define(reg, "run.origin_told", evalDropNotifications)
 	return c
 }
 

@@ -54,7 +54,7 @@ func NewToolqueue(o ToolqueueOptions) *ToolqueueService {
 	s := &ToolqueueService{store: o.Store, commands: o.Commands, runs: o.Runs, served: o.StillServed, resumed: o.Resumed}
 	s.fetches = newFetches(o.Store)
 	s.checks = leader.Start(leader.Options{
-		Store: o.Store, Name: "tool_workers", Pass: s.checkToolWorkers, Queue: toolWorkerChecks, Logger: o.Logger,
+		Store: o.Store, Name: "tool_workers", Pass: s.checkToolWorkers, Queue: ToolWorkerChecks, Logger: o.Logger,
 	})
 	return s
 }

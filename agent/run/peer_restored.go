@@ -32,15 +32,15 @@ func (rv *Reviewer) EndRestored(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for part := range slices.Chunk(runs, batch) {
+	for part := range slices.Chunk(runs, BatchSize) {
 		failures := make([]error, len(part))
 		var wg sync.WaitGroup
 		for i, k := range part {
-			args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event)}
+			args := reviewArgs{TenantID: k.TenantID, RunID: k.RunID, EventID: id.New(id.Event)}
 			args.Restored = &restoration{Origin: true, Executor: true}
 			wg.Go(func() { // concurrent commands share a synced write
-				if _, _, err := rv.commands.review.Do(ctx, rv.store, "", args); err != nil && !unreadable(err) {
-					failures[i] = fmt.Errorf("run: end %s of %s: %w", k.runID, k.tenantID, err)
+				if _, _, err := rv.commands.review.Do(ctx, rv.store, "", args); err != nil && !Unreadable(err) {
+					failures[i] = fmt.Errorf("run: end %s of %s: %w", k.RunID, k.TenantID, err)
 				}
 			})
 		}
@@ -54,10 +54,10 @@ func (rv *Reviewer) EndRestored(ctx context.Context) error {
 
 // findRestoration returns which of a run's peers have been reattached to another cluster, or nil.
 // A held run continues while it has a target that hasn't.
-func (rv *Reviewer) findRestoration(r storage.Reader, st *state) (*restoration, error) {
+func (rv *Reviewer) findRestoration(r storage.Reader, st *State) (*restoration, error) {
 	var found restoration
-	if st.Remote.in() {
-		in, err := readInbound(r, st.keys)
+	if st.Remote.FromPeer() {
+		in, err := ReadInbound(r, st.Keys)
 		if err == nil {
 			found.Origin, err = rv.peerings.Replaced(r, in.PeeringID, in.ClusterID)
 		}
@@ -65,8 +65,8 @@ func (rv *Reviewer) findRestoration(r storage.Reader, st *state) (*restoration, 
 			return nil, err
 		}
 	}
-	if st.Remote.out() {
-		f, err := readForwarding(r, st.keys)
+	if st.Remote.ToPeer() {
+		f, err := ReadForwarding(r, st.Keys)
 		if err != nil {
 			return nil, err
 		}
@@ -89,45 +89,45 @@ func (rv *Reviewer) findRestoration(r storage.Reader, st *state) (*restoration, 
 }
 
 // endRestored ends an open run whatever its phase. Only an executor that is still there is told.
-func (st *state) endRestored(tx storage.Tx, eventID string, a *restoration) error {
+func endRestored(tx storage.Tx, st *State, eventID string, a *restoration) error {
 	var peer string
-	if st.Remote.out() {
-		f, err := readForwarding(tx, st.keys)
+	if st.Remote.ToPeer() {
+		f, err := ReadForwarding(tx, st.Keys)
 		if err != nil || a.Attempt != nil && *a.Attempt != f.Attempt { // it is reviewed again
 			return err
 		}
 		if a.Executor {
 			peer = f.Target().Organization
-			st.Remote &^= owing
+			st.Remote &^= AckPending
 		} else if f.Phase != Held && f.Target().Settlement {
 			f.Ending = EndedByBuyer // the executor has no part in the restore
 		}
 		f.Attempt++
-		if err := f.save(tx, st.keys); err != nil {
+		if err := st.SaveForwarding(tx, f); err != nil {
 			return err
 		}
-		if err := st.renewRelay(tx); err != nil {
+		if err := st.RenewRelay(tx); err != nil {
 			return err
 		}
 	}
-	if st.Remote.in() && a.Origin {
-		in, err := readInbound(tx, st.keys)
+	if st.Remote.FromPeer() && a.Origin {
+		in, err := ReadInbound(tx, st.Keys)
 		if err != nil {
 			return err
 		}
 		peer, in.Superseded = in.Organization, true
-		if err := in.save(tx, st.keys); err != nil {
+		if err := in.Save(tx, st.Keys); err != nil {
 			return err
 		}
-		if err := st.reported(tx); err != nil { // no report will come
+		if err := st.EndReportWait(tx); err != nil { // no report will come
 			return err
 		}
 	}
 	if st.CancelMS != 0 {
-		return st.endCanceled(tx, eventID)
+		return st.EndCanceled(tx, eventID)
 	}
 	why := fault.New(fault.Unavailable, "The run was open with %s when the cluster of one side was restored from a backup. "+
 		"It may have had effects, or even have completed and be owed. "+
-		"Before you create it again, see: agentos receipts get %s", peer, st.runID)
-	return st.endFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", PeerRestored).Unknown())
+		"Before you create it again, see: agentos receipts get %s", peer, st.RunID)
+	return st.EndFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", PeerRestored).Unknown())
 }

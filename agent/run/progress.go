@@ -47,11 +47,11 @@ func (p *Progress) Next(t event.Type, body []byte, at time.Time) error {
 	case event.ModelRequested:
 		next.Summary.ModelCalls++
 	case event.ModelCompleted:
-		more, err := usageIn(body, "usage")
+		more, err := UsageIn(body, "usage")
 		if err != nil {
 			return err
 		}
-		sum := next.spent().plus(more)
+		sum := next.Spend().Plus(more)
 		next.InputTokens, next.OutputTokens, next.TotalTokens, next.CostNUSD = sum.InputTokens, sum.OutputTokens, sum.TotalTokens, sum.CostNUSD
 	case event.CancelRequested:
 		next.CancelMS = ms
@@ -110,8 +110,8 @@ func orNew(s Status) Status {
 // maxCount limits the tokens and nano-dollars of one call, so that sums can't overflow.
 const maxCount = 1e15
 
-// usageIn returns the usage in a member of a payload, which is zero if there is no such member.
-func usageIn(body []byte, member string) (spent, error) {
+// UsageIn returns the usage in a member of a payload, which is zero if there is no such member.
+func UsageIn(body []byte, member string) (Spend, error) {
 	var u payload.Usage
 	err := event.Members(body, func(key, value []byte) error {
 		if string(key) != member {
@@ -120,15 +120,15 @@ func usageIn(body []byte, member string) (spent, error) {
 		return json.Unmarshal(value, &u)
 	})
 	if err != nil {
-		return spent{}, fmt.Errorf("run: usage can't be read: %w", err)
+		return Spend{}, fmt.Errorf("run: usage can't be read: %w", err)
 	}
 	if least, most := min(u.InputTokens, u.OutputTokens, u.TotalTokens), max(u.InputTokens, u.OutputTokens, u.TotalTokens); least < 0 || most > maxCount {
-		return spent{}, errors.New("run: usage has counts that are out of range")
+		return Spend{}, errors.New("run: usage has counts that are out of range")
 	}
 	cost := math.Round(float64(u.CostUSD) * 1e9)
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(float64(u.CostUSD), 'f', -1, 64), ".")
 	if cost < 0 || cost > maxCount || len(decimals) > 9 {
-		return spent{}, fmt.Errorf("run: cost %v is not an amount with at most nine decimals", u.CostUSD)
+		return Spend{}, fmt.Errorf("run: cost %v is not an amount with at most nine decimals", u.CostUSD)
 	}
-	return spent{u.InputTokens, u.OutputTokens, u.TotalTokens, int64(cost)}, nil
+	return Spend{u.InputTokens, u.OutputTokens, u.TotalTokens, int64(cost)}, nil
 }

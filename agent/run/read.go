@@ -18,9 +18,9 @@ func (s *QueryService) Get(ctx context.Context, r storage.Read, tenantID, runID 
 	err := storage.Find(ctx, s.store, r, func(v storage.Snapshot) (err error) {
 		index = v.Index()
 		if !id.Valid(runID) {
-			return errNoRun()
+			return ErrNoRun()
 		}
-		out, err = read(v, keys{tenantID, runID}, true)
+		out, err = ReadRun(v, KeysOf(tenantID, runID), true)
 		return err
 	})
 	return out, index, err
@@ -36,7 +36,7 @@ func (s *QueryService) GetForPeer(ctx context.Context, r storage.Read, tenantID,
 	}
 	if err == nil && out.Waiting != nil && out.Waiting.For == ForCall {
 		err = s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(v storage.Snapshot) error {
-			return out.Waiting.addLiftedApprovals(v, keys{tenantID, runID})
+			return addLiftedApprovals(v, out.Waiting, KeysOf(tenantID, runID))
 		})
 	}
 	if err == nil && out.Error != nil {
@@ -54,30 +54,30 @@ func (s *QueryService) ErrorForPeer(err error) *fault.Error {
 	return event.ErrorForPeer(fault.Of(err), s.org)
 }
 
-// read assembles a run from its record, its state and its final event.
-func read(r storage.Reader, k keys, withInput bool) (*Run, error) {
-	st, err := readState(r, k)
+// ReadRun assembles a run from its record, its state and its final event.
+func ReadRun(r storage.Reader, k Keys, withInput bool) (*Run, error) {
+	st, err := ReadState(r, k)
 	if err != nil {
 		return nil, err
 	}
-	rec, err := readRecord(r, k)
+	rec, err := ReadRecord(r, k)
 	if err != nil {
 		return nil, err
 	}
-	req, err := rec.request()
+	req, err := rec.DecodeRequest()
 	if err != nil {
-		return nil, broken("request", k, err)
+		return nil, ErrDamaged("request", k, err)
 	}
 	out := &Run{
-		TenantID: k.tenantID, AgentID: rec.AgentID, AgentRevision: st.AgentRevision, ID: k.runID, Status: st.Status,
-		CreatedAt: timeOf(rec.CreatedMS), StartedAt: timeOrNil(st.StartedMS), CompletedAt: timeOrNil(st.CompletedMS),
-		Deadline: st.deadline(time.Now()), CancelRequestedAt: timeOrNil(st.CancelMS), EventsURL: eventsURL(k.runID),
+		TenantID: k.TenantID, AgentID: rec.AgentID, AgentRevision: st.AgentRevision, ID: k.RunID, Status: st.Status,
+		CreatedAt: TimeOf(rec.CreatedMS), StartedAt: TimeOrNil(st.StartedMS), CompletedAt: TimeOrNil(st.CompletedMS),
+		Deadline: st.Deadline(time.Now()), CancelRequestedAt: TimeOrNil(st.CancelMS), EventsURL: EventsURL(k.RunID),
 		Options: req.Options, Labels: req.Context.Labels, Summary: st.Summary,
 		Usage: Usage{
 			InputTokens: st.InputTokens, OutputTokens: st.OutputTokens, TotalTokens: st.TotalTokens, CostUSD: float64(st.CostNUSD) / 1e9,
 		},
 		Placement:      Placement{StackID: rec.StackID, Organization: rec.Organization},
-		ConversationID: req.conversationID(),
+		ConversationID: req.ConversationID(),
 		CorrelationID:  rec.CorrelationID,
 		Replaces:       rec.Replaces,
 	}
@@ -91,20 +91,20 @@ func read(r storage.Reader, k keys, withInput bool) (*Run, error) {
 		out.Placement.StackID = st.StackID
 	}
 	if st.Remote != 0 {
-		if err := out.crossed(r, st); err != nil {
+		if err := addCrossings(r, out, st); err != nil {
 			return nil, err
 		}
 	}
-	if err := out.addFamily(r, st, withInput); err != nil {
+	if err := addFamily(r, out, st, withInput); err != nil {
 		return nil, err
 	}
 	if withInput {
-		out.Input, out.Bounds = &req.Input, req.bounds(rec.Auth.PolicyContext)
+		out.Input, out.Bounds = &req.Input, req.Bounds(rec.Auth.PolicyContext)
 	}
 	if st.Status.Final() {
-		err = out.outcome(r, st)
+		err = addOutcome(r, out, st)
 	} else {
-		out.Waiting, err = st.waitsFor(r, &out.Placement)
+		out.Waiting, err = readWaitsFor(r, st, &out.Placement)
 		if w := out.Waiting; w != nil && w.Deadline != nil && w.Deadline.Before(out.Deadline) { // its executor allows less
 			out.Deadline = *w.Deadline
 		}
@@ -112,40 +112,40 @@ func read(r storage.Reader, k keys, withInput bool) (*Run, error) {
 	return out, err
 }
 
-// crossed sets where a run was forwarded to, and where it came from.
-func (r *Run) crossed(s storage.Reader, st *state) error {
-	if st.Remote.out() {
-		a, err := readForwarding(s, st.keys)
+// addCrossings sets where a run was forwarded to, and where it came from.
+func addCrossings(s storage.Reader, r *Run, st *State) error {
+	if st.Remote.ToPeer() {
+		a, err := ReadForwarding(s, st.Keys)
 		if err != nil {
 			return err
 		}
-		if r.Placement = a.placement(); a.Sent != nil && st.Status.Final() {
-			r.ReceiptID = a.crossing(st.runID).ReceiptID
+		if r.Placement = a.Placement(); a.Sent != nil && st.Status.Final() {
+			r.ReceiptID = OutboundCrossing(a, st.RunID).ReceiptID
 		}
 		if a.Failover != nil {
 			r.ReplacedBy = a.Failover.ReplacedBy
 		}
 	}
-	if st.Remote.in() {
-		in, err := readInbound(s, st.keys)
+	if st.Remote.FromPeer() {
+		in, err := ReadInbound(s, st.Keys)
 		if err != nil {
 			return err
 		}
 		r.Placement.ForwardedFrom, r.Placement.Superseded = in.Organization, in.Superseded
 		if in.Receipt != nil && st.Status.Final() && r.ReceiptID == "" {
-			r.ReceiptID = in.crossing(st.runID).ReceiptID
+			r.ReceiptID = InboundCrossing(in, st.RunID).ReceiptID
 		}
 	}
 	return nil
 }
 
-// outcome reads the output or the error from the final event.
-func (r *Run) outcome(s storage.Reader, st *state) error {
-	v, err := st.lastEvent(s)
+// addOutcome reads the output or the error from the final event.
+func addOutcome(s storage.Reader, r *Run, st *State) error {
+	v, err := st.LastEvent(s)
 	if err != nil {
 		return err
 	}
-	out, err := outcomeOf(v.Payload)
+	out, err := DecodeOutcome(v.Payload)
 	if err != nil { // one unreadable run must not hide the others in a list
 		out.Error = &Error{Code: string(fault.Internal), Message: "How the run ended can't be read from its journal.", Details: map[string]any{}}
 	}
@@ -153,16 +153,17 @@ func (r *Run) outcome(s storage.Reader, st *state) error {
 	return nil
 }
 
-// outcome is the part of a final event's payload that says how the run ended.
-type outcome struct {
+// Outcome is the part of a final event's payload that says how the run ended.
+type Outcome struct {
 	Output *Output `json:"output"`
 	Error  *Error  `json:"error"`
 }
 
-func outcomeOf(payload []byte) (outcome, error) {
-	var o outcome
+// DecodeOutcome decodes the output or the error in the payload of a final event.
+func DecodeOutcome(payload []byte) (Outcome, error) {
+	var o Outcome
 	if err := json.Unmarshal(payload, &o); err != nil {
-		return outcome{}, err
+		return Outcome{}, err
 	}
 	return o, nil
 }

@@ -9,22 +9,22 @@ import (
 // there. Unless its final event comes within the grace period, the run is lost: its line, and with it
 // the whole ledger, must not wait for the run's deadline. Other runs are left alone.
 func ExpectEnd(tx storage.Tx, peeringID, tenantID, runID string) error {
-	err := update(tx, keys{tenantID, runID}, func(st *state) error {
-		if st.Status.Final() || st.Remote&receiptOut == 0 {
+	err := Update(tx, KeysOf(tenantID, runID), func(st *State) error {
+		if st.Status.Final() || st.Remote&ReceiptOut == 0 {
 			return nil
 		}
-		f, err := readForwarding(tx, st.keys)
+		f, err := ReadForwarding(tx, st.Keys)
 		if err != nil || f.Target().PeeringID != peeringID {
 			return err
 		}
-		st.watch(tx, tx.Now().UnixMilli())
+		st.SetCheckTime(tx, tx.Now().UnixMilli())
 		if f.LineMS != 0 {
 			return nil
 		}
 		f.LineMS = tx.Now().UnixMilli()
-		return f.save(tx, st.keys)
+		return st.SaveForwarding(tx, f)
 	})
-	if unreadable(err) {
+	if Unreadable(err) {
 		return nil
 	}
 	return err
@@ -32,15 +32,15 @@ func ExpectEnd(tx storage.Tx, peeringID, tenantID, runID string) error {
 
 // expectNoLine releases what a run that has ended has reserved for its executor's line. If the run
 // has never arrived there, a marker withdraws the origin's own line.
-func (st *state) expectNoLine(tx storage.Tx, f *Forwarding, arrived bool) error {
-	a, err := st.readAccount(tx)
+func expectNoLine(tx storage.Tx, st *State, f *Forwarding, arrived bool) error {
+	a, err := st.ReadAccount(tx)
 	if err == nil && a.Bought != nil {
-		err = a.Bought.Open.release(tx)
+		err = ReleaseReservation(tx, a.Bought.Open)
 	}
-	if err != nil || arrived || f.Phase == Accepted || st.Remote&receiptOut == 0 || !feature.Settlement.Enabled(tx) {
+	if err != nil || arrived || f.Phase == Accepted || st.Remote&ReceiptOut == 0 || !feature.Settlement.Enabled(tx) {
 		return err
 	}
-	tx.Set(st.marker(AsOrigin), []byte{byte(concluded | givenUp)})
+	tx.Set(st.MarkerKey(AsOrigin), []byte{byte(MarkerConcluded | MarkerGivenUp)})
 	f.Ending = NeverArrived
-	return f.save(tx, st.keys)
+	return st.SaveForwarding(tx, f)
 }

@@ -64,27 +64,29 @@ type Crossing struct {
 	OriginClusterID, ExecutorClusterID string
 }
 
-// sent is the origin's record of an offer to a peer with receipts.
-type sent struct {
+// SentOffer is the origin's record of an offer to a peer with receipts.
+type SentOffer struct {
 	Attempt uint64 `json:"attempt"`
 	// Input is nil until the relay that sent the run appends its first event.
 	Input *InputDigest `json:"input,omitempty"`
 }
 
-// received is the executor's record of a run from a peer with receipts.
-type received struct {
+// ReceivedOffer is the executor's record of a run from a peer with receipts.
+type ReceivedOffer struct {
 	Salt      []byte      `json:"salt"`
 	ClusterID string      `json:"cluster_id"` // this cluster's
 	Attempt   uint64      `json:"attempt"`
 	Input     InputDigest `json:"input"`
 }
 
-func (f *Forwarding) crossing(runID string) Crossing {
+// OutboundCrossing returns the crossing of a run to its current target.
+func OutboundCrossing(f *Forwarding, runID string) Crossing {
 	t := f.Target()
 	return Crossing{AsOrigin, id.OfReceipt(f.ClusterID, t.ClusterID, runID), t.PeeringID, f.ClusterID, t.ClusterID}
 }
 
-func (in *inboundRecord) crossing(runID string) Crossing {
+// InboundCrossing returns the crossing of a run from its origin.
+func InboundCrossing(in *InboundRecord, runID string) Crossing {
 	here := in.Receipt.ClusterID
 	return Crossing{AsExecutor, id.OfReceipt(in.ClusterID, here, runID), in.PeeringID, in.ClusterID, here}
 }
@@ -93,54 +95,54 @@ func (in *inboundRecord) crossing(runID string) Crossing {
 // origin of. The error is fault.NotFound if there is no such run.
 func Crossings(r storage.Reader, tenantID, runID string) (all []Crossing, err error) {
 	if !id.Valid(runID) {
-		return nil, errNoRun()
+		return nil, ErrNoRun()
 	}
-	st, err := readState(r, keys{tenantID, runID})
+	st, err := ReadState(r, KeysOf(tenantID, runID))
 	if err != nil {
 		return nil, err
 	}
-	if st.Remote&receiptOut != 0 {
-		f, err := st.readSent(r)
+	if st.Remote&ReceiptOut != 0 {
+		f, err := readSent(r, st.Keys)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, f.crossing(runID))
+		all = append(all, OutboundCrossing(f, runID))
 	}
-	if st.Remote&receiptIn != 0 {
-		in, err := st.readReceived(r)
+	if st.Remote&ReceiptIn != 0 {
+		in, err := readReceived(r, st.Keys)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, in.crossing(runID))
+		all = append(all, InboundCrossing(in, runID))
 	}
 	return all, nil
 }
 
-// readSent is readForwarding for a run whose Sent must be set.
-func (k keys) readSent(r storage.Reader) (*Forwarding, error) {
-	f, err := readForwarding(r, k)
+// readSent is ReadForwarding for a run whose Sent must be set.
+func readSent(r storage.Reader, k Keys) (*Forwarding, error) {
+	f, err := ReadForwarding(r, k)
 	if err == nil && f.Sent == nil {
-		err = broken("forward", k, nil)
+		err = ErrDamaged("forward", k, nil)
 	}
 	return f, err
 }
 
-// readReceived is readInbound for a run whose Receipt must be set.
-func (k keys) readReceived(r storage.Reader) (*inboundRecord, error) {
-	in, err := readInbound(r, k)
+// readReceived is ReadInbound for a run whose Receipt must be set.
+func readReceived(r storage.Reader, k Keys) (*InboundRecord, error) {
+	in, err := ReadInbound(r, k)
 	if err == nil && in.Receipt == nil {
-		err = broken("origin", k, nil)
+		err = ErrDamaged("origin", k, nil)
 	}
 	return in, err
 }
 
 // read completes the facts of a marker.
 func (f *Facts) read(r storage.Reader) error {
-	st, err := readState(r, keys{f.TenantID, f.RunID})
+	st, err := ReadState(r, KeysOf(f.TenantID, f.RunID))
 	if err != nil {
 		return err
 	}
-	a, err := st.readAccount(r)
+	a, err := st.ReadAccount(r)
 	if err != nil {
 		return err
 	}
@@ -161,13 +163,13 @@ func (f *Facts) setCrossing(c Crossing) {
 	f.ReceiptID, f.PeeringID, f.OriginClusterID, f.ExecutorClusterID = c.ReceiptID, c.PeeringID, c.OriginClusterID, c.ExecutorClusterID
 }
 
-func (f *Facts) readOrigin(r storage.Reader, st *state, b *purchase) error {
-	fwd, err := st.readSent(r)
+func (f *Facts) readOrigin(r storage.Reader, st *State, b *PurchaseRecord) error {
+	fwd, err := readSent(r, st.Keys)
 	if err != nil {
 		return err
 	}
-	f.setCrossing(fwd.crossing(st.runID))
-	f.OriginTenantID, f.ExecutorTenantID, f.Attempt = st.tenantID, fwd.Target().TenantID, fwd.Sent.Attempt
+	f.setCrossing(OutboundCrossing(fwd, st.RunID))
+	f.OriginTenantID, f.ExecutorTenantID, f.Attempt = st.TenantID, fwd.Target().TenantID, fwd.Sent.Attempt
 	f.Lost, f.Unconfirmed, f.Ending = fwd.Lost, fwd.Phase != Accepted, fwd.Ending
 	if b != nil {
 		f.Terms, f.Amount, f.Estimate = &b.Terms, negotiation.Amount(st.ChargeNUSD), b.Estimate
@@ -175,25 +177,25 @@ func (f *Facts) readOrigin(r storage.Reader, st *state, b *purchase) error {
 	}
 	if digest := fwd.Sent.Input; digest != nil {
 		f.InputSHA256 = digest.SHA256
-	} else if input, err := st.rebuildInput(r, fwd); err != nil {
+	} else if input, err := rebuildInput(r, st, fwd); err != nil {
 		return err
 	} else {
-		f.InputSHA256 = saltedHash(fwd.Salt, inputLabel, input)
+		f.InputSHA256 = SaltedHash(fwd.Salt, InputLabel, input)
 	}
-	f.EventsSHA256, f.OutputSHA256, err = st.hashJournal(r, fwd.Salt)
+	f.EventsSHA256, f.OutputSHA256, err = hashJournal(r, st, fwd.Salt)
 	return err
 }
 
-func (f *Facts) readExecutor(r storage.Reader, st *state, s *sale) error {
-	in, err := st.readReceived(r)
+func (f *Facts) readExecutor(r storage.Reader, st *State, s *Sale) error {
+	in, err := readReceived(r, st.Keys)
 	if err != nil {
 		return err
 	}
-	f.setCrossing(in.crossing(st.runID))
-	f.OriginTenantID, f.ExecutorTenantID, f.Attempt = in.TenantID, st.tenantID, in.Receipt.Attempt
+	f.setCrossing(InboundCrossing(in, st.RunID))
+	f.OriginTenantID, f.ExecutorTenantID, f.Attempt = in.TenantID, st.TenantID, in.Receipt.Attempt
 	f.Terms, f.InputSHA256, f.Superseded = in.Terms, in.Receipt.Input.SHA256, in.Superseded
 	if s != nil {
-		charge, err := st.saleCharge(r, s)
+		charge, err := st.SaleCharge(r, s)
 		if err != nil {
 			return err
 		}
@@ -201,12 +203,12 @@ func (f *Facts) readExecutor(r storage.Reader, st *state, s *sale) error {
 			f.Charge = &charge
 		}
 	}
-	f.EventsSHA256, f.OutputSHA256, err = st.hashJournal(r, in.Receipt.Salt)
+	f.EventsSHA256, f.OutputSHA256, err = hashJournal(r, st, in.Receipt.Salt)
 	return err
 }
 
-// purchase is what remains of the slice of a priced run for its receipt.
-type purchase struct {
+// PurchaseRecord is what remains of the slice of a priced run for its receipt.
+type PurchaseRecord struct {
 	Terms    negotiation.Terms `json:"terms"`
 	Estimate *Estimate         `json:"estimate,omitempty"`
 	// Charge and Open are Facts.Charge and Facts.Purchase.

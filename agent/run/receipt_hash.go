@@ -20,44 +20,46 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// saltBytes is the length of the random value that salts the hashes of a run's receipt. It is deleted
+// SaltBytes is the length of the random value that salts the hashes of a run's receipt. It is deleted
 // with the run, after which nobody can test a guess at a short input.
-const saltBytes = 32
+const SaltBytes = 32
 
 // The labels that tell the three hashes of a receipt apart.
 const (
-	inputLabel  = "input"
-	outputLabel = "output"
-	eventsLabel = "events"
+	InputLabel  = "input"
+	OutputLabel = "output"
+	EventsLabel = "events"
 )
 
-func newSaltedHash(salt []byte, label string) hash.Hash {
+// NewSaltedHash returns a hash that has consumed the salt and the label.
+func NewSaltedHash(salt []byte, label string) hash.Hash {
 	h := sha256.New()
 	h.Write(salt)
 	h.Write(append([]byte(label), 0))
 	return h
 }
 
-func saltedHash(salt []byte, label string, content []byte) string {
-	h := newSaltedHash(salt, label)
+// SaltedHash returns the salted hash of content, in hexadecimal.
+func SaltedHash(salt []byte, label string, content []byte) string {
+	h := NewSaltedHash(salt, label)
 	h.Write(content)
 	return hex.EncodeToString(h.Sum(nil))
 }
 
 // prepareReceipts gives a new run its salt, if any of its targets has receipts.
-func (f *Forwarding) prepareReceipts(clusterID string) {
+func prepareReceipts(f *Forwarding, clusterID string) {
 	if slices.ContainsFunc(f.Targets, func(t Target) bool { return t.Receipts }) {
-		f.Salt, f.ClusterID = make([]byte, saltBytes), clusterID
+		f.Salt, f.ClusterID = make([]byte, SaltBytes), clusterID
 		rand.Read(f.Salt)
 	}
 }
 
 // nextSalt returns the salt for a run that a command derives from this one, or nil if this has none.
-func (f *Forwarding) nextSalt() []byte {
+func nextSalt(f *Forwarding) []byte {
 	if f.Salt == nil {
 		return nil
 	}
-	return newSaltedHash(f.Salt, "next").Sum(nil)
+	return NewSaltedHash(f.Salt, "next").Sum(nil)
 }
 
 // InputDigest is the hash of a run's input as it crossed. It is taken at that moment, because the
@@ -68,10 +70,10 @@ type InputDigest struct {
 	Files []string `json:"files,omitempty"`
 }
 
-// hashedInput returns the bytes of an input that are hashed. A file has another id at each side, so
+// HashedInput returns the bytes of an input that are hashed. A file has another id at each side, so
 // the hash of its content stands for it.
-func hashedInput(in Input, files []string) ([]byte, error) {
-	fileIDs := in.fileIDs()
+func HashedInput(in Input, files []string) ([]byte, error) {
+	fileIDs := in.FileIDs()
 	in.Messages = slices.Clone(in.Messages)
 	for i := range in.Messages {
 		parts := slices.Clone(in.Messages[i].Content)
@@ -82,7 +84,7 @@ func hashedInput(in Input, files []string) ([]byte, error) {
 		}
 		in.Messages[i].Content = parts
 	}
-	in.complete()
+	in.SetDefaults()
 	raw, err := payload.Encode(&in)
 	if err != nil {
 		return nil, fmt.Errorf("run: encode input: %w", err)
@@ -90,14 +92,15 @@ func hashedInput(in Input, files []string) ([]byte, error) {
 	return raw, nil
 }
 
-func digestInput(salt []byte, in *Input, files []file.Description) (d InputDigest, err error) {
-	for _, fileID := range in.fileIDs() {
+// DigestInput returns the salted hashes of an input and its files.
+func DigestInput(salt []byte, in *Input, files []file.Description) (d InputDigest, err error) {
+	for _, fileID := range in.FileIDs() {
 		if i := slices.IndexFunc(files, func(f file.Description) bool { return f.ID == fileID }); i >= 0 {
 			d.Files = append(d.Files, files[i].SHA256)
 		}
 	}
-	raw, err := hashedInput(*in, d.Files)
-	d.SHA256 = saltedHash(salt, inputLabel, raw)
+	raw, err := HashedInput(*in, d.Files)
+	d.SHA256 = SaltedHash(salt, InputLabel, raw)
 	return d, err
 }
 
@@ -107,7 +110,7 @@ func (f *Forward) DigestInput(in *Input, files []file.Description) (salt []byte,
 	if f.Sent == nil {
 		return nil, nil, nil
 	}
-	d, err := digestInput(f.Salt, in, files)
+	d, err := DigestInput(f.Salt, in, files)
 	return f.Salt, &d, err
 }
 
@@ -116,8 +119,8 @@ func (s *InboundService) prepareReceipt(ctx context.Context, a *Arrival) error {
 	switch {
 	case len(a.Salt) == 0 || a.AgentID == CheckAgent:
 		return nil
-	case len(a.Salt) != saltBytes:
-		return fault.Invalid("forward.origin.receipt_salt", "The salt of a receipt has %d bytes.", saltBytes)
+	case len(a.Salt) != SaltBytes:
+		return fault.Invalid("forward.origin.receipt_salt", "The salt of a receipt has %d bytes.", SaltBytes)
 	}
 	needed := feature.Receipts
 	if a.Settlement {
@@ -126,47 +129,47 @@ func (s *InboundService) prepareReceipt(ctx context.Context, a *Arrival) error {
 	if err := needed.Check(ctx, s.store, storage.Read{}); err != nil {
 		return err
 	}
-	digest, err := digestInput(a.Salt, &a.Request.Input, a.Described)
-	a.Receipt = &received{Salt: a.Salt, ClusterID: s.clusterID, Attempt: a.Attempt, Input: digest}
+	digest, err := DigestInput(a.Salt, &a.Request.Input, a.Described)
+	a.Receipt = &ReceivedOffer{Salt: a.Salt, ClusterID: s.clusterID, Attempt: a.Attempt, Input: digest}
 	return err
 }
 
 // rebuildInput returns the hashed form of the input that a run was sent with, as far as the store
 // still has its parts.
-func (st *state) rebuildInput(r storage.Reader, fwd *Forwarding) (_ []byte, err error) {
+func rebuildInput(r storage.Reader, st *State, fwd *Forwarding) (_ []byte, err error) {
 	f := &Forward{Forwarding: *fwd}
-	if f.Assignment, err = st.assignment(r); err != nil {
+	if f.Assignment, err = ReadAssignment(r, st); err != nil {
 		return nil, err
 	}
-	before, err := st.history(r, f.Auth.PolicyContext, maxMessageBytes)
+	before, err := Dialogue(r, st, f.Auth.PolicyContext, MaxMessageBytes)
 	if err != nil {
 		return nil, err
 	}
-	if f.Input, err = f.input(r, before.Messages); err != nil {
+	if f.Input, err = f.InputAfter(r, before.Messages); err != nil {
 		return nil, err
 	}
 	out, err := f.Outbound()
 	if err != nil {
-		return nil, broken("redaction", st.keys, err)
+		return nil, ErrDamaged("redaction", st.Keys, err)
 	}
 	if digest := fwd.Sent.Input; digest != nil {
-		return hashedInput(out.Input, digest.Files)
+		return HashedInput(out.Input, digest.Files)
 	}
 	var files []string
-	for _, fileID := range out.Input.fileIDs() {
-		if stored, err := file.Find(r, st.tenantID, fileID); err != nil {
+	for _, fileID := range out.Input.FileIDs() {
+		if stored, err := file.Find(r, st.TenantID, fileID); err != nil {
 			return nil, err
 		} else if stored != nil {
 			files = append(files, stored.SHA256)
 		}
 	}
-	return hashedInput(out.Input, files)
+	return HashedInput(out.Input, files)
 }
 
 // hashedOutput returns the bytes of a final event's output that are hashed; none if it has no output.
 // They are encoded again, as they are for an origin from which the rest is withheld.
 func hashedOutput(final *event.View) []byte {
-	output := member(final.Payload, "output")
+	output := JSONMember(final.Payload, "output")
 	if event.Type(final.Type) != event.RunCompleted || output == nil {
 		return nil
 	}
@@ -180,10 +183,10 @@ func hashedOutput(final *event.View) []byte {
 // hashJournal returns the hashes of the events and of the output of a run that has ended. The first
 // covers one line for each event, with its sequence, id, type and time. Payloads are left out: a grant
 // can begin to withhold them at any event, and the executor doesn't record how each was sent.
-func (st *state) hashJournal(r storage.Reader, salt []byte) (events, output string, err error) {
-	h := newSaltedHash(salt, eventsLabel)
+func hashJournal(r storage.Reader, st *State, salt []byte) (events, output string, err error) {
+	h := NewSaltedHash(salt, EventsLabel)
 	var line []byte
-	err = st.readEvents(r, 1, st.Sequence, func(v *event.View) error {
+	err = st.ReadEvents(r, 1, st.Sequence, func(v *event.View) error {
 		line = strconv.AppendUint(line[:0], v.Sequence, 10)
 		for _, part := range [...][]byte{v.ID, v.Type, v.Time} {
 			line = append(append(line, ' '), part...)
@@ -191,7 +194,7 @@ func (st *state) hashJournal(r storage.Reader, salt []byte) (events, output stri
 		line = append(line, '\n')
 		h.Write(line)
 		if v.Sequence == st.Sequence {
-			output = saltedHash(salt, outputLabel, hashedOutput(v))
+			output = SaltedHash(salt, OutputLabel, hashedOutput(v))
 		}
 		return nil
 	})
@@ -210,53 +213,53 @@ type Content struct {
 // the run has been deleted, hasn't ended, or has no such receipt.
 func ReadContent(r storage.Reader, tenantID, runID string, side Side) (*Content, error) {
 	if !id.Valid(runID) {
-		return nil, errNoRun()
+		return nil, ErrNoRun()
 	}
-	st, err := readState(r, keys{tenantID, runID})
+	st, err := ReadState(r, KeysOf(tenantID, runID))
 	if err != nil {
 		return nil, err
 	}
-	if !st.Status.Final() || !slices.Contains(st.sides(), side) {
+	if !st.Status.Final() || !slices.Contains(st.ReceiptSides(), side) {
 		return nil, fault.New(fault.NotFound, "The run has no such receipt.")
 	}
-	final, err := st.lastEvent(r)
+	final, err := st.LastEvent(r)
 	if err != nil {
 		return nil, err
 	}
 	c := &Content{Output: hashedOutput(&final)}
 	if side == AsOrigin {
-		return c, st.readSentInput(r, c)
+		return c, readSentInput(r, st, c)
 	}
-	return c, st.readReceivedInput(r, c)
+	return c, readReceivedInput(r, st, c)
 }
 
-func (st *state) readSentInput(r storage.Reader, c *Content) error {
-	f, err := st.readSent(r)
+func readSentInput(r storage.Reader, st *State, c *Content) error {
+	f, err := readSent(r, st.Keys)
 	if err != nil {
 		return err
 	}
 	c.Salt = f.Salt
-	c.Input, err = st.rebuildInput(r, f)
-	if digest := f.Sent.Input; digest != nil && digest.SHA256 != saltedHash(c.Salt, inputLabel, c.Input) {
+	c.Input, err = rebuildInput(r, st, f)
+	if digest := f.Sent.Input; digest != nil && digest.SHA256 != SaltedHash(c.Salt, InputLabel, c.Input) {
 		c.Input = nil
 	}
 	return err
 }
 
-func (st *state) readReceivedInput(r storage.Reader, c *Content) error {
-	in, err := st.readReceived(r)
+func readReceivedInput(r storage.Reader, st *State, c *Content) error {
+	in, err := readReceived(r, st.Keys)
 	if err != nil {
 		return err
 	}
-	rec, err := readRecord(r, st.keys)
+	rec, err := ReadRecord(r, st.Keys)
 	if err != nil {
 		return err
 	}
-	req, err := rec.request()
+	req, err := rec.DecodeRequest()
 	if err != nil {
 		return err
 	}
 	c.Salt = in.Receipt.Salt
-	c.Input, err = hashedInput(req.Input, in.Receipt.Input.Files)
+	c.Input, err = HashedInput(req.Input, in.Receipt.Input.Files)
 	return err
 }

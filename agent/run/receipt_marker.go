@@ -34,56 +34,58 @@ type Marker struct {
 	Concluded bool `json:"concluded,omitempty"`
 }
 
-// markerFlags is the value of a marker. All else is read from the run, to spare the writer.
-type markerFlags byte
+// MarkerFlags is the value of a marker. All else is read from the run, to spare the writer.
+type MarkerFlags byte
 
+// The flags of a marker.
 const (
-	concluded markerFlags = 1 << iota
-	repeated              // an earlier marker was cleared before the run was concluded
-	givenUp               // the origin has ended the run without its executor's final event
+	MarkerConcluded MarkerFlags = 1 << iota
+	MarkerRepeated              // an earlier marker was cleared before the run was concluded
+	MarkerGivenUp               // the origin has ended the run without its executor's final event
 )
 
-func flagsOf(value []byte) markerFlags {
+func flagsOf(value []byte) MarkerFlags {
 	if len(value) == 0 {
 		return 0
 	}
-	return markerFlags(value[0])
+	return MarkerFlags(value[0])
 }
 
-func (k keys) marker(side Side) string {
-	return MarkerKeys + k.tenantID + "/" + k.runID + "/" + string(side)
+// MarkerKey returns the key of the marker for the run's receipt on one side.
+func (k Keys) MarkerKey(side Side) string {
+	return MarkerKeys + k.TenantID + "/" + k.RunID + "/" + string(side)
 }
 
 // markLines writes the markers of a run that has just ended.
-func (st *state) markLines(tx storage.Tx) {
-	if st.Remote&receiptOut != 0 {
-		var flags markerFlags
+func (st *State) markLines(tx storage.Tx) {
+	if st.Remote&ReceiptOut != 0 {
+		var flags MarkerFlags
 		if st.endedHere {
-			flags = givenUp
+			flags = MarkerGivenUp
 		}
-		tx.Set(st.marker(AsOrigin), []byte{byte(flags)})
+		tx.Set(st.MarkerKey(AsOrigin), []byte{byte(flags)})
 	}
-	if st.Remote&receiptIn != 0 {
-		var flags markerFlags
-		if !st.Remote.awaits() {
-			flags = concluded
+	if st.Remote&ReceiptIn != 0 {
+		var flags MarkerFlags
+		if !st.Remote.ReportPending() {
+			flags = MarkerConcluded
 		}
-		tx.Set(st.marker(AsExecutor), []byte{byte(flags)})
+		tx.Set(st.MarkerKey(AsExecutor), []byte{byte(flags)})
 	}
 }
 
 // markConcluded notes the origin's first report for the line of a run that has ended before it.
-func (st *state) markConcluded(tx storage.Tx) error {
-	if st.Remote&receiptIn == 0 || !st.Status.Final() {
+func markConcluded(tx storage.Tx, st *State) error {
+	if st.Remote&ReceiptIn == 0 || !st.Status.Final() {
 		return nil
 	}
-	key, flags := st.marker(AsExecutor), concluded
+	key, flags := st.MarkerKey(AsExecutor), MarkerConcluded
 	pending, err := tx.Get(key)
 	if err != nil {
 		return err
 	}
 	if pending == nil {
-		flags |= repeated
+		flags |= MarkerRepeated
 	}
 	tx.Set(key, []byte{byte(flags)})
 	return nil
@@ -92,9 +94,9 @@ func (st *state) markConcluded(tx storage.Tx) error {
 // ClearMarker deletes a marker, in the command that stores its line. It reports false if the marker
 // is gone, or has been concluded since it was read; the line must not be stored then.
 func ClearMarker(tx storage.Tx, m Marker) (cleared bool, err error) {
-	key := keys{m.TenantID, m.RunID}.marker(m.Side)
+	key := KeysOf(m.TenantID, m.RunID).MarkerKey(m.Side)
 	value, err := tx.Get(key)
-	if err != nil || value == nil || (flagsOf(value)&concluded != 0) != m.Concluded {
+	if err != nil || value == nil || (flagsOf(value)&MarkerConcluded != 0) != m.Concluded {
 		return false, err
 	}
 	tx.Delete(key)
@@ -103,7 +105,7 @@ func ClearMarker(tx storage.Tx, m Marker) (cleared bool, err error) {
 
 // HasMarker reports whether a run's line is due.
 func HasMarker(r storage.Reader, tenantID, runID string, side Side) (bool, error) {
-	value, err := r.Get(keys{tenantID, runID}.marker(side))
+	value, err := r.Get(KeysOf(tenantID, runID).MarkerKey(side))
 	return value != nil, err
 }
 
@@ -112,48 +114,48 @@ func OpenAtOrigin(r storage.Reader, tenantID, runID string) (bool, error) {
 	if !id.Valid(tenantID) || !id.Valid(runID) {
 		return false, nil
 	}
-	st, err := readState(r, keys{tenantID, runID})
+	st, err := ReadState(r, KeysOf(tenantID, runID))
 	switch {
-	case unreadable(err):
+	case Unreadable(err):
 		return false, nil
 	case err != nil:
 		return false, err
 	case !st.Status.Final():
-		return st.Remote&receiptOut != 0, nil
+		return st.Remote&ReceiptOut != 0, nil
 	}
 	return HasMarker(r, tenantID, runID, AsOrigin)
 }
 
-// awaitsLine reports whether a run that has ended still has a marker.
-func (st *state) awaitsLine(r storage.Reader) (bool, error) {
-	for _, side := range st.sides() {
-		if marker, err := r.Get(st.marker(side)); marker != nil || err != nil {
+// AwaitsLine reports whether a run that has ended still has a marker.
+func (st *State) AwaitsLine(r storage.Reader) (bool, error) {
+	for _, side := range st.ReceiptSides() {
+		if marker, err := r.Get(st.MarkerKey(side)); marker != nil || err != nil {
 			return marker != nil, err
 		}
 	}
 	return false, nil
 }
 
-// sides returns the sides on which the run gets a receipt.
-func (st *state) sides() (sides []Side) {
-	if st.Remote&receiptOut != 0 {
+// ReceiptSides returns the sides on which the run gets a receipt.
+func (st *State) ReceiptSides() (sides []Side) {
+	if st.Remote&ReceiptOut != 0 {
 		sides = append(sides, AsOrigin)
 	}
-	if st.Remote&receiptIn != 0 {
+	if st.Remote&ReceiptIn != 0 {
 		sides = append(sides, AsExecutor)
 	}
 	return sides
 }
 
-// listMarkers returns up to limit markers of a tenant. Only their flags and Marker are set.
-func listMarkers(r storage.Reader, tenantID string, limit int) (found []Facts, err error) {
+// ListMarkers returns up to limit markers of a tenant. Only their flags and Marker are set.
+func ListMarkers(r storage.Reader, tenantID string, limit int) (found []Facts, err error) {
 	prefix := MarkerKeys + tenantID + "/"
 	err = r.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
 		runID, side, _ := strings.Cut(strings.Clone(key[len(prefix):]), "/")
 		flags := flagsOf(value)
 		found = append(found, Facts{
-			Marker:   Marker{TenantID: tenantID, RunID: runID, Side: Side(side), Concluded: flags&concluded != 0},
-			Repeated: flags&repeated != 0, Superseded: flags&givenUp != 0,
+			Marker:   Marker{TenantID: tenantID, RunID: runID, Side: Side(side), Concluded: flags&MarkerConcluded != 0},
+			Repeated: flags&MarkerRepeated != 0, Superseded: flags&MarkerGivenUp != 0,
 		})
 		return len(found) < limit
 	})
@@ -190,14 +192,14 @@ func PendingFacts(r storage.Reader, afterTenant string, limit int) (facts []Fact
 		return nil, "", fmt.Errorf("run: list markers: %w", err)
 	}
 	for i, tenantID := range tenants {
-		found, err := listMarkers(r, tenantID, (limit-len(facts))/(len(tenants)-i))
+		found, err := ListMarkers(r, tenantID, (limit-len(facts))/(len(tenants)-i))
 		if err != nil {
 			return nil, "", fmt.Errorf("run: list markers: %w", err)
 		}
 		facts, next = append(facts, found...), tenantID
 	}
 	for i := range facts {
-		if err := facts[i].read(r); unreadable(err) {
+		if err := facts[i].read(r); Unreadable(err) {
 			facts[i] = Facts{Marker: facts[i].Marker, Damaged: true}
 		} else if err != nil {
 			return nil, "", err
@@ -209,15 +211,15 @@ func PendingFacts(r storage.Reader, afterTenant string, limit int) (facts []Fact
 // NoReceipt returns why a run has no receipt as fault.NotFound, or nil if it has or will soon have one.
 func NoReceipt(r storage.Reader, tenantID, runID string) error {
 	if !id.Valid(runID) {
-		return errNoRun()
+		return ErrNoRun()
 	}
-	st, err := readState(r, keys{tenantID, runID})
+	st, err := ReadState(r, KeysOf(tenantID, runID))
 	if err != nil {
 		return err
 	}
-	crossed := st.Remote.in()
-	if st.Remote.out() {
-		f, err := readForwarding(r, st.keys)
+	crossed := st.Remote.FromPeer()
+	if st.Remote.ToPeer() {
+		f, err := ReadForwarding(r, st.Keys)
 		if err != nil {
 			return err
 		}
@@ -230,9 +232,9 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 	switch {
 	case !st.Status.Final() && st.Remote != 0:
 		return fault.New(fault.NotFound, "The run has no receipt yet, because it hasn't ended.").With("reason", "run_open")
-	case len(st.sides()) > 0:
+	case len(st.ReceiptSides()) > 0:
 		return nil
-	case crossed && !st.isCheck():
+	case crossed && !st.IsCheck():
 		return fault.New(fault.NotFound, "The run has no receipt, because one of the two organisations ran a version without receipts.").
 			With("reason", "peer_without_receipts")
 	}

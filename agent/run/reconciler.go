@@ -25,7 +25,7 @@ type ReconcileCommands struct {
 	dispatch storage.Call[dispatchArgs, bool]
 	overrun  storage.Call[overrunArgs, overrunAnswer]
 	review   storage.Call[reviewArgs, struct{}]
-	polled   storage.Call[polledArgs, struct{}]
+	polled   storage.Call[PollResult, struct{}]
 }
 
 // DefineReconcile adds the commands to reg. agents must belong to the same registry.
@@ -75,7 +75,7 @@ func NewReconcile(o ReconcileOptions) *Reconciler {
 	}
 	r.sessions = start(leader.Options{Name: "run_leases", Pass: r.ReclaimAndDispatch})
 	r.deadlines = start(leader.Options{
-		Name: "run_deadlines", Pass: r.enforceDeadlines, Queue: deadlines, Begin: func() { r.restored.Store(false) },
+		Name: "run_deadlines", Pass: r.enforceDeadlines, Queue: Deadlines, Begin: func() { r.restored.Store(false) },
 	})
 	start(leader.Options{Name: "inbound_notes", Pass: r.DeleteExpiredNotes}) // it watches nothing, so there is nothing to close
 	r.expirer = queue.NewSessionExpirer(queue.ExpirerOptions{
@@ -90,7 +90,8 @@ func (r *Reconciler) Close() {
 	r.expirer.Close()
 }
 
-const never = int64(math.MaxInt64)
+// Never is a time that is never reached, in Unix milliseconds.
+const Never = int64(math.MaxInt64)
 
 // ReclaimAndDispatch reclaims the runs of ended sessions, and leases waiting runs.
 func (r *Reconciler) ReclaimAndDispatch(ctx context.Context) (time.Duration, error) {
@@ -107,7 +108,7 @@ func (r *Reconciler) ReclaimAndDispatch(ctx context.Context) (time.Duration, err
 		err = r.reclaim(ctx, ended[i])
 	}
 	for more := true; more && err == nil; {
-		more, _, err = r.commands.dispatch.Do(ctx, r.store, "", dispatchArgs{Limit: batch, Reclaimed: ended})
+		more, _, err = r.commands.dispatch.Do(ctx, r.store, "", dispatchArgs{Limit: BatchSize, Reclaimed: ended})
 	}
 	return leader.Idle, err
 }
@@ -123,7 +124,7 @@ func (r *Reconciler) reclaim(ctx context.Context, session string) error {
 		return err
 	}
 	send := func(part []Lease) error {
-		args := reclaimArgs{SessionID: session, Leases: part, EventIDs: newEventIDs(len(part))}
+		args := reclaimArgs{SessionID: session, Leases: part, EventIDs: NewEventIDs(len(part))}
 		more, _, err := r.commands.reclaim.Do(ctx, r.store, "", args)
 		if err == nil && !more {
 			r.log.Info("runs of an ended session reclaimed", zap.String("session_id", session))
@@ -140,7 +141,7 @@ func (r *Reconciler) reclaim(ctx context.Context, session string) error {
 			ready, items = append(ready, l), append(items, item)
 		}
 	}
-	out, err := leader.Split(len(ready), batch, func(from, to int) error { return send(ready[from:to]) })
+	out, err := leader.Split(len(ready), BatchSize, func(from, to int) error { return send(ready[from:to]) })
 	r.sessions.Record(items, out)
 	return err
 }
@@ -155,7 +156,7 @@ func (r *Reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error
 		r.deadlines.Go("postponed deadlines", func() error { return r.restorePostponed(ctx) })
 	}
 	taken := map[string]int{}
-	entries, err := r.deadlines.Due(ctx, batch, func(e leader.Entry) bool {
+	entries, err := r.deadlines.Due(ctx, BatchSize, func(e leader.Entry) bool {
 		taken[e.TenantID]++
 		return taken[e.TenantID] <= deadlinesPerTenant
 	})
@@ -175,7 +176,7 @@ func (r *Reconciler) enforceDeadlines(ctx context.Context) (time.Duration, error
 func (r *Reconciler) Overrun(ctx context.Context, keys []string) (leader.Outcome, error) {
 	listening := max(r.deadlines.Began().UnixMilli(), r.resumed().UnixMilli())
 	answer, _, err := r.commands.overrun.Do(ctx, r.store, "", overrunArgs{
-		Keys: keys, EventIDs: newEventIDs(len(keys)),
+		Keys: keys, EventIDs: NewEventIDs(len(keys)),
 		Grace: Grace{GraceMS: r.graceMS, ListeningMS: listening},
 	})
 	return answer.Outcome, err
@@ -186,16 +187,16 @@ func (r *Reconciler) Overrun(ctx context.Context, keys []string) (leader.Outcome
 func (r *Reconciler) restorePostponed(ctx context.Context) error {
 	var postponed []string
 	now := time.Now()
-	span := storage.Range{From: deadlines.Key(now.UnixMilli()), To: deadlines.Key(now.Add(time.Hour + time.Minute).UnixMilli())}
+	span := storage.Range{From: Deadlines.Key(now.UnixMilli()), To: Deadlines.Key(now.Add(time.Hour + time.Minute).UnixMilli())}
 	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
 		return v.Scan(span, func(key string, _ []byte) bool {
-			if e, _ := deadlines.Parse(key); dueBefore(v, e) != 0 {
+			if e, _ := Deadlines.Parse(key); dueBefore(v, e) != 0 {
 				postponed = append(postponed, strings.Clone(key))
 			}
 			return ctx.Err() == nil
 		})
 	})
-	for part := range slices.Chunk(postponed, batch) {
+	for part := range slices.Chunk(postponed, BatchSize) {
 		if err == nil {
 			_, err = r.Overrun(ctx, part)
 		}

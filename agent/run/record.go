@@ -8,8 +8,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// record is the immutable part of a run. The caller encodes it, and the writer puts the times and the options in front.
-type record struct {
+// Record is the immutable part of a run. The caller encodes it, and the writer puts the times and the options in front.
+type Record struct {
 	CreatedMS     int64           `json:"created_ms,omitempty"`
 	DeadlineMS    int64           `json:"deadline_ms,omitempty"`
 	Options       *RunOptions     `json:"options,omitempty"`
@@ -28,14 +28,14 @@ type record struct {
 	// Author is Constraints.Author.
 	Author string `json:"author,omitempty"`
 	// Chain is nil unless a max_hops from above binds the run.
-	Chain *chain `json:"chain,omitempty"`
+	Chain *HopChain `json:"chain,omitempty"`
 	// Replaces is the lost run that this one replaces. Keyed says that an idempotency key leads there.
 	Replaces string `json:"replaces,omitempty"`
 	Keyed    bool   `json:"keyed,omitempty"`
 }
 
-// encodeRecord completes an encoded record with the times and the options, which it puts in front.
-func encodeRecord(st *state, o *RunOptions, rest json.RawMessage) ([]byte, error) {
+// EncodeRecord completes an encoded record with the times and the options, which it puts in front.
+func EncodeRecord(st *State, o *RunOptions, rest json.RawMessage) ([]byte, error) {
 	head, err := json.Marshal(struct {
 		CreatedMS  int64       `json:"created_ms"`
 		DeadlineMS int64       `json:"deadline_ms"`
@@ -48,25 +48,26 @@ func encodeRecord(st *state, o *RunOptions, rest json.RawMessage) ([]byte, error
 	return append(head, rest[1:]...), nil
 }
 
-func readRecord(r storage.Reader, k keys) (*record, error) {
-	switch rec, err := findRecord[record](r, k.record()); {
+// ReadRecord reads a run's record. The error is fault.NotFound if there is no such run.
+func ReadRecord(r storage.Reader, k Keys) (*Record, error) {
+	switch rec, err := FindRecord[Record](r, k.RecordKey()); {
 	case err != nil:
 		return nil, err
 	case rec == nil:
-		return nil, errNoRun()
+		return nil, ErrNoRun()
 	case rec.Options == nil:
-		return nil, broken("record", k, nil)
+		return nil, ErrDamaged("record", k, nil)
 	default:
 		return rec, nil
 	}
 }
 
-// request returns the request that the run was created with, with defaults filled in.
-func (rec *record) request() (Request, error) {
+// DecodeRequest returns the request that the run was created with, with defaults filled in.
+func (rec *Record) DecodeRequest() (Request, error) {
 	var req Request
 	if err := json.Unmarshal(rec.Request, &req); err != nil {
 		return req, fmt.Errorf("run: decode request: %w", err)
 	}
-	req.Options, req.given = *rec.Options, 0
+	req.Options, req.Given = *rec.Options, 0
 	return req, nil
 }

@@ -11,10 +11,10 @@ import (
 )
 
 // ErrNotRepeatable is a Placer's answer if the offer of Placing.Lost is no longer repeatable.
-var ErrNotRepeatable error = notRepeatable
+var ErrNotRepeatable error = ObstacleNotRepeatable
 
-// restrictions are the parts of a Placing that a run's record doesn't have.
-type restrictions struct {
+// Restrictions are the parts of a Placing that a run's record doesn't have.
+type Restrictions struct {
 	Selector *Selector `json:"selector,omitempty"`
 	Features []string  `json:"features,omitempty"`
 	StepsAt  *string   `json:"steps_at,omitempty"`
@@ -24,7 +24,7 @@ type restrictions struct {
 // or why there may be none. A command can't ask the Placer, so the run's relay does that before.
 type replacementPlan struct {
 	Next     *Forwarding `json:"next,omitempty"`
-	Obstacle obstacle    `json:"obstacle,omitempty"`
+	Obstacle Obstacle    `json:"obstacle,omitempty"`
 }
 
 // planReplacement places the replacement of a run that is about to be given up as lost. It returns
@@ -33,9 +33,9 @@ func (s *OutboundService) planReplacement(ctx context.Context, l Lease) (*replac
 	var a Assignment
 	var f *Forwarding
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		var st *state
+		var st *State
 		if st, f, err = readRelayed(r, l); err == nil && f.Failover != nil {
-			a, err = st.assignment(r)
+			a, err = ReadAssignment(r, st)
 		}
 		return err
 	})
@@ -46,13 +46,13 @@ func (s *OutboundService) planReplacement(ctx context.Context, l Lease) (*replac
 	if err == nil {
 		plan.Next, err = s.placeAgain(ctx, &a, f)
 	}
-	switch o, ok := errors.AsType[obstacle](err); {
+	switch o, ok := errors.AsType[Obstacle](err); {
 	case ok:
 		plan.Obstacle = o
 	case retry.Transient(err):
 		return nil, err
 	case err != nil: // the run has to end all the same
-		plan.Obstacle = notAdmitted
+		plan.Obstacle = ObstacleRefused
 	}
 	return plan, nil
 }
@@ -66,7 +66,7 @@ func (s *OutboundService) placeAgain(ctx context.Context, a *Assignment, f *Forw
 	placed, err := s.placer.Place(ctx, asked, true)
 	switch {
 	case fault.Is(err, fault.NotFound), fault.Is(err, fault.UnsupportedCapability), err == nil && !placed.Replace:
-		return nil, noTarget
+		return nil, ObstacleNoTarget
 	case err != nil:
 		return nil, err
 	}
@@ -74,29 +74,29 @@ func (s *OutboundService) placeAgain(ctx context.Context, a *Assignment, f *Forw
 	if placed.Local {
 		next.Targets = []Target{{Local: true, Organization: s.org, StackID: placed.StackID}}
 	}
-	next.prepareReceipts(s.clusterID)
+	prepareReceipts(next, s.clusterID)
 	return next, s.agreeToWait(ctx, next, false)
 }
 
-// key identifies the target's cluster.
-func (t *Target) key() string { return t.Organization + "/" + t.PeeringID }
+// ClusterKey identifies the target's cluster.
+func (t *Target) ClusterKey() string { return t.Organization + "/" + t.PeeringID }
 
-// remaining returns the forwarding of a replacement: that of the plan, without the targets that were
+// remainingTargets returns the forwarding of a replacement: that of the plan, without the targets that were
 // lost or have refused for good. A relay of an earlier release has no plan, and keeps the targets.
-func (f *Forwarding) remaining(plan *replacementPlan) *Forwarding {
-	next := Forwarding{Targets: f.Targets, RouteID: f.RouteID, Redact: f.Redact, Salt: f.nextSalt(), ClusterID: f.ClusterID}
+func remainingTargets(f *Forwarding, plan *replacementPlan) *Forwarding {
+	next := Forwarding{Targets: f.Targets, RouteID: f.RouteID, Redact: f.Redact, Salt: nextSalt(f), ClusterID: f.ClusterID}
 	if plan != nil && plan.Next != nil {
 		next = *plan.Next
 	}
 	excluded := slices.Clone(f.Failover.Excluded)
 	for i := range f.Targets {
 		if i == f.Next || f.Refusals[i].Permanent {
-			excluded = append(excluded, f.Targets[i].key())
+			excluded = append(excluded, f.Targets[i].ClusterKey())
 		}
 	}
 	next.Targets = slices.DeleteFunc(slices.Clone(next.Targets), func(t Target) bool {
-		former := slices.ContainsFunc(f.Targets, func(u Target) bool { return u.key() == t.key() })
-		return slices.Contains(excluded, t.key()) || !former && f.Failover.Restrictions == nil
+		former := slices.ContainsFunc(f.Targets, func(u Target) bool { return u.ClusterKey() == t.ClusterKey() })
+		return slices.Contains(excluded, t.ClusterKey()) || !former && f.Failover.Restrictions == nil
 	})
 	next.Given, next.Hops, next.Subcontracts = f.Given, f.Hops, f.Subcontracts
 	next.Failover = &Failover{Earlier: f.Failover.Earlier + 1, Restrictions: f.Failover.Restrictions, Excluded: excluded}

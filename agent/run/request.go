@@ -25,25 +25,26 @@ const (
 // Limits of a request. Sizes are in bytes.
 const (
 	MaxInput       = 256 << 10
-	maxLabels      = 32
+	MaxLabels      = 32
 	maxLabelKey    = 128
 	maxLabelValue  = 256
-	maxContextText = 256
+	MaxContextText = 256
 	maxMetadata    = 16 << 10
 	maxToolList    = 128
 	maxTags        = 32
 )
 
-// given says which run options a request contained.
-type given uint8
+// GivenOptions says which run options a request contained.
+type GivenOptions uint8
 
+// The run options that a request may contain.
 const (
-	givenPriority given = 1 << iota
-	givenTimeout
-	givenSteps
-	givenStream
-	givenWait
-	givenParallel
+	GivenPriority GivenOptions = 1 << iota
+	GivenTimeout
+	GivenSteps
+	GivenStream
+	GivenWait
+	GivenParallel
 )
 
 // UnmarshalJSON decodes a request and remembers which options it contained, so that the agent's defaults can be used for the
@@ -73,23 +74,23 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		body.Input.Input.Text = *body.Input.Text
 	}
 	r.Input = body.Input.Input
-	r.given, r.Options = 0, RunOptions{DryRun: body.Options.DryRun}
+	r.Given, r.Options = 0, RunOptions{DryRun: body.Options.DryRun}
 	o := &body.Options
 	r.Options.MaxHops = o.MaxHops
-	setOption(r, givenPriority, &r.Options.Priority, o.Priority)
-	setOption(r, givenTimeout, &r.Options.TimeoutMS, o.TimeoutMS)
-	setOption(r, givenSteps, &r.Options.MaxSteps, o.MaxSteps)
-	setOption(r, givenStream, &r.Options.StreamEvents, o.StreamEvents)
-	setOption(r, givenWait, &r.Options.MaxWaitMS, o.MaxWaitMS)
+	setOption(r, GivenPriority, &r.Options.Priority, o.Priority)
+	setOption(r, GivenTimeout, &r.Options.TimeoutMS, o.TimeoutMS)
+	setOption(r, GivenSteps, &r.Options.MaxSteps, o.MaxSteps)
+	setOption(r, GivenStream, &r.Options.StreamEvents, o.StreamEvents)
+	setOption(r, GivenWait, &r.Options.MaxWaitMS, o.MaxWaitMS)
 	r.Options.MaxCostUSD, r.Options.MaxTokens = o.MaxCostUSD, o.MaxTokens
-	setOption(r, givenParallel, &r.Options.MaxParallelCalls, o.MaxParallelCalls)
+	setOption(r, GivenParallel, &r.Options.MaxParallelCalls, o.MaxParallelCalls)
 	return nil
 }
 
 // setOption sets an option of r if the body contained it.
-func setOption[T any](r *Request, which given, option, value *T) {
+func setOption[T any](r *Request, which GivenOptions, option, value *T) {
 	if value != nil {
-		r.given |= which
+		r.Given |= which
 		*option = *value
 	}
 }
@@ -97,63 +98,63 @@ func setOption[T any](r *Request, which given, option, value *T) {
 // SetStreamEvents sets whether partial answers are streamed. A request that was not decoded from JSON needs it to turn streaming
 // off, because false can't be told from an unset option.
 func (r *Request) SetStreamEvents(on bool) {
-	r.given |= givenStream
+	r.Given |= GivenStream
 	r.Options.StreamEvents = on
 }
 
-// options returns which options r contained. For a request that was built in Go, these are the ones that aren't zero.
-func (r *Request) options() given {
-	g := r.given
+// GivenOptions returns which options r contained. For a request that was built in Go, these are the ones that aren't zero.
+func (r *Request) GivenOptions() GivenOptions {
+	g := r.Given
 	if r.Options.Priority != "" {
-		g |= givenPriority
+		g |= GivenPriority
 	}
 	if r.Options.TimeoutMS != 0 {
-		g |= givenTimeout
+		g |= GivenTimeout
 	}
 	if r.Options.MaxSteps != 0 {
-		g |= givenSteps
+		g |= GivenSteps
 	}
 	if r.Options.StreamEvents {
-		g |= givenStream
+		g |= GivenStream
 	}
 	if r.Options.MaxWaitMS != 0 {
-		g |= givenWait
+		g |= GivenWait
 	}
 	if r.Options.MaxParallelCalls != 0 {
-		g |= givenParallel
+		g |= GivenParallel
 	}
 	return g
 }
 
-// of returns the options of o that g names.
-func (g given) of(o RunOptions) agent.RunDefaults {
+// Select returns the options of o that g names.
+func (g GivenOptions) Select(o RunOptions) agent.RunDefaults {
 	return agent.RunDefaults{
-		Priority: only(&o.Priority, g&givenPriority), TimeoutMS: only(&o.TimeoutMS, g&givenTimeout),
-		MaxSteps: only(&o.MaxSteps, g&givenSteps), StreamEvents: only(&o.StreamEvents, g&givenStream),
-		MaxWaitMS: only(&o.MaxWaitMS, g&givenWait), MaxParallelCalls: only(&o.MaxParallelCalls, g&givenParallel),
+		Priority: only(&o.Priority, g&GivenPriority), TimeoutMS: only(&o.TimeoutMS, g&GivenTimeout),
+		MaxSteps: only(&o.MaxSteps, g&GivenSteps), StreamEvents: only(&o.StreamEvents, g&GivenStream),
+		MaxWaitMS: only(&o.MaxWaitMS, g&GivenWait), MaxParallelCalls: only(&o.MaxParallelCalls, g&GivenParallel),
 	}
 }
 
-func only[T any](option *T, is given) *T {
+func only[T any](option *T, is GivenOptions) *T {
 	if is == 0 {
 		return nil
 	}
 	return option
 }
 
-// over completes o: options from the request take precedence over the agent's defaults, and those over the platform's.
-func (g given) over(o RunOptions, d agent.RunDefaults) RunOptions {
+// Complete completes o: options from the request take precedence over the agent's defaults, and those over the platform's.
+func (g GivenOptions) Complete(o RunOptions, d agent.RunDefaults) RunOptions {
 	full := RunOptions{Priority: DefaultPriority, TimeoutMS: DefaultTimeoutMS, MaxSteps: DefaultMaxSteps, StreamEvents: true, DryRun: o.DryRun}
-	pick(&full.Priority, o.Priority, g&givenPriority != 0, d.Priority)
-	pick(&full.TimeoutMS, o.TimeoutMS, g&givenTimeout != 0, d.TimeoutMS)
-	pick(&full.MaxSteps, o.MaxSteps, g&givenSteps != 0, d.MaxSteps)
-	pick(&full.StreamEvents, o.StreamEvents, g&givenStream != 0, d.StreamEvents)
+	pick(&full.Priority, o.Priority, g&GivenPriority != 0, d.Priority)
+	pick(&full.TimeoutMS, o.TimeoutMS, g&GivenTimeout != 0, d.TimeoutMS)
+	pick(&full.MaxSteps, o.MaxSteps, g&GivenSteps != 0, d.MaxSteps)
+	pick(&full.StreamEvents, o.StreamEvents, g&GivenStream != 0, d.StreamEvents)
 	full.MaxHops = cmp.Or(o.MaxHops, d.MaxHops)
-	if g&givenTimeout != 0 { // whoever sets the time-out alone means the whole time
+	if g&GivenTimeout != 0 { // whoever sets the time-out alone means the whole time
 		d.MaxWaitMS = nil
 	}
-	pick(&full.MaxWaitMS, o.MaxWaitMS, g&givenWait != 0, d.MaxWaitMS)
-	pick(&full.MaxParallelCalls, o.MaxParallelCalls, g&givenParallel != 0, d.MaxParallelCalls)
+	pick(&full.MaxWaitMS, o.MaxWaitMS, g&GivenWait != 0, d.MaxWaitMS)
+	pick(&full.MaxParallelCalls, o.MaxParallelCalls, g&GivenParallel != 0, d.MaxParallelCalls)
 	full.MaxCostUSD, full.MaxTokens = cmp.Or(o.MaxCostUSD, d.MaxCostUSD), cmp.Or(o.MaxTokens, d.MaxTokens)
 	return full
 }
@@ -167,40 +168,41 @@ func pick[T any](into *T, asked T, given bool, otherwise *T) {
 	}
 }
 
-// complete fills in the defaults that don't depend on the agent.
-func (r *Request) complete() {
-	r.Input.complete()
+// SetDefaults fills in the defaults that don't depend on the agent.
+func (r *Request) SetDefaults() {
+	r.Input.SetDefaults()
 	if r.Conversation != nil {
 		r.Conversation = &Conversation{ID: r.Conversation.ID, IfBusy: cmp.Or(r.Conversation.IfBusy, Reject)}
 	}
 }
 
-func (r *Request) conversationID() string {
+// ConversationID returns the id of the run's conversation, or "".
+func (r *Request) ConversationID() string {
 	if r.Conversation == nil {
 		return ""
 	}
 	return r.Conversation.ID
 }
 
-// validate checks the request, and returns an error that names the invalid field.
-func (r *Request) validate() error {
-	g := r.options()
+// Validate checks the request, and returns an error that names the invalid field.
+func (r *Request) Validate() error {
+	g := r.GivenOptions()
 	_, known := queue.ParsePriority(r.Options.Priority)
-	if err := r.Input.validate(); err != nil {
+	if err := r.Input.Validate(); err != nil {
 		return err
 	}
 	switch {
-	case g&givenPriority != 0 && !known:
+	case g&GivenPriority != 0 && !known:
 		return fault.Invalid("run_options.priority", "A priority must be low, normal or high.")
-	case g&givenTimeout != 0 && (r.Options.TimeoutMS < 1 || r.Options.TimeoutMS > agent.MaxTimeoutMS):
+	case g&GivenTimeout != 0 && (r.Options.TimeoutMS < 1 || r.Options.TimeoutMS > agent.MaxTimeoutMS):
 		return fault.Invalid("run_options.timeout_ms", "A time-out must be 1 to %d milliseconds.", agent.MaxTimeoutMS)
-	case g&givenSteps != 0 && (r.Options.MaxSteps < 1 || r.Options.MaxSteps > agent.MaxSteps):
+	case g&GivenSteps != 0 && (r.Options.MaxSteps < 1 || r.Options.MaxSteps > agent.MaxSteps):
 		return fault.Invalid("run_options.max_steps", "A run takes 1 to %d steps.", agent.MaxSteps)
 	case r.Options.MaxWaitMS < 0 || r.Options.MaxWaitMS > agent.MaxWaitMS:
 		return fault.Invalid("run_options.max_wait_ms", "A run waits 0 to %d milliseconds longer for calls.", agent.MaxWaitMS)
-	case g&givenParallel != 0 && (r.Options.MaxParallelCalls < 1 || r.Options.MaxParallelCalls > agent.MaxParallelCalls):
+	case g&GivenParallel != 0 && (r.Options.MaxParallelCalls < 1 || r.Options.MaxParallelCalls > agent.MaxParallelCalls):
 		return fault.Invalid("run_options.max_parallel_calls", "A run makes 1 to %d tool calls at a time.", agent.MaxParallelCalls)
-	case len(r.IdempotencyKey) > tenancy.MaxIdempotencyKey || !printable(r.IdempotencyKey):
+	case len(r.IdempotencyKey) > tenancy.MaxIdempotencyKey || !Printable(r.IdempotencyKey):
 		return fault.Invalid("idempotency_key", "An idempotency key has 1 to %d bytes of printable text.", tenancy.MaxIdempotencyKey)
 	}
 	if err := agent.ValidateMaxHops("run_options.max_hops", r.Options.MaxHops); err != nil {
@@ -239,15 +241,15 @@ func (c *Context) validate() error {
 		{"context.user_id", c.UserID},
 		{"context.session_id", c.SessionID},
 	} {
-		if len(t.value) > maxContextText || !printable(t.value) {
-			return fault.Invalid(t.field, "The text has at most %d bytes and no control characters.", maxContextText)
+		if len(t.value) > MaxContextText || !Printable(t.value) {
+			return fault.Invalid(t.field, "The text has at most %d bytes and no control characters.", MaxContextText)
 		}
 	}
-	if len(c.Labels) > maxLabels {
-		return fault.Invalid("context.labels", "A run has at most %d labels.", maxLabels)
+	if len(c.Labels) > MaxLabels {
+		return fault.Invalid("context.labels", "A run has at most %d labels.", MaxLabels)
 	}
 	for key, value := range c.Labels {
-		if err := validLabel(key, value); err != nil {
+		if err := ValidateLabel(key, value); err != nil {
 			return err
 		}
 	}
@@ -260,11 +262,12 @@ func (c *Context) validate() error {
 	return nil
 }
 
-func validLabel(key, value string) error {
+// ValidateLabel checks the name and the value of a label.
+func ValidateLabel(key, value string) error {
 	switch {
-	case key == "" || len(key) > maxLabelKey || !printable(key) || containsColon(key):
+	case key == "" || len(key) > maxLabelKey || !Printable(key) || containsColon(key):
 		return fault.Invalid("context.labels", "A label's name has 1 to %d bytes, without ':' and control characters.", maxLabelKey)
-	case len(value) > maxLabelValue || !printable(value):
+	case len(value) > maxLabelValue || !Printable(value):
 		return fault.Invalid("context.labels."+key, "A label's value has at most %d bytes and no control characters.", maxLabelValue)
 	}
 	return nil
@@ -272,7 +275,8 @@ func validLabel(key, value string) error {
 
 func containsColon(s string) bool { return slices.Contains([]byte(s), ':') }
 
-func printable(s string) bool {
+// Printable reports whether s is valid UTF-8 without control characters.
+func Printable(s string) bool {
 	for _, r := range s {
 		if r == utf8.RuneError || unicode.IsControl(r) {
 			return false
@@ -281,22 +285,22 @@ func printable(s string) bool {
 	return true
 }
 
-// tighten returns the policy context of a run: the credential's, narrowed by the request's. It refuses a request that would widen
+// TightenPolicy returns the policy context of a run: the credential's, narrowed by the request's. It refuses a request that would widen
 // it.
-func tighten(own tenancy.PolicyContext, asked *tenancy.PolicyContext) (tenancy.PolicyContext, error) {
+func TightenPolicy(own tenancy.PolicyContext, asked *tenancy.PolicyContext) (tenancy.PolicyContext, error) {
 	if asked == nil {
 		return own, nil
 	}
-	unfit := func(text string) bool { return text == "" || len(text) > maxContextText || !printable(text) }
+	unfit := func(text string) bool { return text == "" || len(text) > MaxContextText || !Printable(text) }
 	switch { // what repeats the credential's is valid
 	case own.Region == "" && asked.Region != "" && !id.Valid(asked.Region):
 		return own, fault.Invalid("policy_context.region", "A region must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case own.Purpose == "" && asked.Purpose != "" && unfit(asked.Purpose):
-		return own, fault.Invalid("policy_context.purpose", "The text has at most %d bytes and no control characters.", maxContextText)
+		return own, fault.Invalid("policy_context.purpose", "The text has at most %d bytes and no control characters.", MaxContextText)
 	case len(asked.ConsentTags) > maxTags:
 		return own, fault.Invalid("policy_context.consent_tags", "There are at most %d consent tags.", maxTags)
 	case slices.ContainsFunc(asked.ConsentTags, unfit):
-		return own, fault.Invalid("policy_context.consent_tags", "A consent tag has 1 to %d bytes and no control characters.", maxContextText)
+		return own, fault.Invalid("policy_context.consent_tags", "A consent tag has 1 to %d bytes and no control characters.", MaxContextText)
 	}
 	own, err := own.Tighten(*asked, "policy_context")
 	if asked.ConsentTags != nil { // unlike a key, a request may give up all of them

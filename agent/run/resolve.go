@@ -33,8 +33,8 @@ type Resolve struct {
 	Attached
 }
 
-// validate checks r for a call that needs what needs says.
-func (r *Resolve) validate(needs Needs) error {
+// ValidateResolve checks r for a call that needs what needs says.
+func ValidateResolve(r *Resolve, needs Needs) error {
 	n := 0
 	for _, given := range []bool{r.Decision != "", r.Output != nil, r.Error != nil} {
 		if given {
@@ -68,8 +68,8 @@ func (r *Resolve) validate(needs Needs) error {
 	return nil
 }
 
-// scope returns what somebody must be allowed to do who resolves a call.
-func (n Needs) scope() tenancy.Scope {
+// RequiredScope returns what somebody must be allowed to do who resolves a call.
+func (n Needs) RequiredScope() tenancy.Scope {
 	switch n {
 	case NeedsApproval:
 		return tenancy.CallsApprove
@@ -110,19 +110,19 @@ func (s *Service) RefuseCall(ctx context.Context, tenantID, runID, callID, why s
 // run came from.
 func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, callID string, r Resolve, fromOrigin bool) (*Resolving, error) {
 	if !id.Valid(runID) || !id.Valid(callID) {
-		return nil, errNoCall()
+		return nil, ErrNoCall()
 	}
-	k := keys{by.Auth.TenantID, runID}
-	var stored *storedCall
+	k := KeysOf(by.Auth.TenantID, runID)
+	var stored *CallRecord
 	err := storage.Find(ctx, s.store, storage.Read{}, func(v storage.Snapshot) error {
-		st, err := readState(v, k)
+		st, err := ReadState(v, k)
 		if err != nil {
 			return err
 		}
 		if st.Status.Final() {
 			return errLate(v, st, callID)
 		}
-		stored, err = k.readCall(v, callID)
+		stored, err = k.ReadCall(v, callID)
 		return err
 	})
 	if err != nil {
@@ -135,17 +135,17 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 		return nil, fault.New(fault.Forbidden, "A grant further on the run's path lacks the scope %s.", tenancy.CallsApprove).
 			With("scope", string(tenancy.CallsApprove))
 	}
-	needs, _ := stored.asks(&r)
-	if scope := needs.scope(); !by.Auth.Has(scope) {
+	needs, _ := stored.Expects(&r)
+	if scope := needs.RequiredScope(); !by.Auth.Has(scope) {
 		return nil, fault.New(fault.Forbidden, "This call needs an %s, and the credential lacks the scope %s.", needs, scope).With("scope", string(scope))
 	}
-	if err := r.validate(needs); err != nil {
+	if err := ValidateResolve(&r, needs); err != nil {
 		return nil, err
 	}
 	if err := s.prepareApproval(ctx, k, stored, &r); err != nil {
 		return nil, err
 	}
-	if err := s.screener.screenOutcome(ctx, k, needs, &r); err != nil {
+	if err := s.screener.ScreenOutcome(ctx, k, needs, &r); err != nil {
 		return nil, err
 	}
 	if r.Output != nil {
@@ -181,43 +181,43 @@ func (c *Commands) Resolve(tx storage.Tx, a Resolving) (Call, error) {
 }
 
 func resolveCall(tx storage.Tx, a Resolving, peer Peer) (Call, error) {
-	st, err := readState(tx, keys{a.By.TenantID, a.RunID})
+	st, err := ReadState(tx, KeysOf(a.By.TenantID, a.RunID))
 	if err != nil {
 		return Call{}, err
 	}
 	if st.Status.Final() {
-		return Call{}, errFinal(st)
+		return Call{}, ErrFinal(st)
 	}
-	c, err := st.readCall(tx, a.CallID)
+	c, err := st.ReadCall(tx, a.CallID)
 	if err != nil {
 		return Call{}, err
 	}
 	r := &a.Resolve
-	if _, known := c.asks(r); known != nil {
-		if r.Output != nil && c.OutputHash == hashOf(string(r.Output)) {
+	if _, known := c.Expects(r); known != nil {
+		if r.Output != nil && c.OutputHash == Hash(string(r.Output)) {
 			known.Output = r.Output
 		}
-		if !known.same(r) {
-			return Call{}, errResolved(known.how(), known.By)
+		if !known.Matches(r) {
+			return Call{}, errResolved(known.Describe(), known.By)
 		}
 		return c.Call, nil
 	}
 	if r.Decision == Approve && c.SeparateApprover {
-		if err := st.checkApprover(tx, a.By.Principal); err != nil {
+		if err := checkApprover(tx, st, a.By.Principal); err != nil {
 			return Call{}, err
 		}
 	}
 	o := Resolution{By: a.By.Principal, Decision: r.Decision, Reason: r.Reason, Output: r.Output, Error: r.Error, Input: r.Input}
 	c.Attachments.Images, c.Attachments.SessionLost = a.Attachments.Images, c.Attachments.SessionLost || a.Attachments.SessionLost
-	if st.Remote.out() {
-		err = peer.sendOutcome(tx, st, c, o)
+	if st.Remote.ToPeer() {
+		err = peer.SendOutcome(tx, st, c, o)
 	} else {
-		err = st.resolve(tx, c, o, a.EventID)
+		err = st.ResolveCall(tx, c, o, a.EventID)
 	}
 	if err != nil {
 		return Call{}, err
 	}
-	st.save(tx)
+	st.Save(tx)
 	details := map[string]any{"tool_call_id": c.ID, "tool_id": c.ToolID, "needs": string(c.Needs)}
 	if r.Decision != "" {
 		details["decision"] = r.Decision
@@ -228,8 +228,8 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (Call, error) {
 	return c.Call, a.By.Audit(tx, "call.resolve", "run/"+a.RunID, details)
 }
 
-// how says what somebody made of the call, as in "The call was approved".
-func (o *Resolution) how() string {
+// Describe says what somebody made of the call, as in "The call was approved".
+func (o *Resolution) Describe() string {
 	switch {
 	case o.Decision == Approve:
 		return "approved"
@@ -246,9 +246,9 @@ func errResolved(how, by string) *fault.Error {
 }
 
 // errLate says why an outcome comes too late for a call whose run has ended. Only the journal still knows the call, and who has decided it.
-func errLate(r storage.Reader, st *state, callID string) error {
+func errLate(r storage.Reader, st *State, callID string) error {
 	var late *fault.Error
-	err := event.Read(r, st.tenantID, st.runID, 1, st.Sequence, func(_ uint64, raw []byte) bool {
+	err := event.Read(r, st.TenantID, st.RunID, 1, st.Sequence, func(_ uint64, raw []byte) bool {
 		v, err := event.ScanOwn(raw)
 		if err != nil { // one unreadable event must not hide the others
 			return true
@@ -272,20 +272,20 @@ func errLate(r storage.Reader, st *state, callID string) error {
 		default:
 			return true
 		}
-		late = errResolved(o.how(), string(by)).With("reason", "final")
+		late = errResolved(o.Describe(), string(by)).With("reason", "final")
 		return false
 	})
 	if err != nil {
 		return fmt.Errorf("run: read journal: %w", err)
 	}
 	if late == nil {
-		return errFinal(st)
+		return ErrFinal(st)
 	}
 	return late
 }
 
-// same reports whether r is the outcome that o records.
-func (o *Resolution) same(r *Resolve) bool {
+// Matches reports whether r is the outcome that o records.
+func (o *Resolution) Matches(r *Resolve) bool {
 	sameError := o.Error == nil && r.Error == nil || o.Error != nil && r.Error != nil && *o.Error == *r.Error
 	return o.Decision == r.Decision && o.Reason == r.Reason && bytes.Equal(o.Output, r.Output) && sameError &&
 		approval.SameInput(o.Input, r.Input)

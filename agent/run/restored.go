@@ -17,8 +17,8 @@ import (
 // A reversible ruleset restores values in a model's answer before it is known where the answer goes.
 // The journal lists them, so that they can be turned into placeholders again where they must not go.
 
-// withPlaceholders returns text with the placeholders in place of the restored values.
-func withPlaceholders(text string, restored []model.Restored) string {
+// WithPlaceholders returns text with the placeholders in place of the restored values.
+func WithPlaceholders(text string, restored []model.Restored) string {
 	longestFirst := slices.SortedStableFunc(slices.Values(restored), func(a, b model.Restored) int {
 		return cmp.Compare(len(b.Value), len(a.Value))
 	})
@@ -32,14 +32,14 @@ func withPlaceholders(text string, restored []model.Restored) string {
 }
 
 // outboundHistory returns the earlier turns of a conversation as they may leave for f's current target.
-func (f *Forwarding) outboundHistory(history []model.Message) []model.Message {
-	if f.rulesetFor(f.Target()) == "" {
+func outboundHistory(f *Forwarding, history []model.Message) []model.Message {
+	if f.RulesetFor(f.Target()) == "" {
 		return history
 	}
 	history = slices.Clone(history)
 	for i := range history {
 		if m := &history[i]; len(m.Restored) > 0 {
-			m.Content = withPlaceholders(m.Content, m.Restored)
+			m.Content = WithPlaceholders(m.Content, m.Restored)
 		}
 	}
 	return history
@@ -58,12 +58,12 @@ func (s *Service) prepareConcealed(ctx context.Context, by *Assignment, spanID s
 // concealedInput returns the text of a placed child with placeholders for the restored values that
 // it must not get. That is all of them if its route redacts. If it runs here, it is those that it
 // would pass on to a model or to tool.http.fetch.
-func (s *Service) concealedInput(ctx context.Context, a *createArgs, c *Child) (string, error) {
+func (s *Service) concealedInput(ctx context.Context, a *CreateArgs, c *Child) (string, error) {
 	switch {
-	case len(c.Restored) == 0, a.Forwarding != nil && !a.Forwarding.redacts():
+	case len(c.Restored) == 0, a.Forwarding != nil && !a.Forwarding.Redacts():
 		return c.Text, nil
 	case a.Forwarding != nil || s.rulesets == nil:
-		return withPlaceholders(c.Text, c.Restored), nil
+		return WithPlaceholders(c.Text, c.Restored), nil
 	}
 	var child *agent.Agent
 	var policyID string
@@ -91,7 +91,7 @@ func (s *Service) concealedInput(ctx context.Context, a *createArgs, c *Child) (
 	case err != nil:
 		return "", err
 	case passesOn:
-		return withPlaceholders(c.Text, c.Restored), nil
+		return WithPlaceholders(c.Text, c.Restored), nil
 	case child.OnlyTool != "":
 		return c.Text, nil
 	}
@@ -99,9 +99,9 @@ func (s *Service) concealedInput(ctx context.Context, a *createArgs, c *Child) (
 	if err != nil {
 		return "", err
 	}
-	seen := withPlaceholders(rules.Redact(c.Text), c.Restored) // has a placeholder for each value that passes
+	seen := WithPlaceholders(rules.Redact(c.Text), c.Restored) // has a placeholder for each value that passes
 	passing := slices.DeleteFunc(slices.Clone(c.Restored), func(r model.Restored) bool {
 		return !strings.Contains(seen, r.Placeholder)
 	})
-	return withPlaceholders(c.Text, passing), nil
+	return WithPlaceholders(c.Text, passing), nil
 }

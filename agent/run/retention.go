@@ -69,19 +69,19 @@ func (c *RetentionCommands) periods(r storage.Reader, tenantID string) (p period
 }
 
 // over reports whether a run that has ended is to be kept no longer.
-func (p *periods) over(st *state, nowMS int64) bool {
+func (p *periods) over(st *State, nowMS int64) bool {
 	ms, own := p.agents[st.AgentID]
 	if !own {
 		ms = p.tenant
 	}
-	if p.heldMS != 0 && st.endedMS() >= p.heldMS && ms != 0 {
+	if p.heldMS != 0 && endedMS(st) >= p.heldMS && ms != 0 {
 		ms += maxHeld.Milliseconds()
 	}
-	return ms != 0 && st.endedMS()+ms <= nowMS
+	return ms != 0 && endedMS(st)+ms <= nowMS
 }
 
 // endedMS returns when a run has ended. Another organisation's clock can't make that earlier than its creation here.
-func (st *state) endedMS() int64 { return max(st.CompletedMS, st.CreatedMS) }
+func endedMS(st *State) int64 { return max(st.CompletedMS, st.CreatedMS) }
 
 // interval returns how long to wait before looking for expired runs again.
 func (p *periods) interval() time.Duration {
@@ -177,7 +177,7 @@ type expirySearch struct {
 	nowMS    int64
 	after    string // the last entry examined, or ""
 	done     bool
-	found    []expiredRun
+	found    []ExpiredRun
 	deleted  int
 	failed   error     // of the first run that could not be deleted
 	again    time.Time // when the next search begins; zero until this one has succeeded
@@ -191,8 +191,8 @@ const wideGap = 100
 
 // look examines the next runs. It stops early when there are enough for a command.
 func (s *expirySearch) look(r storage.Reader) error {
-	prefix := listPrefix(s.tenantID)
-	span := storage.Range{From: prefix, To: prefix + sortableMS(s.nowMS-s.periods.shortest)}
+	prefix := ListPrefix(s.tenantID)
+	span := storage.Range{From: prefix, To: prefix + SortableMS(s.nowMS-s.periods.shortest)}
 	if s.after != "" {
 		span.From = prefix + s.after + "\x00"
 	}
@@ -212,14 +212,14 @@ func (s *expirySearch) look(r storage.Reader) error {
 			return nil
 		}
 		one, err := s.examine(r, entry)
-		if err != nil && !unreadable(err) { // a damaged run stays
+		if err != nil && !Unreadable(err) { // a damaged run stays
 			return err
 		}
 		if err == nil && one != nil {
 			s.found = append(s.found, *one)
-			size += one.size()
+			size += encodedSize(one)
 			if s.row++; s.row == wideGap {
-				s.gaps = append(s.gaps, one.id())
+				s.gaps = append(s.gaps, one.ID())
 			}
 		} else {
 			s.row = 0
@@ -230,35 +230,35 @@ func (s *expirySearch) look(r storage.Reader) error {
 }
 
 // examine returns the run of an entry if it can be deleted, or nil.
-func (s *expirySearch) examine(r storage.Reader, entry string) (*expiredRun, error) {
+func (s *expirySearch) examine(r storage.Reader, entry string) (*ExpiredRun, error) {
 	_, runID, _ := strings.Cut(entry, "/")
-	st, err := readState(r, keys{s.tenantID, runID})
-	if err != nil || !st.settled() || !s.periods.over(st, s.nowMS) {
+	st, err := ReadState(r, KeysOf(s.tenantID, runID))
+	if err != nil || !st.Settled() || !s.periods.over(st, s.nowMS) {
 		return nil, err
 	}
-	if due, err := st.awaitsLine(r); due || err != nil {
+	if due, err := st.AwaitsLine(r); due || err != nil {
 		return nil, err
 	}
-	if alive, err := st.relativeAlive(r); alive || err != nil {
+	if alive, err := relativeAlive(r, st); alive || err != nil {
 		return nil, err
 	}
 	if keep, err := s.replacementKeeps(r, st); keep || err != nil {
 		return nil, err
 	}
-	one := &expiredRun{Entry: entry}
+	one := &ExpiredRun{Entry: entry}
 	if keep, err := s.conversationKeeps(r, st, one); keep || err != nil {
 		return nil, err
 	}
-	if st.Remote.in() {
-		in, err := readInbound(r, st.keys)
+	if st.Remote.FromPeer() {
+		in, err := ReadInbound(r, st.Keys)
 		if err != nil {
 			return nil, err
 		}
-		known := st.endedMS()+knownFor.Milliseconds() > s.nowMS
+		known := endedMS(st)+NoteLifetime.Milliseconds() > s.nowMS
 		if known && in.Final == nil { // its origin may not know yet how it ended, and send it again
 			return nil, nil
 		}
-		one.Known, one.Note = in.knownKey(runID), known
+		one.Known, one.Note = NoteKey(&in.Origin, runID), known
 	}
 	if keep, err := s.keyKeeps(r, st, one); keep || err != nil {
 		return nil, err
@@ -266,17 +266,17 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*expiredRun, err
 	return one, nil
 }
 
-// settled reports whether a run has ended, and everybody knows it who has to.
-func (st *state) settled() bool {
-	return st.Status.Final() && st.Session == "" && !st.Remote.awaits() && !st.Remote.owes()
+// Settled reports whether a run has ended, and everybody knows it who has to.
+func (st *State) Settled() bool {
+	return st.Status.Final() && st.Session == "" && !st.Remote.ReportPending() && !st.Remote.AckPending()
 }
 
 // relativeAlive reports whether the run's parent or one of its children has not ended.
-func (st *state) relativeAlive(r storage.Reader) (bool, error) {
+func relativeAlive(r storage.Reader, st *State) (bool, error) {
 	var relatives []string
 	if st.HasChildren {
 		var err error
-		if relatives, err = st.childIDs(r, maxLooked); err != nil {
+		if relatives, err = st.ChildIDs(r, MaxScanned); err != nil {
 			return false, err
 		}
 	}
@@ -284,11 +284,11 @@ func (st *state) relativeAlive(r storage.Reader) (bool, error) {
 		relatives = append(relatives, st.ParentID)
 	}
 	for _, runID := range relatives {
-		other, err := readState(r, keys{st.tenantID, runID})
+		other, err := ReadState(r, KeysOf(st.TenantID, runID))
 		if err == nil && !other.Status.Final() {
 			return true, nil
 		}
-		if err != nil && !unreadable(err) {
+		if err != nil && !Unreadable(err) {
 			return false, err
 		}
 	}
@@ -297,29 +297,29 @@ func (st *state) relativeAlive(r storage.Reader) (bool, error) {
 
 // replacementKeeps reports whether the run was replaced by one that has not expired. Clients that know
 // only the first id find that one through it.
-func (s *expirySearch) replacementKeeps(r storage.Reader, st *state) (bool, error) {
-	if runID, err := st.replacedBy(r); runID == "" {
+func (s *expirySearch) replacementKeeps(r storage.Reader, st *State) (bool, error) {
+	if runID, err := st.ReplacedBy(r); runID == "" {
 		return false, err
 	}
-	last, err := readLatest(r, st.keys)
+	last, err := ReadLatest(r, st.Keys)
 	return err == nil && (!last.Status.Final() || !s.periods.over(last, s.nowMS)), err
 }
 
 // conversationKeeps reports whether the run's conversation goes on, which needs all its runs. Otherwise it notes in one that the conversation is
 // over. The runs of a conversation that was forgotten are like any others.
-func (s *expirySearch) conversationKeeps(r storage.Reader, st *state, one *expiredRun) (bool, error) {
+func (s *expirySearch) conversationKeeps(r storage.Reader, st *State, one *ExpiredRun) (bool, error) {
 	if st.ConversationID == "" {
 		return false, nil
 	}
 	one.First = st.Earlier == 0
-	c, err := readConversation(r, s.tenantID, st.ConversationID)
+	c, err := ReadConversation(r, s.tenantID, st.ConversationID)
 	if err != nil || c == nil {
 		return false, err
 	}
-	if in, err := r.Get(c.runsPrefix(s.tenantID) + one.Entry); err != nil || in == nil {
+	if in, err := r.Get(c.RunsPrefix(s.tenantID) + one.Entry); err != nil || in == nil {
 		return false, err
 	}
-	last, err := readState(r, keys{s.tenantID, c.LastRunID})
+	last, err := ReadState(r, KeysOf(s.tenantID, c.LastRunID))
 	if err == nil && (len(c.Waiting) > 0 || !last.Status.Final() || !s.periods.over(last, s.nowMS)) {
 		return true, nil
 	}
@@ -331,8 +331,8 @@ func (s *expirySearch) conversationKeeps(r storage.Reader, st *state, one *expir
 }
 
 // keyKeeps reports whether the run's idempotency key has to keep its meaning. Otherwise it notes in one where the run is listed.
-func (s *expirySearch) keyKeeps(r storage.Reader, st *state, one *expiredRun) (bool, error) {
-	raw, err := r.Get(st.record())
+func (s *expirySearch) keyKeeps(r storage.Reader, st *State, one *ExpiredRun) (bool, error) {
+	raw, err := r.Get(st.RecordKey())
 	if err != nil {
 		return false, fmt.Errorf("run: read record: %w", err)
 	}
@@ -347,23 +347,23 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state, one *expiredRun) (b
 		} `json:"request"`
 	}
 	if err := json.Unmarshal(raw, &rec); err != nil {
-		return false, broken("record", st.keys, err)
+		return false, ErrDamaged("record", st.Keys, err)
 	}
-	if (rec.Key != "" || rec.Keyed) && !st.Remote.in() { // other organisations keep their keys themselves
+	if (rec.Key != "" || rec.Keyed) && !st.Remote.FromPeer() { // other organisations keep their keys themselves
 		if st.CreatedMS+keyKept.Milliseconds() > s.nowMS {
 			return true, nil
 		}
 		one.Key = rec.Key
 	}
-	one.Lists = []string{agentPrefix(s.tenantID, st.AgentID), statusPrefix(s.tenantID, st.Status)}
+	one.Lists = []string{AgentPrefix(s.tenantID, st.AgentID), StatusPrefix(s.tenantID, st.Status)}
 	for name, value := range rec.Request.Context.Labels {
-		one.Lists = append(one.Lists, labelKeys(s.tenantID, name, value)...)
+		one.Lists = append(one.Lists, LabelKeys(s.tenantID, name, value)...)
 	}
 	if user := rec.Request.Context.UserID; user != "" {
-		one.Lists = append(one.Lists, userPrefix(s.tenantID, user))
+		one.Lists = append(one.Lists, UserPrefix(s.tenantID, user))
 	}
 	if st.ParentID != "" {
-		one.Lists = append(one.Lists, parentPrefix(s.tenantID, st.ParentID))
+		one.Lists = append(one.Lists, ParentPrefix(s.tenantID, st.ParentID))
 	}
 	slices.Sort(one.Lists)
 	return false, nil

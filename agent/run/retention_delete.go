@@ -12,11 +12,11 @@ import (
 type expireArgs struct {
 	TenantID string `json:"tenant_id"`
 	// Runs are in the order of their creation.
-	Runs []expiredRun `json:"runs"`
+	Runs []ExpiredRun `json:"runs"`
 }
 
-// expiredRun is a run to delete, with everything that refers to it.
-type expiredRun struct {
+// ExpiredRun is a run to delete, with everything that refers to it.
+type ExpiredRun struct {
 	// Entry is the run's in every index, and Lists are the prefixes of those indexes, but for that of all runs.
 	Entry string   `json:"entry"`
 	Lists []string `json:"lists"`
@@ -32,13 +32,14 @@ type expiredRun struct {
 	First          bool   `json:"first,omitempty"`
 }
 
-func (e *expiredRun) id() string {
+// ID returns the id of the run.
+func (e *ExpiredRun) ID() string {
 	_, runID, _ := strings.Cut(e.Entry, "/")
 	return runID
 }
 
-// size returns how many bytes of keys the run takes in a command, at most.
-func (e *expiredRun) size() int {
+// encodedSize returns how many bytes of keys the run takes in a command, at most.
+func encodedSize(e *ExpiredRun) int {
 	n := 4*len(e.Entry) + len(e.Key) + 3*len(e.Known)
 	for _, prefix := range e.Lists {
 		n += len(prefix) + len(e.Entry)
@@ -48,17 +49,17 @@ func (e *expiredRun) size() int {
 
 // evalExpire deletes ended runs, and returns how many there still were.
 func evalExpire(tx storage.Tx, a expireArgs) (int, error) {
-	gone, err := deleteRuns(tx, a.TenantID, a.Runs)
+	gone, err := DeleteRuns(tx, a.TenantID, a.Runs)
 	if err != nil || len(gone) == 0 {
 		return 0, err
 	}
 	by := tenancy.By{TenantID: a.TenantID, Principal: tenancy.NodePrincipal}
-	return len(gone), by.Audit(tx, "run.expire", "run/"+gone[0].id(), map[string]any{"runs": len(gone), "last_run_id": gone[len(gone)-1].id()})
+	return len(gone), by.Audit(tx, "run.expire", "run/"+gone[0].ID(), map[string]any{"runs": len(gone), "last_run_id": gone[len(gone)-1].ID()})
 }
 
-// deleteRuns deletes ended runs, and returns those that there still were. Neighbours go by one range: the engine keeps a marker for everything
+// DeleteRuns deletes ended runs, and returns those that there still were. Neighbours go by one range: the engine keeps a marker for everything
 // deleted, and many of them would slow every list.
-func deleteRuns(tx storage.Tx, tenantID string, runs []expiredRun) (gone []expiredRun, err error) {
+func DeleteRuns(tx storage.Tx, tenantID string, runs []ExpiredRun) (gone []ExpiredRun, err error) {
 	for i := range runs {
 		there, err := runs[i].release(tx, tenantID)
 		if err != nil {
@@ -78,27 +79,27 @@ func deleteRuns(tx storage.Tx, tenantID string, runs []expiredRun) (gone []expir
 }
 
 // release deletes what refers to the run from elsewhere. It reports false for a run that has to stay after all, or is gone.
-func (e *expiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
-	k := keys{tenantID, e.id()}
-	st, err := readState(tx, k)
-	if unreadable(err) || err == nil && !st.settled() {
+func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
+	k := KeysOf(tenantID, e.ID())
+	st, err := ReadState(tx, k)
+	if Unreadable(err) || err == nil && !st.Settled() {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	if due, err := st.awaitsLine(tx); due || err != nil {
+	if due, err := st.AwaitsLine(tx); due || err != nil {
 		return false, err
 	}
 	if e.ConversationID != "" {
-		c, err := readConversation(tx, tenantID, e.ConversationID)
+		c, err := ReadConversation(tx, tenantID, e.ConversationID)
 		if err != nil || c != nil && (c.LastRunID != e.LastRunID || len(c.Waiting) > 0) { // it went on meanwhile
 			return false, err
 		}
-		tx.Delete(conversationKey(tenantID, e.ConversationID))
+		tx.Delete(ConversationKey(tenantID, e.ConversationID))
 	}
 	if e.First {
-		tx.DeleteRange(storage.Prefix((&conversation{FirstRunID: k.runID}).runsPrefix(tenantID)))
+		tx.DeleteRange(storage.Prefix((&ConversationRecord{FirstRunID: k.RunID}).RunsPrefix(tenantID)))
 	}
 	if e.Key != "" {
 		tx.Delete(e.Key)
@@ -106,7 +107,7 @@ func (e *expiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 	switch {
 	case e.Known == "":
 	case e.Note:
-		err = (&knownRun{Canceled: true, Concluded: true}).save(tx, e.Known)
+		err = (&InboundNote{Canceled: true, Concluded: true}).Save(tx, e.Known)
 	default:
 		tx.Delete(e.Known)
 	}
@@ -118,9 +119,9 @@ const fewEntries = 8
 
 // unlist removes runs from all indexes. Every index is in the order of creation. So where runs are neighbours on the list of all, no other run
 // lies between them in any index.
-func unlist(tx storage.Tx, tenantID string, gone []expiredRun) error {
-	all := listPrefix(tenantID)
-	at, neighbours := 0, [][]expiredRun{nil}
+func unlist(tx storage.Tx, tenantID string, gone []ExpiredRun) error {
+	all := ListPrefix(tenantID)
+	at, neighbours := 0, [][]ExpiredRun{nil}
 	span := storage.Range{From: all + gone[0].Entry, To: all + gone[len(gone)-1].Entry + "\x00"}
 	err := tx.Scan(span, func(key string, _ []byte) bool {
 		last := &neighbours[len(neighbours)-1]
@@ -160,15 +161,15 @@ func unlist(tx storage.Tx, tenantID string, gone []expiredRun) error {
 
 // deleteRecords deletes everything under the runs' own keys. Their order is that of the ids, which is nearly that of creation, but other
 // organisations choose the ids of their runs. So a range goes on only if there is nothing else in between.
-func deleteRecords(tx storage.Tx, tenantID string, gone []expiredRun) error {
+func deleteRecords(tx storage.Tx, tenantID string, gone []ExpiredRun) error {
 	ids := make([]string, len(gone))
 	for i := range gone {
-		ids[i] = gone[i].id()
+		ids[i] = gone[i].ID()
 	}
 	slices.Sort(ids)
 	var spans []storage.Range
 	for _, runID := range ids {
-		record := keys{tenantID, runID}.record()
+		record := KeysOf(tenantID, runID).RecordKey()
 		rest := storage.Prefix(record + "/")
 		if n := len(spans); n > 0 {
 			near, err := alone(tx, storage.Range{From: spans[n-1].To, To: rest.From}, record)
@@ -198,8 +199,8 @@ type clearArgs struct {
 // deleted range covers them, and those of single commands are narrower than a file. Without this, the disk stays full until other writes make the engine
 // rewrite these files.
 func evalClear(tx storage.Tx, a clearArgs) (struct{}, error) {
-	free := storage.Prefix(keys{a.TenantID, ""}.record())
-	before := storage.Range{From: free.From, To: keys{a.TenantID, a.RunID}.record(), Reverse: true}
+	free := storage.Prefix(KeysOf(a.TenantID, "").RecordKey())
+	before := storage.Range{From: free.From, To: KeysOf(a.TenantID, a.RunID).RecordKey(), Reverse: true}
 	err := tx.Scan(before, func(key string, _ []byte) bool {
 		free.From = key + "\x00"
 		return false

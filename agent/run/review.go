@@ -49,7 +49,7 @@ func (rv *Reviewer) reviewAll(ctx context.Context) (time.Duration, error) {
 	began, wait, lost := time.Now(), leader.Idle, map[string]bool{}
 	runs, err := rv.toReview(ctx)
 	for _, k := range runs {
-		rv.task.Try(k.tenantID+"/"+k.runID, func() error {
+		rv.task.Try(k.TenantID+"/"+k.RunID, func() error {
 			again, err := rv.reviewRun(ctx, k, lost)
 			if again {
 				wait = time.Second
@@ -68,11 +68,11 @@ func (rv *Reviewer) EndWaiting(ctx context.Context, peeringID string) {
 	for _, k := range runs {
 		var from Origin
 		_ = rv.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-			from, _, err = OriginOf(r, k.tenantID, k.runID)
+			from, _, err = OriginOf(r, k.TenantID, k.RunID)
 			return err
 		})
 		if from.PeeringID == peeringID {
-			args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event), Revoked: true}
+			args := reviewArgs{TenantID: k.TenantID, RunID: k.RunID, EventID: id.New(id.Event), Revoked: true}
 			_, _, _ = rv.commands.review.Do(ctx, rv.store, "", args)
 		}
 	}
@@ -80,18 +80,18 @@ func (rv *Reviewer) EndWaiting(ctx context.Context, peeringID string) {
 
 // toReview returns the unfinished runs that cross organisations, or have no entry in the deadline
 // index: release 7bed3b09 removed that of a run with a timer for the year 1970.
-func (rv *Reviewer) toReview(ctx context.Context) (runs []keys, err error) {
+func (rv *Reviewer) toReview(ctx context.Context) (runs []Keys, err error) {
 	err = rv.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		tenants, err := tenancy.TenantIDs(r)
 		for _, tenantID := range tenants {
-			open, err := openRuns(r, tenantID, math.MaxInt)
+			open, err := OpenRuns(r, tenantID, math.MaxInt)
 			if err != nil {
 				return err
 			}
 			for _, runID := range open {
-				st, err := readState(r, keys{tenantID, runID})
-				if err == nil && (st.Remote != 0 || st.unscheduled()) {
-					runs = append(runs, st.keys)
+				st, err := ReadState(r, KeysOf(tenantID, runID))
+				if err == nil && (st.Remote != 0 || unscheduled(st)) {
+					runs = append(runs, st.Keys)
 				}
 			}
 		}
@@ -100,16 +100,16 @@ func (rv *Reviewer) toReview(ctx context.Context) (runs []keys, err error) {
 	return runs, err
 }
 
-func (st *state) unscheduled() bool { return st.WatchMS == 0 && st.phase() != awaitingTurn }
+func unscheduled(st *State) bool { return st.WatchMS == 0 && st.Phase() != AwaitingTurn }
 
 // reviewRun acts on a run that has lost its rights or its deadline. again is set for one that has
 // lost its rights, and has to be reviewed until it has ended. lost caches that by creator.
-func (rv *Reviewer) reviewRun(ctx context.Context, k keys, lost map[string]bool) (again bool, err error) {
-	var st *state
+func (rv *Reviewer) reviewRun(ctx context.Context, k Keys, lost map[string]bool) (again bool, err error) {
+	var st *State
 	var sent *Assignment
-	args := reviewArgs{TenantID: k.tenantID, RunID: k.runID, EventID: id.New(id.Event)}
+	args := reviewArgs{TenantID: k.TenantID, RunID: k.RunID, EventID: id.New(id.Event)}
 	err = rv.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
-		if st, err = readState(r, k); err == nil && rv.peerings != nil {
+		if st, err = ReadState(r, k); err == nil && rv.peerings != nil {
 			if args.Restored, err = rv.findRestoration(r, st); err == nil {
 				sent, err = rv.inspect(r, st, &args)
 			}
@@ -118,9 +118,9 @@ func (rv *Reviewer) reviewRun(ctx context.Context, k keys, lost map[string]bool)
 	})
 	if again = args.Revoked || args.Restored != nil; err == nil && !again && sent != nil {
 		by := &sent.Auth
-		creator := fmt.Sprintln(by.TenantID, by.HomeTenantID, by.Principal.ID, by.Scopes, by.Login, sent.startedRemotely)
+		creator := fmt.Sprintln(by.TenantID, by.HomeTenantID, by.Principal.ID, by.Scopes, by.Login, sent.StartedRemotely)
 		if sent.Origin != "" { // a grant's rights also depend on the agent and the class
-			creator = k.tenantID + "/" + k.runID
+			creator = k.TenantID + "/" + k.RunID
 		}
 		if _, known := lost[creator]; !known {
 			if _, err = rv.runs.Reauthorize(ctx, sent); errors.Is(err, ErrGrantClosed) {
@@ -132,10 +132,10 @@ func (rv *Reviewer) reviewRun(ctx context.Context, k keys, lost map[string]bool)
 		}
 		again = lost[creator]
 	}
-	if err == nil && (st.unscheduled() || args.Limit != nil || args.Restored != nil || again && st.phase() != active) {
+	if err == nil && (unscheduled(st) || args.Limit != nil || args.Restored != nil || again && st.Phase() != Active) {
 		_, _, err = rv.commands.review.Do(ctx, rv.store, "", args)
 	}
-	if unreadable(err) {
+	if Unreadable(err) {
 		err = nil
 	}
 	return again, err
@@ -143,17 +143,17 @@ func (rv *Reviewer) reviewRun(ctx context.Context, k keys, lost map[string]bool)
 
 // inspect compares a run with its peering, and notes the result in a. It returns the assignment of
 // a run that this organisation has sent.
-func (rv *Reviewer) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assignment, error) {
-	if st.Remote.in() {
-		in, err := readInbound(r, st.keys)
+func (rv *Reviewer) inspect(r storage.Reader, st *State, a *reviewArgs) (*Assignment, error) {
+	if st.Remote.FromPeer() {
+		in, err := ReadInbound(r, st.Keys)
 		if err != nil {
 			return nil, err
 		}
-		g, err := readGrant(r, st.tenantID, &in.Origin)
+		g, err := ReadGrant(r, st.TenantID, &in.Origin)
 		if err != nil {
 			return nil, err
 		}
-		if limit, err := rv.peerings.Limit(r, &in.Origin, st.tenantID); err != nil {
+		if limit, err := rv.peerings.Limit(r, &in.Origin, st.TenantID); err != nil {
 			return nil, err
 		} else if limit != g.Limit {
 			a.Limit = &limit
@@ -162,17 +162,17 @@ func (rv *Reviewer) inspect(r storage.Reader, st *state, a *reviewArgs) (*Assign
 			return nil, err
 		}
 	}
-	if !st.Remote.out() {
+	if !st.Remote.ToPeer() {
 		return nil, nil
 	}
-	f, err := readForwarding(r, st.keys)
+	f, err := ReadForwarding(r, st.Keys)
 	if err != nil || f.Phase == Held { // its relay looks up the rights before it sends the run
 		return nil, err
 	}
 	if a.Revoked, err = rv.peerings.Revoked(r, f.Target().PeeringID); err != nil {
 		return nil, err
 	}
-	sent, err := st.assignment(r)
+	sent, err := ReadAssignment(r, st)
 	return &sent, err
 }
 
@@ -190,8 +190,8 @@ type reviewArgs struct {
 // evalReview ends a waiting run that came by a revoked peering. A forwarded run gets a relay, which
 // ends it and informs the executor.
 func evalReview(tx storage.Tx, a reviewArgs) (none struct{}, err error) {
-	return none, update(tx, keys{a.TenantID, a.RunID}, func(st *state) error {
-		if g, err := st.grant(tx); err != nil {
+	return none, Update(tx, KeysOf(a.TenantID, a.RunID), func(st *State) error {
+		if g, err := st.Grant(tx); err != nil {
 			return err
 		} else if g != nil && a.Limit != nil {
 			g.Limit = *a.Limit
@@ -200,13 +200,13 @@ func evalReview(tx storage.Tx, a reviewArgs) (none struct{}, err error) {
 		switch {
 		case st.Status.Final():
 		case a.Restored != nil && st.Remote != 0:
-			return st.endRestored(tx, a.EventID, a.Restored)
-		case st.unscheduled():
-			checkSoon(tx, st.keys)
-		case st.Remote.out():
-			return st.look(tx)
-		case a.Revoked && st.phase() != active:
-			return st.endFailed(tx, a.EventID, errPeeringRevoked())
+			return endRestored(tx, st, a.EventID, a.Restored)
+		case unscheduled(st):
+			ScheduleCheckNow(tx, st.Keys)
+		case st.Remote.ToPeer():
+			return st.LeaseRelayIfWaiting(tx)
+		case a.Revoked && st.Phase() != Active:
+			return st.EndFailed(tx, a.EventID, ErrPeeringRevoked())
 		}
 		return nil
 	})

@@ -42,9 +42,9 @@ var ErrGrantClosed = errors.New("run: the grant is withdrawn or suspended")
 const startsWithin = time.Second
 
 // hasWaited reports whether the rights of the run's creator have to be looked up before it continues.
-func (st *state) hasWaited(now time.Time) bool {
+func hasWaited(st *State, now time.Time) bool {
 	return st.HasWaited || st.HasCalls && st.Epoch > 1 ||
-		st.StartedMS == 0 && now.Sub(timeOf(st.CreatedMS)) > startsWithin
+		st.StartedMS == 0 && now.Sub(TimeOf(st.CreatedMS)) > startsWithin
 }
 
 // Reauthorize returns the rights that the run's creator still has. The error is fault.Forbidden or
@@ -64,7 +64,7 @@ func (s *Service) Reauthorize(ctx context.Context, a *Assignment) (tenancy.Auth,
 	if !a.Auth.Has(tenancy.RunsCreate) {
 		needed[0] = tenancy.RunsForward
 	}
-	if a.startedRemotely { // its executor keeps the scopes that it was sent with
+	if a.StartedRemotely { // its executor keeps the scopes that it was sent with
 		needed = append(needed, tenancy.ToolsInvoke, tenancy.ModelsInvoke)
 	}
 	for _, scope := range needed {
@@ -79,28 +79,28 @@ func (s *Service) Reauthorize(ctx context.Context, a *Assignment) (tenancy.Auth,
 func (s *Service) reauthorizePeer(ctx context.Context, a *Assignment) (auth tenancy.Auth, err error) {
 	auth = a.Auth
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readState(r, keys{a.TenantID, a.RunID})
+		st, err := ReadState(r, KeysOf(a.TenantID, a.RunID))
 		if err != nil {
 			return err
 		}
-		root, in, err := st.inboundRoot(r)
+		root, in, err := st.InboundRoot(r)
 		if err != nil || in == nil { // an orphan, which is being canceled
 			return err
 		}
 		if revoked, err := s.peerings.Revoked(r, in.PeeringID); err != nil {
 			return err
 		} else if revoked {
-			return errPeeringRevoked()
+			return ErrPeeringRevoked()
 		}
-		if g, err := readGrant(r, a.TenantID, &in.Origin); err != nil {
+		if g, err := ReadGrant(r, a.TenantID, &in.Origin); err != nil {
 			return err
-		} else if g.closed() {
+		} else if g.Closed() {
 			return ErrGrantClosed
 		}
 		if tenant, err := s.commands.tenants.Tenant(r, a.TenantID); err != nil {
 			return err
 		} else if tenant.Status != tenancy.Active {
-			return errDisabled()
+			return ErrTenantDisabled()
 		}
 		auth, err = s.peerings.Renew(r, &in.Origin, root.AgentID, a.Auth)
 		return err
@@ -108,7 +108,8 @@ func (s *Service) reauthorizePeer(ctx context.Context, a *Assignment) (auth tena
 	return auth, err
 }
 
-func errPeeringRevoked() *fault.Error {
+// ErrPeeringRevoked returns the error that ends a run whose peering was revoked.
+func ErrPeeringRevoked() *fault.Error {
 	return fault.New(fault.Forbidden, "The peering that the run came by was revoked.").With("reason", "peering_revoked")
 }
 
@@ -127,11 +128,11 @@ func (s *ToolqueueService) dropForbidden(ctx context.Context, tenantID string, g
 			return false
 		}
 		var why string
-		if why, err = s.whyForbidden(ctx, keys{tenantID, c.RunID}, c.ID); why == "" || err != nil {
+		if why, err = s.whyForbidden(ctx, KeysOf(tenantID, c.RunID), c.ID); why == "" || err != nil {
 			return false
 		}
 		err = s.runs.RefuseCall(ctx, tenantID, c.RunID, c.ID, why)
-		if fault.Is(err, fault.Conflict) || unreadable(err) { // it has just ended
+		if fault.Is(err, fault.Conflict) || Unreadable(err) { // it has just ended
 			err = nil
 		}
 		return true
@@ -140,16 +141,16 @@ func (s *ToolqueueService) dropForbidden(ctx context.Context, tenantID string, g
 }
 
 // whyForbidden returns why a call may no longer be given to a tool worker, or "" if it may.
-func (s *ToolqueueService) whyForbidden(ctx context.Context, k keys, callID string) (string, error) {
+func (s *ToolqueueService) whyForbidden(ctx context.Context, k Keys, callID string) (string, error) {
 	var a Assignment
-	var c *storedCall
+	var c *CallRecord
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readState(r, k)
+		st, err := ReadState(r, k)
 		if err == nil {
-			a, err = st.assignment(r)
+			a, err = ReadAssignment(r, st)
 		}
 		if err == nil {
-			c, err = k.readCall(r, callID)
+			c, err = k.ReadCall(r, callID)
 		}
 		return err
 	})
@@ -157,14 +158,14 @@ func (s *ToolqueueService) whyForbidden(ctx context.Context, k keys, callID stri
 		a.Auth, err = s.runs.Reauthorize(ctx, &a)
 	}
 	switch {
-	case fault.Is(err, fault.Forbidden), errors.Is(err, ErrGrantClosed), unreadable(err),
+	case fault.Is(err, fault.Forbidden), errors.Is(err, ErrGrantClosed), Unreadable(err),
 		err == nil && !a.Auth.Has(tenancy.ToolsInvoke):
 		return "The run lost the right to call tools while the call waited.", nil
 	case err != nil || s.served == nil:
 		return "", err
 	}
 	served, err := s.served(ctx, &a, QueuedCall{ToolID: c.ToolID, Served: c.Served, Approved: c.Approved != nil})
-	if served || err != nil && !unreadable(err) {
+	if served || err != nil && !Unreadable(err) {
 		return "", err
 	}
 	return "The call was not handed out, because its tool was withdrawn or changed while it waited.", nil

@@ -81,7 +81,8 @@ type Request struct {
 	// OutputSchema is the JSON Schema of the answer. It takes precedence over the agent's.
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
 
-	given given // which options the body contained
+	// Given says which options the body contained.
+	Given GivenOptions `json:"-"`
 }
 
 // Run is a run's record, computed from its journal.
@@ -128,8 +129,8 @@ type Bounds struct {
 	PolicyContext tenancy.PolicyContext `json:"policy_context,omitzero"`
 }
 
-// bounds returns what the request binds its run to, with the policy context that came of it and of the credential.
-func (r *Request) bounds(p tenancy.PolicyContext) Bounds {
+// Bounds returns what the request binds its run to, with the policy context that came of it and of the credential.
+func (r *Request) Bounds(p tenancy.PolicyContext) Bounds {
 	b := Bounds{Context: r.Context, Tooling: r.Tooling, PolicyContext: p}
 	if string(r.OutputSchema) != "null" {
 		b.OutputSchema = r.OutputSchema

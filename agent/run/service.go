@@ -93,8 +93,8 @@ func New(o Options) *Service {
 	}
 }
 
-// newEventIDs returns n new event ids, for a command that may need that many.
-func newEventIDs(n int) []string {
+// NewEventIDs returns n new event ids, for a command that may need that many.
+func NewEventIDs(n int) []string {
 	ids := make([]string, n)
 	for i := range ids {
 		ids[i] = id.New(id.Event)
@@ -102,12 +102,14 @@ func newEventIDs(n int) []string {
 	return ids
 }
 
-func timeOf(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
+// TimeOf returns the time of Unix milliseconds, in UTC.
+func TimeOf(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
 
-func timeOrNil(ms int64) *time.Time {
+// TimeOrNil returns the time of Unix milliseconds, or nil for 0.
+func TimeOrNil(ms int64) *time.Time {
 	if ms == 0 {
 		return nil
 	}
-	t := timeOf(ms)
+	t := TimeOf(ms)
 	return &t
 }

@@ -19,12 +19,12 @@ import (
 
 // acquireSlot gives a run that continues its slot, and reports whether there was one. The tenant's
 // limit refuses only children that have not begun; a grant's limit refuses any run.
-func (st *state) acquireSlot(tx storage.Tx) (admitted bool, err error) {
-	g, err := st.grant(tx)
+func (st *State) acquireSlot(tx storage.Tx) (admitted bool, err error) {
+	g, err := st.Grant(tx)
 	if err != nil {
 		return false, err
 	}
-	if !st.Slotless && g.closed() { // it was queued or leased, or had no place to wait
+	if !st.Slotless && g.Closed() { // it was queued or leased, or had no place to wait
 		if err := st.yieldSlot(tx, true); err != nil {
 			return false, err
 		}
@@ -46,15 +46,15 @@ func (st *state) acquireSlot(tx storage.Tx) (admitted bool, err error) {
 	return true, g.acquire(tx, st)
 }
 
-// retakeSlot counts a forwarded run again that has continued at its executor. That has happened
+// RetakeSlot counts a forwarded run again that has continued at its executor. That has happened
 // already, so no limit can refuse it.
-func (st *state) retakeSlot(tx storage.Tx) error {
+func (st *State) RetakeSlot(tx storage.Tx) error {
 	if !st.Slotless {
 		return nil
 	}
-	g, err := st.grant(tx)
+	g, err := st.Grant(tx)
 	if err == nil {
-		err = quota.WakeRun(tx, st.tenantID)
+		err = quota.WakeRun(tx, st.TenantID)
 	}
 	if err != nil {
 		return err
@@ -63,11 +63,11 @@ func (st *state) retakeSlot(tx storage.Tx) error {
 	return g.acquire(tx, st)
 }
 
-func (st *state) acquireTenantSlot(tx storage.Tx) (admitted bool, err error) {
+func (st *State) acquireTenantSlot(tx storage.Tx) (admitted bool, err error) {
 	if st.ParentID == "" || st.StartedMS != 0 {
-		return true, quota.WakeRun(tx, st.tenantID)
+		return true, quota.WakeRun(tx, st.TenantID)
 	}
-	tenant, err := tenancy.GetTenant(tx, st.tenantID)
+	tenant, err := tenancy.GetTenant(tx, st.TenantID)
 	if err != nil {
 		return false, err
 	}
@@ -77,12 +77,12 @@ func (st *state) acquireTenantSlot(tx storage.Tx) (admitted bool, err error) {
 	case err != nil:
 		return false, err
 	}
-	return true, quota.EndWaiting(tx, st.tenantID)
+	return true, quota.EndWaiting(tx, st.TenantID)
 }
 
-// admitChild gives a new child of st a slot or, if there is none, a place among the waiting runs.
-func (st *state) admitChild(tx storage.Tx, tenant *tenancy.Tenant, child *state) error {
-	g, err := st.grant(tx)
+// AdmitChild gives a new child of st a slot or, if there is none, a place among the waiting runs.
+func (st *State) AdmitChild(tx storage.Tx, tenant *tenancy.Tenant, child *State) error {
+	g, err := st.Grant(tx)
 	if err != nil {
 		return err
 	}
@@ -103,25 +103,25 @@ func (st *state) admitChild(tx storage.Tx, tenant *tenancy.Tenant, child *state)
 	}
 	only := true
 	for _, k := range siblings {
-		_, err := readState(tx, k)
-		if err != nil && !unreadable(err) {
+		_, err := ReadState(tx, k)
+		if err != nil && !Unreadable(err) {
 			return err
 		}
 		only = only && err != nil // one that isn't there is about to be created, or was refused
 	}
 	child.Slotless = true
-	child.park(awaitingSlot, tx.Now())
+	child.Park(AwaitingSlot, tx.Now())
 	g.hold(tx, child)
 	return quota.HoldRun(tx, tenant, only)
 }
 
 // yieldSlot exchanges the slot of a parked run for a place among the waiting runs. Without always,
 // the run keeps its slot if the tenant has no such place left, unless its children need the slot.
-func (st *state) yieldSlot(tx storage.Tx, always bool) error {
+func (st *State) yieldSlot(tx storage.Tx, always bool) error {
 	if st.Slotless {
 		return nil
 	}
-	tenant, err := tenancy.GetTenant(tx, st.tenantID)
+	tenant, err := tenancy.GetTenant(tx, st.TenantID)
 	if err != nil {
 		return err
 	}
@@ -140,26 +140,26 @@ func (st *state) yieldSlot(tx storage.Tx, always bool) error {
 }
 
 // releaseSlot frees the slot, or the place among the waiting runs, of a run that has ended.
-func (st *state) releaseSlot(tx storage.Tx) error {
+func (st *State) releaseSlot(tx storage.Tx) error {
 	release := quota.ReleaseRun
 	if st.Slotless {
 		release = quota.EndWaiting
 	}
-	if err := release(tx, st.tenantID); err != nil {
+	if err := release(tx, st.TenantID); err != nil {
 		return err
 	}
 	return st.leaveGrant(tx)
 }
 
 // offerSlot lets the first of runs that waits for a slot try again at once.
-func offerSlot(tx storage.Tx, runs []keys) error {
+func offerSlot(tx storage.Tx, runs []Keys) error {
 	for _, k := range runs {
-		st, err := readState(tx, k)
-		if err != nil && !unreadable(err) {
+		st, err := ReadState(tx, k)
+		if err != nil && !Unreadable(err) {
 			return err
 		}
-		if err == nil && !st.Status.Final() && st.phase() == awaitingSlot {
-			checkSoon(tx, k)
+		if err == nil && !st.Status.Final() && st.Phase() == AwaitingSlot {
+			ScheduleCheckNow(tx, k)
 			break
 		}
 	}
@@ -170,24 +170,24 @@ func offerSlot(tx storage.Tx, runs []keys) error {
 // grant with a limit, it gives up its slot only while it waits for nothing but answers, which come
 // through this cluster, and those are sent only once it has a slot again.
 
-// yieldRemoteSlot is yieldSlot for a run that waits at its executor.
-func (st *state) yieldRemoteSlot(tx storage.Tx) error {
-	g, err := st.grant(tx)
+// YieldRemoteSlot is yieldSlot for a run that waits at its executor.
+func (st *State) YieldRemoteSlot(tx storage.Tx) error {
+	g, err := st.Grant(tx)
 	if err != nil {
 		return err
 	}
 	if g != nil && g.Limit >= 0 {
-		calls, err := st.openCalls(tx)
-		if err != nil || slices.ContainsFunc(calls, func(c *storedCall) bool { return c.Needs != NeedsAnswer || c.Until != nil }) {
+		calls, err := st.OpenCalls(tx)
+		if err != nil || slices.ContainsFunc(calls, func(c *CallRecord) bool { return c.Needs != NeedsAnswer || c.Until != nil }) {
 			return err
 		}
 	}
 	return st.yieldSlot(tx, false)
 }
 
-// acquireSlotToSend tries to get the slot that a run under a grant needs to send an outcome.
-func (st *state) acquireSlotToSend(tx storage.Tx) error {
-	g, err := st.grant(tx)
+// AcquireSlotToSend tries to get the slot that a run under a grant needs to send an outcome.
+func (st *State) AcquireSlotToSend(tx storage.Tx) error {
+	g, err := st.Grant(tx)
 	if err == nil && g != nil && st.Slotless {
 		_, err = st.acquireSlot(tx)
 	}

@@ -20,10 +20,10 @@ import (
 	"github.com/nexixai/agentos/storage/leader"
 )
 
-// state is the mutable part of a run: the current result of its journal, who may write it, and the few fields of the record that
+// State is the mutable part of a run: the current result of its journal, who may write it, and the few fields of the record that
 // every append needs.
-type state struct {
-	keys
+type State struct {
+	Keys
 	Progress
 
 	Epoch   uint64 // incremented with each lease
@@ -39,7 +39,7 @@ type state struct {
 	// WatchMS is the run's entry in the deadline index, in Unix milliseconds; 0 if it has none.
 	WatchMS int64
 	// Remote says whether, and how, the run crosses organisations.
-	Remote remote
+	Remote Remote
 	// AgentRevision is the revision of the agent by which the latest attempt works, if a node of this cluster executes the run; 0 if its
 	// definitions aren't counted.
 	AgentRevision int64
@@ -52,7 +52,7 @@ type state struct {
 	// Slotless is set if the run has a place among the waiting runs instead of a slot.
 	Slotless bool
 	wait
-	position
+	Position
 	family
 	billing
 
@@ -70,38 +70,43 @@ type state struct {
 	stored []byte // the encoding in the store; nil for a new run
 	listed Status // under which the run is in the index by status
 
-	pack      *event.Pack // see beginPack
+	pack      *event.Pack // see BeginPack
 	endedHere bool        // by end, in this command
 }
 
-// remote says how a run crosses organisations: not at all, to another one, from another one, or through this one.
-type remote uint8
+// Remote says how a run crosses organisations: not at all, to another one, from another one, or through this one.
+type Remote uint8
 
+// The flags of Remote.
 const (
-	outward    remote = 1 << iota // another organisation executes it
-	inward                        // it came from another organisation
-	awaiting                      // its origin will report how it ended there (inbound_end.go)
-	owing                         // the executor that it was offered to must still be told how it ended (inbound_end.go)
-	patient                       // it came from another organisation, which knows that it may wait here for calls (inbound_waiting.go)
-	receiptOut                    // the executor that it was offered to issues a receipt (receipt_marker.go)
-	receiptIn                     // this cluster issues a receipt to its origin
+	ToPeer        Remote = 1 << iota // another organisation executes it
+	FromPeer                         // it came from another organisation
+	ReportPending                    // its origin will report how it ended there (inbound_end.go)
+	AckPending                       // the executor that it was offered to must still be told how it ended (inbound_end.go)
+	MayWait                          // it came from another organisation, which knows that it may wait here for calls (inbound_waiting.go)
+	ReceiptOut                       // the executor that it was offered to issues a receipt (receipt_marker.go)
+	ReceiptIn                        // this cluster issues a receipt to its origin
 )
 
-func (r remote) out() bool { return r&outward != 0 }
-func (r remote) in() bool  { return r&inward != 0 }
+// ToPeer reports whether another organisation executes the run.
+func (r Remote) ToPeer() bool { return r&ToPeer != 0 }
 
-// awaits reports whether the run's origin has yet to report how the run ended there.
-func (r remote) awaits() bool { return r&awaiting != 0 }
+// FromPeer reports whether the run came from another organisation.
+func (r Remote) FromPeer() bool { return r&FromPeer != 0 }
 
-// waits reports whether a run from another organisation may wait for calls.
-func (r remote) waits() bool { return r&patient != 0 }
+// ReportPending reports whether the run's origin has yet to report how the run ended there.
+func (r Remote) ReportPending() bool { return r&ReportPending != 0 }
 
-// owes reports whether an executor must still be told how the run ended.
-func (r remote) owes() bool { return r&owing != 0 }
+// MayWait reports whether a run from another organisation may wait for calls.
+func (r Remote) MayWait() bool { return r&MayWait != 0 }
+
+// AckPending reports whether an executor must still be told how the run ended.
+func (r Remote) AckPending() bool { return r&AckPending != 0 }
 
 var statuses = [...]Status{"", Queued, Running, Completed, Failed, Canceled}
 
-func statusNumber(s Status) uint64 {
+// StatusNumber returns the number that stands for a status in the encoded state.
+func StatusNumber(s Status) uint64 {
 	for i := range statuses {
 		if statuses[i] == s {
 			return uint64(i)
@@ -110,8 +115,8 @@ func statusNumber(s Status) uint64 {
 	return 0
 }
 
-func (st *state) encode() []byte {
-	b := field.Uint(make([]byte, 0, 320), statusNumber(st.Status))
+func (st *State) encode() []byte {
+	b := field.Uint(make([]byte, 0, 320), StatusNumber(st.Status))
 	b = field.Uint(b, st.Sequence)
 	b = field.Uint(b, st.Epoch)
 	for _, s := range [...]string{st.Session, st.StackID, st.Place, st.CancelBy, st.Reserved, st.AgentID, st.Traceparent, st.Region} {
@@ -126,7 +131,7 @@ func (st *state) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote))
-	if st.wait == (wait{}) && st.position == (position{}) && st.family == (family{}) && !st.HasAccount &&
+	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount &&
 		!st.Slotless && !st.HasCalls && !st.HasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
 		return b // as nodes of the first release write it
 	}
@@ -151,9 +156,9 @@ func (st *state) encode() []byte {
 	return b
 }
 
-func decodeState(k keys, raw []byte) (*state, error) {
+func decodeState(k Keys, raw []byte) (*State, error) {
 	in := field.Read(raw)
-	st := &state{keys: k, stored: raw}
+	st := &State{Keys: k, stored: raw}
 	if n := in.Uint(); n < uint64(len(statuses)) {
 		st.Status = statuses[n]
 	}
@@ -167,30 +172,30 @@ func decodeState(k keys, raw []byte) (*state, error) {
 	}
 	st.Stalled, st.WatchMS, st.Priority = int(in.Int()), in.Int(), queue.Priority(in.Int())
 	st.CreatedMS, st.DeadlineMS, st.MaxSteps, st.Weight = in.Int(), in.Int(), int(in.Int()), int(in.Int())
-	st.Remote = remote(in.Uint())
+	st.Remote = Remote(in.Uint())
 	st.sinceMS, st.MaxWaitMS, st.WaitedMS = in.Int(), in.Int(), in.Int()
 	st.Slotless, st.HasCalls, st.AgentRevision = in.Bool(), in.Bool(), in.Int()
-	st.position, st.resumeMS = position{in.String(), in.String(), in.Int()}, in.Int()
+	st.Position, st.resumeMS = Position{in.String(), in.String(), in.Int()}, in.Int()
 	st.MemoryOfRun = in.String()
 	st.ParentID, st.CallID, st.HasChildren, st.held = in.String(), in.String(), in.Bool(), in.Bool()
-	st.Generation, st.Below = in.Int(), spent{in.Int(), in.Int(), in.Int(), in.Int()}
+	st.Generation, st.Below = in.Int(), Spend{InputTokens: in.Int(), OutputTokens: in.Int(), TotalTokens: in.Int(), CostNUSD: in.Int()}
 	st.HasFiles, st.HasWaited, st.listed = in.Bool(), in.Bool(), st.Status
 	st.billing = billing{in.Bool(), in.Bool(), in.Int()}
 	if err := in.Err(); err != nil || st.Status == "" {
-		return nil, broken("state", k, err)
+		return nil, ErrDamaged("state", k, err)
 	}
 	return st, nil
 }
 
 var errBroken = errors.New("run: damaged record")
 
-// broken returns the error for a record that can't be decoded. err may be nil if the record lacks something.
-func broken(what string, k keys, err error) error {
-	return fmt.Errorf("%w: %s of %s of %s: %v", errBroken, what, k.runID, k.tenantID, cmp.Or(err, errors.New("it is incomplete")))
+// ErrDamaged returns the error for a record that can't be decoded. err may be nil if the record lacks something.
+func ErrDamaged(what string, k Keys, err error) error {
+	return fmt.Errorf("%w: %s of %s of %s: %v", errBroken, what, k.RunID, k.TenantID, cmp.Or(err, errors.New("it is incomplete")))
 }
 
-// findRecord reads a JSON record, which is nil if there is none. One that can't be decoded is unreadable.
-func findRecord[T any](r storage.Reader, key string) (*T, error) {
+// FindRecord reads a JSON record, which is nil if there is none. One that can't be decoded is unreadable.
+func FindRecord[T any](r storage.Reader, key string) (*T, error) {
 	raw, err := r.Get(key)
 	if err != nil || raw == nil {
 		return nil, err
@@ -202,75 +207,81 @@ func findRecord[T any](r storage.Reader, key string) (*T, error) {
 	return v, nil
 }
 
-// unreadable reports whether err says that there is no such run, or that a record of it can't be read. Nobody can work on such a run, and
+// Unreadable reports whether err says that there is no such run, or that a record of it can't be read. Nobody can work on such a run, and
 // it must not keep others from theirs, or hide them.
-func unreadable(err error) bool { return fault.Is(err, fault.NotFound) || errors.Is(err, errBroken) }
+func Unreadable(err error) bool { return fault.Is(err, fault.NotFound) || errors.Is(err, errBroken) }
 
-func errNoRun() error { return fault.New(fault.NotFound, "There is no such run.") }
+// ErrNoRun returns the error for a run that doesn't exist.
+func ErrNoRun() error { return fault.New(fault.NotFound, "There is no such run.") }
 
-// readState reads a run's state. The error is fault.NotFound if there is no such run.
-func readState(r storage.Reader, k keys) (*state, error) {
-	raw, err := r.Get(k.state())
+// ReadState reads a run's state. The error is fault.NotFound if there is no such run.
+func ReadState(r storage.Reader, k Keys) (*State, error) {
+	raw, err := r.Get(k.StateKey())
 	if err != nil {
 		return nil, fmt.Errorf("run: read state: %w", err)
 	}
 	if raw == nil {
-		return nil, errNoRun()
+		return nil, ErrNoRun()
 	}
 	return decodeState(k, raw)
 }
 
-// leasedTo reports whether l is the run's current lease.
-func (st *state) leasedTo(l Lease) bool {
+// LeasedTo reports whether l is the run's current lease.
+func (st *State) LeasedTo(l Lease) bool {
 	return st.Session != "" && st.Session == l.SessionID && st.Epoch == l.Epoch
 }
 
-func errFenced() error {
+// ErrFenced returns the error for a writer that no longer holds the run's lease.
+func ErrFenced() error {
 	return fault.New(fault.Conflict, "The run has gone to another node, or has ended.").With("reason", "fenced")
 }
 
-func errFinal(st *state) error {
+// ErrFinal returns the error for a change to a run that has ended.
+func ErrFinal(st *State) error {
 	return fault.New(fault.Conflict, "The run is %s; its journal is closed.", st.Status).With("reason", "final")
 }
 
-func (st *state) lease() Lease {
-	return Lease{TenantID: st.tenantID, RunID: st.runID, SessionID: st.Session, Epoch: st.Epoch, Relay: st.Remote.out()}
+// Lease returns the run's current lease.
+func (st *State) Lease() Lease {
+	return Lease{TenantID: st.TenantID, RunID: st.RunID, SessionID: st.Session, Epoch: st.Epoch, Relay: st.Remote.ToPeer()}
 }
 
-// listEntry returns the run's entry in every index, which begins with its creation time.
-func (st *state) listEntry() string {
+// ListEntry returns the run's entry in every index, which begins with its creation time.
+func (st *State) ListEntry() string {
 	if st.entry == "" {
-		st.entry = leader.Index{}.Key(st.CreatedMS, st.runID)
+		st.entry = leader.Index{}.Key(st.CreatedMS, st.RunID)
 	}
 	return st.entry
 }
 
-func (st *state) head() event.Head {
-	return event.Head{TenantID: st.tenantID, AgentID: st.AgentID, RunID: st.runID, Traceparent: st.Traceparent}
+// Head returns the fields that all of the run's events share.
+func (st *State) Head() event.Head {
+	return event.Head{TenantID: st.TenantID, AgentID: st.AgentID, RunID: st.RunID, Traceparent: st.Traceparent}
 }
 
-func (st *state) item() queue.Item {
-	return queue.Item{TenantID: st.tenantID, RunID: st.runID, Priority: st.Priority, Region: st.Region, CreatedMS: st.CreatedMS}
+// QueueItem returns the run as an item of the queue.
+func (st *State) QueueItem() queue.Item {
+	return queue.Item{TenantID: st.TenantID, RunID: st.RunID, Priority: st.Priority, Region: st.Region, CreatedMS: st.CreatedMS}
 }
 
-// append adds one event to the journal and updates the progress.
-func (st *state) append(tx storage.Tx, d *event.Draft) error {
-	at, before := tx.Now(), st.total()
-	if d.Type.Final() && st.Remote.in() && st.HasChildren {
+// Append adds one event to the journal and updates the progress.
+func (st *State) Append(tx storage.Tx, d *event.Draft) error {
+	at, before := tx.Now(), st.TotalSpend()
+	if d.Type.Final() && st.Remote.FromPeer() && st.HasChildren {
 		final, err := *d, error(nil)
 		if final.Payload, err = st.withTotalUsage(d.Payload); err != nil {
 			return err
 		}
 		d = &final
 	}
-	if d.Type == event.RunWaiting && st.Remote.waits() {
+	if d.Type == event.RunWaiting && st.Remote.MayWait() {
 		waiting, err := *d, error(nil)
 		if waiting.Payload, err = st.waitingForOrigin(tx, d.Payload); err != nil {
 			return err
 		}
 		d = &waiting
 	}
-	if d.Type.Final() && st.Remote.in() && st.HasAccount {
+	if d.Type.Final() && st.Remote.FromPeer() && st.HasAccount {
 		var err error
 		if d, err = st.withUnsettledUsage(tx, d); err != nil {
 			return err
@@ -283,54 +294,54 @@ func (st *state) append(tx storage.Tx, d *event.Draft) error {
 	case event.StepCompleted, event.ToolCallCompleted, event.ModelCompleted, event.ToolCallDecided, event.ToolCallAnswered:
 		st.Stalled = 0
 	case event.RunStarted:
-		if !st.Remote.out() {
+		if !st.Remote.ToPeer() {
 			st.AgentRevision = revisionOf(d.Payload)
 		}
 	}
 	st.storeEvent(tx, d)
-	if err := st.notify(tx, d.ID, d.Type, at); err != nil {
+	if err := st.Notify(tx, d.ID, d.Type, at); err != nil {
 		return err
 	}
-	if err := st.notifyOrigin(tx, d.Type); err != nil {
+	if err := st.NotifyOrigin(tx, d.Type); err != nil {
 		return err
 	}
-	return st.spendAbove(tx, before)
+	return st.AddSpendToAncestors(tx, before)
 }
 
-// notify tells the tenant's webhooks, and receivers outside, of the journal's latest event, if it's one that they may hear of.
-func (st *state) notify(tx storage.Tx, eventID string, t event.Type, at time.Time) error {
-	if !t.Final() && t != event.RunWaiting || st.isCheck() {
+// Notify tells the tenant's webhooks, and receivers outside, of the journal's latest event, if it's one that they may hear of.
+func (st *State) Notify(tx storage.Tx, eventID string, t event.Type, at time.Time) error {
+	if !t.Final() && t != event.RunWaiting || st.IsCheck() {
 		return nil
 	}
-	if err := feed.Note(tx, st.tenantID, st.runID, st.Sequence, t.Final()); err != nil {
+	if err := feed.Note(tx, st.TenantID, st.RunID, st.Sequence, t.Final()); err != nil {
 		return err
 	}
-	return webhook.Notify(tx, st.tenantID, func() (*webhook.News, error) { return st.news(tx, eventID, t, at) })
+	return webhook.Notify(tx, st.TenantID, func() (*webhook.News, error) { return st.news(tx, eventID, t, at) })
 }
 
 // news returns what webhooks are told of an event.
-func (st *state) news(r storage.Reader, eventID string, t event.Type, at time.Time) (*webhook.News, error) {
+func (st *State) news(r storage.Reader, eventID string, t event.Type, at time.Time) (*webhook.News, error) {
 	n := &webhook.News{EventID: eventID, Type: string(t), Time: at, Data: webhook.Data{
-		RunID: st.runID, AgentID: st.AgentID, Status: string(st.Status), Labels: map[string]string{}, ConversationID: st.ConversationID,
+		RunID: st.RunID, AgentID: st.AgentID, Status: string(st.Status), Labels: map[string]string{}, ConversationID: st.ConversationID,
 	}}
 	// Only the labels are decoded: the input beside them may be large, and all writes wait. A run
 	// whose record is damaged has none.
-	raw, err := r.Get(st.record())
+	raw, err := r.Get(st.RecordKey())
 	for _, name := range []string{"request", "context", "labels"} {
-		raw = member(raw, name)
+		raw = JSONMember(raw, name)
 	}
 	var labels map[string]string
 	if json.Unmarshal(raw, &labels) == nil && labels != nil {
 		n.Data.Labels = labels
 	}
 	if err == nil {
-		n.Data.ReplacedBy, err = st.replacedBy(r)
+		n.Data.ReplacedBy, err = st.ReplacedBy(r)
 	}
 	return n, err
 }
 
-// member returns the value of a member of a JSON object, or nil.
-func member(object []byte, name string) (found []byte) {
+// JSONMember returns the value of a member of a JSON object, or nil.
+func JSONMember(object []byte, name string) (found []byte) {
 	_ = event.Members(object, func(key, value []byte) error {
 		if string(key) == name {
 			found = value
@@ -342,52 +353,52 @@ func member(object []byte, name string) (found []byte) {
 
 // revisionOf returns the agent's revision in the payload of run.started, or 0.
 func revisionOf(started []byte) int64 {
-	revision, _ := strconv.ParseInt(string(member(started, "agent_revision")), 10, 64)
+	revision, _ := strconv.ParseInt(string(JSONMember(started, "agent_revision")), 10, 64)
 	return revision
 }
 
-// update reads a run's state, lets change modify it, and saves it once. Methods of state don't save,
+// Update reads a run's state, lets change modify it, and saves it once. Methods of state don't save,
 // so a command has to change a run through update, or call save itself.
-func update(tx storage.Tx, k keys, change func(*state) error) error {
-	st, err := readState(tx, k)
+func Update(tx storage.Tx, k Keys, change func(*State) error) error {
+	st, err := ReadState(tx, k)
 	if err == nil {
 		err = change(st)
 	}
 	if err == nil {
-		st.save(tx)
+		st.Save(tx)
 	}
 	return err
 }
 
-// save writes the state if it has changed, and keeps the index by status in step.
-func (st *state) save(tx storage.Tx) {
+// Save writes the state if it has changed, and keeps the index by status in step.
+func (st *State) Save(tx storage.Tx) {
 	if st.listed != st.Status {
 		if st.listed != "" {
-			tx.Delete(statusPrefix(st.tenantID, st.listed) + st.listEntry())
+			tx.Delete(StatusPrefix(st.TenantID, st.listed) + st.ListEntry())
 		}
-		tx.Set(statusPrefix(st.tenantID, st.Status)+st.listEntry(), nil)
+		tx.Set(StatusPrefix(st.TenantID, st.Status)+st.ListEntry(), nil)
 		st.listed = st.Status
 	}
 	if raw := st.encode(); !bytes.Equal(raw, st.stored) {
-		tx.Set(st.state(), raw)
+		tx.Set(st.StateKey(), raw)
 		st.stored = raw
 	}
 }
 
-// watch moves the run's entry in the deadline index to ms; 0 removes it. The entry says if the run waits for its model until then.
-func (st *state) watch(tx storage.Tx, ms int64) {
+// SetCheckTime moves the run's entry in the deadline index to ms; 0 removes it. The entry says if the run waits for its model until then.
+func (st *State) SetCheckTime(tx storage.Tx, ms int64) {
 	if st.WatchMS == ms {
 		return
 	}
 	if st.WatchMS != 0 {
-		tx.Delete(deadlineKey(st.WatchMS, st.tenantID, st.runID))
+		tx.Delete(DeadlineKey(st.WatchMS, st.TenantID, st.RunID))
 	}
 	if ms != 0 {
 		var why []byte
-		if ms == st.modelRetryMS() {
+		if ms == st.ModelRetryMS() {
 			why = []byte(ForModel)
 		}
-		tx.Set(deadlineKey(ms, st.tenantID, st.runID), why)
+		tx.Set(DeadlineKey(ms, st.TenantID, st.RunID), why)
 	}
 	st.WatchMS = ms
 }

@@ -19,52 +19,54 @@ import (
 // its deadline, the leader cancels its tasks, so that the journal can say whether the agents confirmed
 // that. A task whose call ends in any other way is canceled afterwards.
 
-// taskPolls has an entry {run}/{call} for the next poll of a task, and {run}/{call}/cancel, with an
+// TaskPolls has an entry {run}/{call} for the next poll of a task, and {run}/{call}/cancel, with an
 // abandonedTask as its value, for a task whose call has ended.
 const taskPollKeys = "task-poll/"
 
-var taskPolls = leader.Index{Prefix: taskPollKeys}
+// TaskPolls is the time index of the polls of outside agents' tasks.
+var TaskPolls = leader.Index{Prefix: taskPollKeys}
 
 const (
 	firstPoll = 250 * time.Millisecond
 	lastPoll  = time.Minute
-	// pollFirst is the time of an entry that precedes all of its tenant's polls.
-	pollFirst = 1
+	// PollFirst is the time of an entry that precedes all of its tenant's polls.
+	PollFirst = 1
 	// TaskGrace is how long the end of a run waits for its tasks to be canceled.
 	TaskGrace = 15 * time.Second
 )
 
-// task is the part of a call that waits for an outside agent.
-type task struct {
+// Task is the part of a call that waits for an outside agent.
+type Task struct {
 	// State is defined by the tool, and has the task's id.
 	State json.RawMessage `json:"state"`
-	// PollMS is the call's entry in taskPolls, or 0. Polls counts those since the last message.
+	// PollMS is the call's entry in TaskPolls, or 0. Polls counts those since the last message.
 	PollMS int64 `json:"poll_ms,omitempty"`
 	Polls  int   `json:"polls,omitempty"`
 	// Confirmed is set once the agent was asked to cancel the task, and says whether it did.
 	Confirmed *bool `json:"confirmed,omitempty"`
 }
 
-type abandonedTask struct {
+// AbandonedTask is what is kept of a call that has ended before its task, to cancel the task.
+type AbandonedTask struct {
 	ToolID string          `json:"tool_id"`
 	State  json.RawMessage `json:"state"`
 }
 
-// pollAt moves the call's entry in taskPolls to ms; 0 removes it. The call has to be saved.
-func (c *storedCall) pollAt(tx storage.Tx, tenantID string, ms int64) {
+// PollAt moves the call's entry in TaskPolls to ms; 0 removes it. The call has to be saved.
+func (c *CallRecord) PollAt(tx storage.Tx, tenantID string, ms int64) {
 	if c == nil || c.Task == nil {
 		return
 	}
 	if c.Task.PollMS != 0 {
-		tx.Delete(taskPolls.Key(c.Task.PollMS, tenantID, c.RunID, c.ID))
+		tx.Delete(TaskPolls.Key(c.Task.PollMS, tenantID, c.RunID, c.ID))
 	}
 	if c.Task.PollMS = ms; ms != 0 {
-		tx.Set(taskPolls.Key(ms, tenantID, c.RunID, c.ID), nil)
+		tx.Set(TaskPolls.Key(ms, tenantID, c.RunID, c.ID), nil)
 	}
 }
 
-// schedulePoll schedules the next poll of a call's task, or the end of its wait if that comes first.
-func (st *state) schedulePoll(tx storage.Tx, c *storedCall) {
+// SchedulePoll schedules the next poll of a call's task, or the end of its wait if that comes first.
+func SchedulePoll(tx storage.Tx, st *State, c *CallRecord) {
 	var ms int64
 	if c.Needs == NeedsRun { // otherwise the task waits for an answer
 		ms = tx.Now().Add(min(firstPoll<<min(c.Task.Polls, 10), lastPoll)).UnixMilli()
@@ -73,57 +75,57 @@ func (st *state) schedulePoll(tx storage.Tx, c *storedCall) {
 		ms = c.Until.UnixMilli()
 	}
 	if st.CancelMS != 0 {
-		ms = pollFirst
+		ms = PollFirst
 	}
-	c.pollAt(tx, st.tenantID, ms)
+	c.PollAt(tx, st.TenantID, ms)
 }
 
 // abandonTask has the leader cancel the task of a call that is over, unless that was tried already.
-func (c *storedCall) abandonTask(tx storage.Tx, tenantID string) error {
+func (c *CallRecord) abandonTask(tx storage.Tx, tenantID string) error {
 	if c.Task == nil || c.Task.Confirmed != nil {
 		return nil
 	}
-	c.pollAt(tx, tenantID, 0)
-	raw, err := storage.Encode(abandonedTask{ToolID: c.ToolID, State: c.Task.State})
-	tx.Set(taskPolls.Key(tx.Now().UnixMilli(), tenantID, c.RunID, c.ID, "cancel"), raw)
+	c.PollAt(tx, tenantID, 0)
+	raw, err := storage.Encode(AbandonedTask{ToolID: c.ToolID, State: c.Task.State})
+	tx.Set(TaskPolls.Key(tx.Now().UnixMilli(), tenantID, c.RunID, c.ID, "cancel"), raw)
 	c.Task = nil
 	return err
 }
 
 // endingSince returns since when a parked run is due to end, by a cancel or its deadline, or 0.
-func (st *state) endingSince(now time.Time) (ms int64) {
+func endingSince(st *State, now time.Time) (ms int64) {
 	switch {
-	case st.phase() != awaitingCalls:
+	case st.Phase() != AwaitingCalls:
 		return 0
-	case st.CancelMS == 0 && now.UnixMilli() >= st.endMS():
-		return st.endMS()
+	case st.CancelMS == 0 && now.UnixMilli() >= st.EndMS():
+		return st.EndMS()
 	}
 	return st.CancelMS
 }
 
 // cancelTasks has the leader cancel the run's open tasks, and reports whether the run's end is to wait
 // for that. It isn't if the run has children or calls for tool workers, which only its end stops.
-func (st *state) cancelTasks(tx storage.Tx) (waits bool, err error) {
-	calls, err := st.openCalls(tx)
+func cancelTasks(tx storage.Tx, st *State) (waits bool, err error) {
+	calls, err := st.OpenCalls(tx)
 	for _, c := range calls {
 		if err == nil && c.Task != nil && c.Task.Confirmed == nil {
-			c.pollAt(tx, st.tenantID, pollFirst)
-			waits, err = true, st.saveCall(tx, c)
+			c.PollAt(tx, st.TenantID, PollFirst)
+			waits, err = true, st.SaveCall(tx, c)
 		}
 	}
-	atWork := func(c *storedCall) bool { return c.Needs == NeedsResult || c.ChildRunID != "" }
+	atWork := func(c *CallRecord) bool { return c.Needs == NeedsResult || c.ChildRunID != "" }
 	return waits && !slices.ContainsFunc(calls, atWork), err
 }
 
 // awaitTasks delays the end of a parked run until its tasks are canceled, and reports whether it does.
-func (st *state) awaitTasks(tx storage.Tx) (waits bool, err error) {
-	since := st.endingSince(tx.Now())
+func awaitTasks(tx storage.Tx, st *State) (waits bool, err error) {
+	since := endingSince(st, tx.Now())
 	until := since + TaskGrace.Milliseconds()
 	if since == 0 || tx.Now().UnixMilli() >= until {
 		return false, nil
 	}
-	if waits, err = st.cancelTasks(tx); waits {
-		st.watch(tx, until)
+	if waits, err = cancelTasks(tx, st); waits {
+		st.SetCheckTime(tx, until)
 	}
 	return waits, err
 }
@@ -146,19 +148,19 @@ func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
 }
 
 // canceled reports whether the agent has confirmed a cancel.
-func (t *task) canceled() bool { return t.Confirmed != nil && *t.Confirmed }
+func (t *Task) canceled() bool { return t.Confirmed != nil && *t.Confirmed }
 
 // endedFirst returns the error of a call that has no outcome when its run ends.
-func (c *storedCall) endedFirst() *payload.Error {
+func (c *CallRecord) endedFirst() *payload.Error {
 	if c.Task != nil {
 		return TaskCanceled(fault.Conflict, c.Task.canceled())
 	}
 	return EndedFirst(c.Needs, c.Repeatable)
 }
 
-// polledArgs is the result of handling an entry of taskPolls. At most one of Output, Error, Question
+// PollResult is the result of handling an entry of TaskPolls. At most one of Output, Error, Question
 // and Confirmed is set.
-type polledArgs struct {
+type PollResult struct {
 	Key       string          `json:"key"`
 	EventID   string          `json:"event_id"`
 	Output    json.RawMessage `json:"output,omitempty"`
@@ -169,24 +171,24 @@ type polledArgs struct {
 	Confirmed *bool           `json:"confirmed,omitempty"`
 }
 
-// polledCall returns the open call that an entry of taskPolls is for, and its run. The call is nil if
+// polledCall returns the open call that an entry of TaskPolls is for, and its run. The call is nil if
 // the entry is outdated or belongs to an abandoned task.
-func polledCall(r storage.Reader, e leader.Entry) (st *state, c *storedCall, err error) {
+func polledCall(r storage.Reader, e leader.Entry) (st *State, c *CallRecord, err error) {
 	runID, callID, _ := strings.Cut(e.ID, "/")
-	k := keys{e.TenantID, runID}
-	if c, err = findRecord[storedCall](r, k.call(callID)); c != nil && c.open() && c.Task != nil && c.Task.PollMS == e.MS {
-		if st, err = readState(r, k); err == nil {
+	k := KeysOf(e.TenantID, runID)
+	if c, err = FindRecord[CallRecord](r, k.CallKey(callID)); c != nil && c.IsOpen() && c.Task != nil && c.Task.PollMS == e.MS {
+		if st, err = ReadState(r, k); err == nil {
 			return st, c, nil
 		}
 	}
-	if unreadable(err) {
+	if Unreadable(err) {
 		err = nil
 	}
 	return nil, nil, err
 }
 
-func evalPolled(tx storage.Tx, a polledArgs) (none struct{}, err error) {
-	e, _ := taskPolls.Parse(a.Key)
+func evalPolled(tx storage.Tx, a PollResult) (none struct{}, err error) {
+	e, _ := TaskPolls.Parse(a.Key)
 	tx.Delete(a.Key)
 	st, c, err := polledCall(tx, e)
 	if c == nil {
@@ -195,61 +197,61 @@ func evalPolled(tx storage.Tx, a polledArgs) (none struct{}, err error) {
 	c.Task.PollMS = 0
 	switch {
 	case a.Confirmed != nil:
-		err = st.taskCanceled(tx, c, &a)
+		err = RecordTaskCancel(tx, st, c, &a)
 	case a.Output != nil || a.Error != nil:
-		err = st.resolveTask(tx, c, &a)
-	case a.Question != nil && st.phase() == awaitingCalls: // a worker wouldn't learn of it, so it waits
-		err = st.askForTask(tx, c, &a)
+		err = st.ResolveTask(tx, c, &a)
+	case a.Question != nil && st.Phase() == AwaitingCalls: // a worker wouldn't learn of it, so it waits
+		err = askForTask(tx, st, c, &a)
 	default:
 		c.Task.Polls++
-		st.schedulePoll(tx, c)
-		err = st.saveCall(tx, c)
+		SchedulePoll(tx, st, c)
+		err = st.SaveCall(tx, c)
 	}
-	st.save(tx)
+	st.Save(tx)
 	return none, err
 }
 
-// resolveTask ends a call with the outcome of its task.
-func (st *state) resolveTask(tx storage.Tx, c *storedCall, a *polledArgs) error {
+// ResolveTask ends a call with the outcome of its task.
+func (st *State) ResolveTask(tx storage.Tx, c *CallRecord, a *PollResult) error {
 	o := Resolution{Output: a.Output}
 	if a.Error != nil {
 		o.Error = &CallError{Code: string(a.Error.Code), Message: string(a.Error.Message)}
 	}
 	c.Task, c.polled = nil, a
-	return st.resolve(tx, c, o, a.EventID)
+	return st.ResolveCall(tx, c, o, a.EventID)
 }
 
 // complete adds to the payload of a call's end what a Resolution can't express. a may be nil.
-func (a *polledArgs) complete(p *payload.ToolCallCompleted) {
+func (a *PollResult) complete(p *payload.ToolCallCompleted) {
 	if a != nil {
 		p.Error, p.Truncated = a.Error, a.Truncated
 	}
 }
 
-// taskCanceled records an attempt to cancel a task. If the run is about to end, its end journals that.
-func (st *state) taskCanceled(tx storage.Tx, c *storedCall, a *polledArgs) error {
-	if st.endingSince(tx.Now()) != 0 {
+// RecordTaskCancel records an attempt to cancel a task. If the run is about to end, its end journals that.
+func RecordTaskCancel(tx storage.Tx, st *State, c *CallRecord, a *PollResult) error {
+	if endingSince(st, tx.Now()) != 0 {
 		c.Task.Confirmed = a.Confirmed
-		st.watch(tx, tx.Now().UnixMilli())
-		return st.saveCall(tx, c)
+		st.SetCheckTime(tx, tx.Now().UnixMilli())
+		return st.SaveCall(tx, c)
 	}
 	if a.Error = TaskCanceled(fault.Timeout, *a.Confirmed); st.CancelMS != 0 {
 		a.Error = TaskCanceled(fault.Conflict, *a.Confirmed)
 	}
-	return st.resolveTask(tx, c, a)
+	return st.ResolveTask(tx, c, a)
 }
 
 // askForTask makes a parked run's call wait for the answer to its task's question, and journals that.
-func (st *state) askForTask(tx storage.Tx, c *storedCall, a *polledArgs) (err error) {
+func askForTask(tx storage.Tx, st *State, c *CallRecord, a *PollResult) (err error) {
 	c.Needs, c.Input, c.Question = NeedsAnswer, a.Question, a.State
-	if c.Elsewhere, err = st.answeredAt(tx); err != nil {
+	if c.Elsewhere, err = st.AnsweredAt(tx); err != nil {
 		return err
 	}
-	st.schedulePoll(tx, c)
-	if err := st.saveCall(tx, c); err != nil {
+	SchedulePoll(tx, st, c)
+	if err := st.SaveCall(tx, c); err != nil {
 		return err
 	}
-	open, err := st.openCalls(tx)
+	open, err := st.OpenCalls(tx)
 	if err != nil {
 		return err
 	}
@@ -268,5 +270,5 @@ func (st *state) askForTask(tx storage.Tx, c *storedCall, a *polledArgs) (err er
 	if err != nil {
 		return fmt.Errorf("run: encode wait: %w", err)
 	}
-	return st.append(tx, &event.Draft{ID: a.EventID, Type: event.RunWaiting, Payload: body})
+	return st.Append(tx, &event.Draft{ID: a.EventID, Type: event.RunWaiting, Payload: body})
 }

@@ -33,27 +33,28 @@ type Charge struct {
 // maxContexts limits the outside agents whose contexts a conversation keeps.
 const maxContexts = 128
 
-// charges has a run's reserved prices, by the ids of their calls.
-func (k keys) charges() string { return k.join("/runs/", "/charges") }
+// ChargesKey has a run's reserved prices, by the ids of their calls.
+func (k Keys) ChargesKey() string { return k.join("/runs/", "/charges") }
 
-type charges = map[string]quota.Reservation
+// Charges are a run's reserved prices, by the ids of their calls.
+type Charges = map[string]quota.Reservation
 
-func (st *state) updateTasks(tx storage.Tx, u *TaskUpdates) error {
+func updateTasks(tx storage.Tx, st *State, u *TaskUpdates) error {
 	if len(u.Settle) > 0 {
-		if err := st.settleCharges(tx, u.Settle); err != nil {
+		if err := st.SettleCharges(tx, u.Settle); err != nil {
 			return err
 		}
 	}
 	if u.Reserve != nil {
-		if err := st.reserveCharge(tx, u.Reserve); err != nil {
+		if err := reserveCharge(tx, st, u.Reserve); err != nil {
 			return err
 		}
 	}
 	if len(u.Contexts) == 0 || st.ConversationID == "" {
 		return nil
 	}
-	c, err := readConversation(tx, st.tenantID, st.ConversationID)
-	if c == nil || c.LastRunID != st.runID {
+	c, err := ReadConversation(tx, st.TenantID, st.ConversationID)
+	if c == nil || c.LastRunID != st.RunID {
 		return err
 	}
 	if c.ToolContexts == nil {
@@ -64,16 +65,16 @@ func (st *state) updateTasks(tx storage.Tx, u *TaskUpdates) error {
 			c.ToolContexts[toolID] = u.Contexts[toolID]
 		}
 	}
-	return c.save(tx, st.tenantID, st.ConversationID)
+	return c.Save(tx, st.TenantID, st.ConversationID)
 }
 
 // toolContexts returns the contexts of the run's conversation. It is nil for a run without one.
-func (st *state) toolContexts(r storage.Reader) (map[string]json.RawMessage, error) {
+func toolContexts(r storage.Reader, st *State) (map[string]json.RawMessage, error) {
 	if st.ConversationID == "" {
 		return nil, nil
 	}
 	contexts := make(map[string]json.RawMessage)
-	c, err := readConversation(r, st.tenantID, st.ConversationID)
+	c, err := ReadConversation(r, st.TenantID, st.ConversationID)
 	if c != nil {
 		maps.Copy(contexts, c.ToolContexts)
 	}
@@ -82,52 +83,52 @@ func (st *state) toolContexts(r storage.Reader) (map[string]json.RawMessage, err
 
 // reserveCharge returns fault.QuotaExceeded if the price doesn't fit, and fault.RateLimited if other
 // reservations are in the way.
-func (st *state) reserveCharge(tx storage.Tx, charge *Charge) error {
-	a, err := st.readAccount(tx)
+func reserveCharge(tx storage.Tx, st *State, charge *Charge) error {
+	a, err := st.ReadAccount(tx)
 	if err != nil {
 		return err
 	}
-	counters, err := st.readCounters(tx, a)
+	counters, err := st.ReadCounters(tx, a)
 	if err != nil {
 		return err
 	}
-	need := amount{cost: charge.CostNUSD}
+	need := Amount{Cost: charge.CostNUSD}
 	for _, c := range counters {
-		if c.Limit[cost] != unlimited && need[cost] > c.left(cost) {
-			return c.exceeded(cost, "the price of the next tool call")
+		if c.Limit[Cost] != Unlimited && need[Cost] > c.Left(Cost) {
+			return c.Exceeded(Cost, "the price of the next tool call")
 		}
 	}
-	if err := checkFree(counters, need); err != nil {
+	if err := CheckFree(counters, need); err != nil {
 		return err
 	}
-	if err := st.holding(tx, a, need, func() error { return st.reserve(tx, a, counters, need) }); err != nil {
+	if err := st.WithCharge(tx, a, need, func() error { return st.Reserve(tx, a, counters, need) }); err != nil {
 		return err
 	}
-	tenant, err := tenancy.GetTenant(tx, st.tenantID)
+	tenant, err := tenancy.GetTenant(tx, st.TenantID)
 	if err != nil {
 		return err
 	}
-	rec, err := readRecord(tx, st.keys)
+	rec, err := ReadRecord(tx, st.Keys)
 	if err != nil {
 		return err
 	}
 	r := quota.Reservation{
-		ID: charge.ReservationID, CostNUSD: charge.CostNUSD, Expires: timeOf(st.hardDeadline()).Add(reservationGrace),
+		ID: charge.ReservationID, CostNUSD: charge.CostNUSD, Expires: TimeOf(st.HardDeadline()).Add(ReservationGrace),
 		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: "a2a/" + charge.ToolID,
 	}
 	if err := quota.Reserve(tx, tenant, r); err != nil {
 		return err
 	}
-	held := charges{}
-	if _, err := jsonkv.Get(tx, st.charges(), &held); err != nil {
+	held := Charges{}
+	if _, err := jsonkv.Get(tx, st.ChargesKey(), &held); err != nil {
 		return err
 	}
 	held[charge.CallID] = r
-	return jsonkv.Set(tx, st.charges(), held)
+	return jsonkv.Set(tx, st.ChargesKey(), held)
 }
 
-// holding calls do, which reserves or settles in the run's counters, as if the account held only n.
-func (st *state) holding(tx storage.Tx, a *account, n amount, do func() error) error {
+// WithCharge calls do, which reserves or settles in the run's counters, as if the account held only n.
+func (st *State) WithCharge(tx storage.Tx, a *Account, n Amount, do func() error) error {
 	if len(a.Shares) == 0 {
 		return nil
 	}
@@ -137,50 +138,50 @@ func (st *state) holding(tx storage.Tx, a *account, n amount, do func() error) e
 		return err
 	}
 	a.Held = former
-	return st.saveAccount(tx, a)
+	return st.SaveAccount(tx, a)
 }
 
-// settleCharges settles the prices of the calls in due. If due is nil, the run ends, and all count.
-func (st *state) settleCharges(tx storage.Tx, due map[string]bool) error {
-	if st.Summary.ToolCalls == 0 || st.Remote.out() {
+// SettleCharges settles the prices of the calls in due. If due is nil, the run ends, and all count.
+func (st *State) SettleCharges(tx storage.Tx, due map[string]bool) error {
+	if st.Summary.ToolCalls == 0 || st.Remote.ToPeer() {
 		return nil
 	}
-	var held charges
-	if found, err := jsonkv.Get(tx, st.charges(), &held); !found || err != nil {
+	var held Charges
+	if found, err := jsonkv.Get(tx, st.ChargesKey(), &held); !found || err != nil {
 		return err
 	}
-	a, err := st.readAccount(tx)
+	a, err := st.ReadAccount(tx)
 	if err != nil {
 		return err
 	}
-	before := st.total()
+	before := st.TotalSpend()
 	for _, callID := range slices.Sorted(maps.Keys(held)) {
 		counts, named := due[callID]
 		if !named && due != nil {
 			continue
 		}
-		r, used := held[callID], amount{}
+		r, used := held[callID], Amount{}
 		settlement := quota.Settlement{ReservationID: r.ID}
 		if counts || !named {
-			used[cost], settlement.Usage = r.CostNUSD, &quota.Usage{
-				PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.runID, Model: r.Model, Operation: quota.BoughtRun,
+			used[Cost], settlement.Usage = r.CostNUSD, &quota.Usage{
+				PrincipalID: r.PrincipalID, AgentID: r.AgentID, RunID: st.RunID, Model: r.Model, Operation: quota.BoughtRun,
 				Requests: 1, CostNUSD: r.CostNUSD,
 			}
 			st.HasChildren = true // the price counts like the cost of a run below this one
 			st.Below.CostNUSD += r.CostNUSD
 		}
-		if err := quota.Settle(tx, st.tenantID, settlement); err != nil {
+		if err := quota.Settle(tx, st.TenantID, settlement); err != nil {
 			return err
 		}
-		if err := st.holding(tx, a, amount{cost: r.CostNUSD}, func() error { return st.settle(tx, a, used) }); err != nil {
+		if err := st.WithCharge(tx, a, Amount{Cost: r.CostNUSD}, func() error { return st.Settle(tx, a, used) }); err != nil {
 			return err
 		}
 		delete(held, callID)
 	}
 	if len(held) == 0 {
-		tx.Delete(st.charges())
-	} else if err := jsonkv.Set(tx, st.charges(), held); err != nil {
+		tx.Delete(st.ChargesKey())
+	} else if err := jsonkv.Set(tx, st.ChargesKey(), held); err != nil {
 		return err
 	}
-	return st.spendAbove(tx, before)
+	return st.AddSpendToAncestors(tx, before)
 }

@@ -40,7 +40,7 @@ type TaskPoller struct {
 // NewTaskPoller registers the task with store, which must not have been started. It must be closed.
 func NewTaskPoller(store storage.Store, commands *ReconcileCommands, agents OutsideAgents, log *zap.Logger) *TaskPoller {
 	p := &TaskPoller{store: store, commands: commands, agents: agents}
-	p.task = leader.Start(leader.Options{Store: store, Name: "a2a_tasks", Queue: taskPolls, Pass: p.pass, Logger: log})
+	p.task = leader.Start(leader.Options{Store: store, Name: "a2a_tasks", Queue: TaskPolls, Pass: p.pass, Logger: log})
 	return p
 }
 
@@ -55,9 +55,9 @@ func (p *TaskPoller) pass(ctx context.Context) (time.Duration, error) {
 	return leader.Idle, err
 }
 
-// taskRequest is what an entry of taskPolls asks for. Without a state, it is nothing.
+// taskRequest is what an entry of TaskPolls asks for. Without a state, it is nothing.
 type taskRequest struct {
-	abandonedTask
+	AbandonedTask
 	tool              *agent.Tool
 	cancel, abandoned bool
 }
@@ -77,7 +77,7 @@ func (p *TaskPoller) handle(ctx context.Context, e leader.Entry) error {
 	if err != nil {
 		return err
 	}
-	args := polledArgs{Key: e.Key, EventID: id.New(id.Event)}
+	args := PollResult{Key: e.Key, EventID: id.New(id.Event)}
 	switch {
 	case q.State == nil:
 	case q.cancel:
@@ -100,7 +100,7 @@ func readTaskRequest(r storage.Reader, e leader.Entry) (q taskRequest, err error
 	raw, err := r.Get(e.Key)
 	if err != nil || len(raw) > 0 {
 		q.cancel, q.abandoned = true, true
-		_ = json.Unmarshal(raw, &q.abandonedTask) // a damaged entry is only deleted
+		_ = json.Unmarshal(raw, &q.AbandonedTask) // a damaged entry is only deleted
 		return q, err
 	}
 	st, c, err := polledCall(r, e)
@@ -108,6 +108,6 @@ func readTaskRequest(r storage.Reader, e leader.Entry) (q taskRequest, err error
 		return q, err
 	}
 	q.ToolID, q.State = c.ToolID, c.Task.State
-	q.cancel = e.MS == pollFirst || st.CancelMS != 0 || c.Until != nil && e.MS >= c.Until.UnixMilli()
+	q.cancel = e.MS == PollFirst || st.CancelMS != 0 || c.Until != nil && e.MS >= c.Until.UnixMilli()
 	return q, nil
 }

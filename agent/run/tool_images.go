@@ -32,9 +32,9 @@ type Attached struct {
 }
 
 // attachments moves what is attached to r out of it, and stores the images.
-func (s *Service) attachments(ctx context.Context, by tenancy.Actor, c *storedCall, r *Resolve) (a payload.Attachments) {
+func (s *Service) attachments(ctx context.Context, by tenancy.Actor, c *CallRecord, r *Resolve) (a payload.Attachments) {
 	attached := r.Attached
-	if r.Attached = (Attached{}); c.Needs != NeedsResult || !c.open() {
+	if r.Attached = (Attached{}); c.Needs != NeedsResult || !c.IsOpen() {
 		return a
 	}
 	a.SessionLost = attached.SessionLost && feature.ToolSessions.Check(ctx, s.store, storage.Read{}) == nil
@@ -90,7 +90,7 @@ type toolImagesArgs struct {
 // evalToolImages ties files to a run, whose end deletes them, and deletes its oldest images beyond
 // keptToolImages.
 func evalToolImages(tx storage.Tx, a toolImagesArgs) (none struct{}, err error) {
-	st, err := readState(tx, keys{a.TenantID, a.RunID})
+	st, err := ReadState(tx, KeysOf(a.TenantID, a.RunID))
 	if err != nil {
 		return none, err
 	}
@@ -101,8 +101,8 @@ func evalToolImages(tx storage.Tx, a toolImagesArgs) (none struct{}, err error) 
 		return none, file.Release(tx, a.TenantID, a.RunID)
 	}
 	st.HasFiles = true
-	st.save(tx)
-	t, err := st.readToolSessions(tx)
+	st.Save(tx)
+	t, err := st.ReadToolSessions(tx)
 	if err != nil || slices.Contains(t.Images, a.FileIDs[0]) { // a retry
 		return none, err
 	}
@@ -112,5 +112,5 @@ func evalToolImages(tx storage.Tx, a toolImagesArgs) (none struct{}, err error) 
 		return none, err
 	}
 	t.Images = t.Images[excess:]
-	return none, jsonkv.Set(tx, st.toolSessions(), t)
+	return none, jsonkv.Set(tx, st.ToolSessionsKey(), t)
 }

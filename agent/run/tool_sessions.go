@@ -22,12 +22,13 @@ type toolSessions struct {
 	Images []string `json:"images,omitempty"`
 }
 
-func (k keys) toolSessions() string { return k.join("/runs/", "/tool-sessions") }
+// ToolSessionsKey returns the key of the run's sessions with MCP servers.
+func (k Keys) ToolSessionsKey() string { return k.join("/runs/", "/tool-sessions") }
 
-// readToolSessions returns an empty record if the run has none.
-func (k keys) readToolSessions(r storage.Reader) (*toolSessions, error) {
-	t, err := findRecord[toolSessions](r, k.toolSessions())
-	if t == nil && (err == nil || unreadable(err)) { // a damaged record costs the sessions, not the run
+// ReadToolSessions returns an empty record if the run has none.
+func (k Keys) ReadToolSessions(r storage.Reader) (*toolSessions, error) {
+	t, err := FindRecord[toolSessions](r, k.ToolSessionsKey())
+	if t == nil && (err == nil || Unreadable(err)) { // a damaged record costs the sessions, not the run
 		return &toolSessions{Servers: map[string]json.RawMessage{}, Workers: map[string]string{}}, nil
 	}
 	return t, err
@@ -36,7 +37,7 @@ func (k keys) readToolSessions(r storage.Reader) (*toolSessions, error) {
 // ToolSession returns what SaveToolSession has stored for a run's server, or nil.
 func (s *Service) ToolSession(ctx context.Context, tenantID, runID, toolID string) (session json.RawMessage, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		t, err := keys{tenantID, runID}.readToolSessions(r)
+		t, err := KeysOf(tenantID, runID).ReadToolSessions(r)
 		if err == nil {
 			session = t.Servers[toolID]
 		}
@@ -67,19 +68,19 @@ func evalToolSession(tx storage.Tx, a toolSessionArgs) (none struct{}, err error
 	if err := feature.ToolSessions.Require(tx); err != nil {
 		return none, err
 	}
-	st, err := readState(tx, keys{a.TenantID, a.RunID})
+	st, err := ReadState(tx, KeysOf(a.TenantID, a.RunID))
 	if err != nil {
 		return none, err
 	}
 	if st.Status.Final() {
-		return none, errFinal(st)
+		return none, ErrFinal(st)
 	}
-	t, err := st.readToolSessions(tx)
+	t, err := st.ReadToolSessions(tx)
 	if err != nil {
 		return none, err
 	}
 	t.Servers[a.ToolID] = a.Session
-	return none, jsonkv.Set(tx, st.toolSessions(), t)
+	return none, jsonkv.Set(tx, st.ToolSessionsKey(), t)
 }
 
 // EndedRuns returns those of a tenant's runs that have ended or don't exist.
@@ -91,10 +92,10 @@ func (s *Service) EndedRuns(ctx context.Context, tenantID string, runIDs []strin
 	err = storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) (missing error) {
 		ended, complete = nil, false
 		for _, runID := range runIDs {
-			st, err := readState(r, keys{tenantID, runID})
+			st, err := ReadState(r, KeysOf(tenantID, runID))
 			if fault.Is(err, fault.NotFound) {
 				missing = err // this node may lag behind, so Find asks the leader
-			} else if err != nil && !unreadable(err) {
+			} else if err != nil && !Unreadable(err) {
 				return err
 			}
 			if err != nil || st.Status.Final() {
@@ -112,11 +113,11 @@ func (s *Service) EndedRuns(ctx context.Context, tenantID string, runIDs []strin
 
 // preferredSession returns the lease session of the node that last worked on the run, if the run
 // has sessions with servers; otherwise "". Open streams and held questions exist only at that node.
-func (st *state) preferredSession(r storage.Reader) (sessionID string) {
+func (st *State) preferredSession(r storage.Reader) (sessionID string) {
 	if st.Summary.ToolCalls == 0 {
 		return ""
 	}
-	if t, err := st.readToolSessions(r); err != nil || len(t.Servers) == 0 {
+	if t, err := st.ReadToolSessions(r); err != nil || len(t.Servers) == 0 {
 		return ""
 	}
 	_ = queue.EachSession(r, func(s *queue.Session) bool { // without a preference, any node takes the run
@@ -129,13 +130,13 @@ func (st *state) preferredSession(r storage.Reader) (sessionID string) {
 }
 
 // forgetToolSessions deletes the record of a run that has ended.
-func (st *state) forgetToolSessions(tx storage.Tx) error {
+func (st *State) forgetToolSessions(tx storage.Tx) error {
 	if st.Summary.ToolCalls == 0 {
 		return nil
 	}
-	raw, err := tx.Get(st.toolSessions())
+	raw, err := tx.Get(st.ToolSessionsKey())
 	if raw != nil {
-		tx.Delete(st.toolSessions())
+		tx.Delete(st.ToolSessionsKey())
 	}
 	return err
 }

@@ -58,21 +58,21 @@ type transcript struct {
 }
 
 // read collects the messages of a run.
-func (t *transcript) read(r storage.Reader, st *state) error {
-	rec, err := readRecord(r, st.keys)
+func (t *transcript) read(r storage.Reader, st *State) error {
+	rec, err := ReadRecord(r, st.Keys)
 	if err != nil {
 		return err
 	}
-	req, err := rec.request()
+	req, err := rec.DecodeRequest()
 	if err != nil {
-		return broken("request", st.keys, err)
+		return ErrDamaged("request", st.Keys, err)
 	}
-	t.policy, t.forwarded, t.suspect = rec.Auth.PolicyContext, st.Remote.out(), st.Status != Completed
+	t.policy, t.forwarded, t.suspect = rec.Auth.PolicyContext, st.Remote.ToPeer(), st.Status != Completed
 	t.outcomes, t.begun = make(map[string]string), make(map[string]bool)
 	t.creator, t.origin, t.userID = rec.Auth.Principal.ID, rec.Origin, req.Context.UserID
 	input := req.Input.ForModel()
 	if !t.ownOnly && !t.forwarded {
-		if input, err = (stepReader{r, st.tenantID, st.AgentID, rec.Origin, t.userID, &rec.Auth}).restore(input); err != nil {
+		if input, err = (stepReader{r, st.TenantID, st.AgentID, rec.Origin, t.userID, &rec.Auth}).restore(input); err != nil {
 			return err
 		}
 	}
@@ -84,9 +84,9 @@ func (t *transcript) read(r storage.Reader, st *state) error {
 		const finalEvents = 3
 		first, t.skippedCalls = max(st.Sequence, finalEvents)-finalEvents+1, st.Summary.ToolCalls
 	}
-	return st.readEvents(r, first, st.Sequence, func(v *event.View) error {
+	return st.ReadEvents(r, first, st.Sequence, func(v *event.View) error {
 		if err := t.fold(v); err != nil {
-			return broken(fmt.Sprint("event ", v.Sequence), st.keys, err)
+			return ErrDamaged(fmt.Sprint("event ", v.Sequence), st.Keys, err)
 		}
 		return nil
 	})
@@ -120,7 +120,7 @@ func (t *transcript) fold(v *event.View) error {
 		t.foldCorrection(v)
 		return nil
 	case event.ToolCallDecided:
-		if p := decodePayload[payload.ToolCallDecided](v); len(p.Input) > 0 {
+		if p := DecodePayload[payload.ToolCallDecided](v); len(p.Input) > 0 {
 			if t.edits == nil {
 				t.edits = make(map[string]json.RawMessage)
 			}
@@ -194,7 +194,7 @@ func (t *transcript) foldCorrection(requested *event.View) {
 	}
 	text := "Your answer can't be used. Answer again, with the whole answer."
 	if !t.forwarded { // a peer doesn't speak for the user
-		text = cmp.Or(string(decodePayload[payload.ModelRequested](requested).Correction), text)
+		text = cmp.Or(string(DecodePayload[payload.ModelRequested](requested).Correction), text)
 	}
 	t.add(model.Message{Role: "user", Content: text})
 }

@@ -18,7 +18,8 @@ type Turn struct {
 // MaxTurn limits the size of Turn.State, in bytes.
 const MaxTurn = 256 << 10
 
-func (t *Turn) validate() error {
+// Validate checks the turn's event id and size.
+func (t *Turn) Validate() error {
 	switch {
 	case !id.Valid(t.EventID):
 		return fault.Invalid("turns", "A turn has a broken event id.")
@@ -28,10 +29,10 @@ func (t *Turn) validate() error {
 	return nil
 }
 
-// saveTurns stores turns; one without a state is deleted.
-func (k keys) saveTurns(tx storage.Tx, turns []Turn) {
+// SaveTurns stores turns; one without a state is deleted.
+func (k Keys) SaveTurns(tx storage.Tx, turns []Turn) {
 	for i := range turns {
-		if key := k.turn(turns[i].EventID); len(turns[i].State) > 0 {
+		if key := k.turnKey(turns[i].EventID); len(turns[i].State) > 0 {
 			tx.Set(key, turns[i].State)
 		} else {
 			tx.Delete(key)
@@ -39,9 +40,9 @@ func (k keys) saveTurns(tx storage.Tx, turns []Turn) {
 	}
 }
 
-// readTurns returns the run's turns, in no particular order.
-func (k keys) readTurns(r storage.Reader) (turns []Turn, err error) {
-	prefix := k.turn("")
+// ReadTurns returns the run's turns, in no particular order.
+func (k Keys) ReadTurns(r storage.Reader) (turns []Turn, err error) {
+	prefix := k.turnKey("")
 	err = r.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
 		turns = append(turns, Turn{EventID: key[len(prefix):], State: append(json.RawMessage(nil), value...)})
 		return true
@@ -50,13 +51,13 @@ func (k keys) readTurns(r storage.Reader) (turns []Turn, err error) {
 }
 
 // forgetTurns deletes the turns of a run that has ended. A run that was completed by its first answer never had any.
-func (st *state) forgetTurns(tx storage.Tx) error {
+func (st *State) forgetTurns(tx storage.Tx) error {
 	if calls := st.Summary.ModelCalls; calls == 0 || calls == 1 && st.Status == Completed {
 		return nil
 	}
-	turns, err := st.readTurns(tx)
+	turns, err := st.ReadTurns(tx)
 	for i := range turns {
-		tx.Delete(st.turn(turns[i].EventID))
+		tx.Delete(st.turnKey(turns[i].EventID))
 	}
 	return err
 }

@@ -57,9 +57,9 @@ type Wait struct {
 	Until time.Time
 }
 
-// storedWait is a Wait as it is stored. Nobody deletes it when the wait is over; its epoch and sequence number then show that it is
+// StoredWait is a Wait as it is stored. Nobody deletes it when the wait is over; its epoch and sequence number then show that it is
 // outdated.
-type storedWait struct {
+type StoredWait struct {
 	Epoch   uint64   `json:"epoch"`
 	After   uint64   `json:"after"`
 	For     WaitsFor `json:"for"`
@@ -69,65 +69,65 @@ type storedWait struct {
 
 type waitArgs struct {
 	Lease Lease      `json:"lease"`
-	Wait  storedWait `json:"noted"`
+	Wait  StoredWait `json:"noted"`
 }
 
 // RecordWait records what a leased run waits for, so that every node can show it. It costs a write, so it is meant for long waits.
 // The error is fault.Conflict if the lease now belongs to another worker.
 func (s *Service) RecordWait(ctx context.Context, w Wait) error {
-	_, _, err := s.commands.wait.Do(ctx, s.store, "", waitArgs{Lease: w.Lease, Wait: storedWait{
+	_, _, err := s.commands.wait.Do(ctx, s.store, "", waitArgs{Lease: w.Lease, Wait: StoredWait{
 		Epoch: w.Epoch, After: w.After, For: w.For, Limit: w.Limit, UntilMS: w.Until.UnixMilli(),
 	}})
 	return err
 }
 
 func evalWait(tx storage.Tx, a waitArgs) (none struct{}, err error) {
-	st, err := readLeased(tx, a.Lease)
+	st, err := ReadLeased(tx, a.Lease)
 	if err != nil {
 		return none, err
 	}
 	if st.Sequence != a.Wait.After {
 		return none, nil // a cancel was requested: the worker has something to do
 	}
-	return none, jsonkv.Set(tx, st.waiting(), a.Wait)
+	return none, jsonkv.Set(tx, st.WaitingKey(), a.Wait)
 }
 
-// waitsFor returns what an unfinished run waits for, or nil.
-func (st *state) waitsFor(r storage.Reader, place *Placement) (*Waiting, error) {
-	switch p := st.phase(); {
-	case p == awaitingTurn:
+// readWaitsFor returns what an unfinished run waits for, or nil.
+func readWaitsFor(r storage.Reader, st *State, place *Placement) (*Waiting, error) {
+	switch p := st.Phase(); {
+	case p == AwaitingTurn:
 		w := &Waiting{For: ForConversation}
-		c, err := readConversation(r, st.tenantID, st.ConversationID)
+		c, err := ReadConversation(r, st.TenantID, st.ConversationID)
 		if c != nil {
 			w.RunID = c.LastRunID
 		}
 		return w, err
-	case p == awaitingSlot:
-		g, err := st.grant(r)
+	case p == AwaitingSlot:
+		g, err := st.Grant(r)
 		if g != nil && g.Limit >= 0 {
 			return &Waiting{For: ForQuota, Limit: "grant.max_concurrent_runs"}, err
 		}
 		return &Waiting{For: ForQuota, Limit: "max_concurrent_runs"}, err
-	case p == awaitingModel:
-		return &Waiting{For: ForModel, Until: timeOrNil(st.modelRetryMS())}, nil
-	case p == awaitingCalls:
-		calls, err := st.waitingCalls(r)
-		if len(calls) == 0 && st.Remote.out() { // their outcomes are on the way
+	case p == AwaitingModel:
+		return &Waiting{For: ForModel, Until: TimeOrNil(st.ModelRetryMS())}, nil
+	case p == AwaitingCalls:
+		calls, err := st.WaitingCalls(r)
+		if len(calls) == 0 && st.Remote.ToPeer() { // their outcomes are on the way
 			return &Waiting{For: ForPeer, Peer: place.Organization}, err
 		}
 		w := &Waiting{For: ForCall, Calls: calls}
-		end, known, other := st.latestEnd(r)
+		end, known, other := latestEnd(r, st)
 		if known {
-			w.Deadline = new(timeOf(end))
+			w.Deadline = new(TimeOf(end))
 		}
 		return w, cmp.Or(err, other)
-	case st.Remote.out() && st.StartedMS == 0:
+	case st.Remote.ToPeer() && st.StartedMS == 0:
 		return &Waiting{For: ForPeer, Peer: place.Organization}, nil
-	case st.Place != "" && !st.Remote.out():
+	case st.Place != "" && !st.Remote.ToPeer():
 		return &Waiting{For: ForWorker, Region: st.Region}, nil
 	}
-	var n storedWait
-	if found, err := jsonkv.Get(r, st.waiting(), &n); !found {
+	var n StoredWait
+	if found, err := jsonkv.Get(r, st.WaitingKey(), &n); !found {
 		return nil, err
 	}
 	if n.Epoch != st.Epoch || n.After != st.Sequence || n.For == "" {
@@ -137,7 +137,7 @@ func (st *state) waitsFor(r storage.Reader, place *Placement) (*Waiting, error) 
 	if n.For == ForPeer {
 		w.Peer = place.Organization
 	}
-	if until := timeOf(n.UntilMS); time.Now().Before(until) {
+	if until := TimeOf(n.UntilMS); time.Now().Before(until) {
 		w.Until = &until
 	}
 	return w, nil

@@ -17,7 +17,7 @@ import (
 
 // The placeholders for withheld names. Released origins require a name, and a valid tool id.
 const (
-	withheldName = "withheld"
+	WithheldName = "withheld"
 	withheldTool = "tool.withheld"
 )
 
@@ -26,16 +26,16 @@ const (
 // organisation further along, stays hidden until it is copied here.
 type withholding struct {
 	r            storage.Reader
-	st           *state
+	st           *State
 	organization string // ours
 	stackID      string // this node's, which stands for that of a supplier
 	origin       *Origin
 	approves     bool // the origin may approve calls
 }
 
-// decodePayload decodes what it can. A payload from another organisation may have members of other
+// DecodePayload decodes what it can. A payload from another organisation may have members of other
 // types; those stay zero.
-func decodePayload[T any](v *event.View) (p T) {
+func DecodePayload[T any](v *event.View) (p T) {
 	_ = json.Unmarshal(v.Payload, &p)
 	return p
 }
@@ -70,27 +70,27 @@ func (w *withholding) payload(v *event.View) (json.RawMessage, error) {
 func (w *withholding) progress(v *event.View) any {
 	switch event.Type(v.Type) {
 	case event.RunStarted:
-		p := decodePayload[payload.RunStarted](v)
-		if w.st.Remote.out() {
+		p := DecodePayload[payload.RunStarted](v)
+		if w.st.Remote.ToPeer() {
 			p.StackID = w.stackID
 		}
 		return payload.RunStarted{Status: p.Status, StackID: p.StackID, Attempt: p.Attempt, HistoryDropped: p.HistoryDropped}
 	case event.RunForwarded: // the host's suppliers are part of its work
-		p := decodePayload[payload.RunForwarded](v)
+		p := DecodePayload[payload.RunForwarded](v)
 		return payload.RunForwarded{
-			StackID: withheldName, Organization: withheldName, RemoteRunID: w.st.runID, Hop: p.Hop, ApprovalsElsewhere: p.ApprovalsElsewhere,
+			StackID: WithheldName, Organization: WithheldName, RemoteRunID: w.st.RunID, Hop: p.Hop, ApprovalsElsewhere: p.ApprovalsElsewhere,
 		}
 	case event.CancelRequested:
-		return payload.CancelRequested{By: w.optionalPrincipal(decodePayload[payload.CancelRequested](v).By)}
+		return payload.CancelRequested{By: w.optionalPrincipal(DecodePayload[payload.CancelRequested](v).By)}
 	case event.StepStarted:
-		return payload.StepStarted{Kind: decodePayload[payload.StepStarted](v).Kind, Name: withheldName}
+		return payload.StepStarted{Kind: DecodePayload[payload.StepStarted](v).Kind, Name: WithheldName}
 	case event.StepCompleted:
-		p := decodePayload[payload.StepCompleted](v)
+		p := DecodePayload[payload.StepCompleted](v)
 		return payload.StepCompleted{Status: p.Status, DurationMS: p.DurationMS}
 	case event.ModelRequested:
-		return payload.ModelRequested{ModelRef: withheldName, Operation: decodePayload[payload.ModelRequested](v).Operation}
+		return payload.ModelRequested{ModelRef: WithheldName, Operation: DecodePayload[payload.ModelRequested](v).Operation}
 	case event.ModelCompleted:
-		return w.modelCompleted(decodePayload[payload.ModelCompleted](v))
+		return w.modelCompleted(DecodePayload[payload.ModelCompleted](v))
 	}
 	return nil
 }
@@ -99,14 +99,14 @@ func (w *withholding) progress(v *event.View) any {
 // run.completed, and all others are intermediate.
 func (w *withholding) modelCompleted(p payload.ModelCompleted) payload.ModelCompleted {
 	out := payload.ModelCompleted{
-		ModelRef: withheldName, Operation: p.Operation, Status: p.Status, Usage: *withoutCost(&p.Usage),
+		ModelRef: WithheldName, Operation: p.Operation, Status: p.Status, Usage: *withoutCost(&p.Usage),
 		LatencyMS: p.LatencyMS, Error: w.error(p.Error), RetryInMS: p.RetryInMS, Lost: p.Lost,
 	}
 	if p.PolicyOutcome != nil { // readers expect these two of every call that was made
 		out.PolicyOutcome = &payload.PolicyOutcome{Decision: p.PolicyOutcome.Decision}
 	}
 	if p.Route != nil {
-		out.Route = &model.RouteTaken{Backend: withheldName, Model: withheldName, Node: withheldName}
+		out.Route = &model.RouteTaken{Backend: WithheldName, Model: WithheldName, Node: WithheldName}
 	}
 	return out
 }
@@ -115,30 +115,30 @@ func (w *withholding) modelCompleted(p payload.ModelCompleted) payload.ModelComp
 func (w *withholding) toolCall(v *event.View) any {
 	switch event.Type(v.Type) {
 	case event.ToolCallRequested:
-		p := decodePayload[payload.ToolCallRequested](v)
+		p := DecodePayload[payload.ToolCallRequested](v)
 		return payload.ToolCallRequested{ // the origin doesn't replace a run that has called an agent
 			CallID: p.CallID, ToolID: withheldTool, Input: json.RawMessage("{}"), CallsAgent: p.CallsAgent || p.ChildRunID != "",
 		}
 	case event.ToolCallDecided:
-		p := decodePayload[payload.ToolCallDecided](v)
+		p := DecodePayload[payload.ToolCallDecided](v)
 		out := payload.ToolCallDecided{CallID: p.CallID, Decision: p.Decision, By: w.principal(p.By)}
-		if w.origin.hasPrincipal(string(p.By)) {
+		if w.origin.HasPrincipal(string(p.By)) {
 			out.Reason, out.Input = p.Reason, p.Input
 		}
 		return out
 	case event.ToolCallAnswered:
-		p := decodePayload[payload.ToolCallAnswered](v)
+		p := DecodePayload[payload.ToolCallAnswered](v)
 		out := payload.ToolCallAnswered{CallID: p.CallID, By: w.principal(p.By)}
-		if w.origin.hasPrincipal(string(p.By)) {
+		if w.origin.HasPrincipal(string(p.By)) {
 			out.Output = p.Output
 		}
 		return out
 	case event.ToolCallCompleted:
-		p := decodePayload[payload.ToolCallCompleted](v)
+		p := DecodePayload[payload.ToolCallCompleted](v)
 		out := payload.ToolCallCompleted{
 			CallID: p.CallID, ToolID: withheldTool, Status: p.Status, DurationMS: p.DurationMS, Error: w.error(p.Error),
 		}
-		if w.origin.hasPrincipal(string(p.By)) {
+		if w.origin.HasPrincipal(string(p.By)) {
 			if out.By = p.By; p.ToolID == agent.Ask {
 				out.ToolID, out.Output = p.ToolID, p.Output
 			}
@@ -151,7 +151,7 @@ func (w *withholding) toolCall(v *event.View) any {
 // waiting reduces run.waiting. Calls that the origin may resolve get their input here, because the
 // model's answer, where the origin would look for it, is withheld.
 func (w *withholding) waiting(v *event.View) (payload.RunWaiting, error) {
-	p := decodePayload[payload.RunWaiting](v)
+	p := DecodePayload[payload.RunWaiting](v)
 	out := payload.RunWaiting{Deadline: p.Deadline}
 	then := *w.st
 	then.Sequence = v.Sequence
@@ -165,7 +165,7 @@ func (w *withholding) waiting(v *event.View) (payload.RunWaiting, error) {
 			shown.ToolID, shown.Input, shown.SeparateApprover = c.ToolID, c.Input, c.SeparateApprover
 		}
 		if shown.ToolID == c.ToolID && c.ToolID != withheldTool && len(c.Input) == 0 {
-			arguments, err := then.argumentsOf(w.r, c.CallID)
+			arguments, err := CallArguments(w.r, &then, c.CallID)
 			if err != nil {
 				return out, err
 			}
@@ -190,7 +190,7 @@ type finalPayload struct {
 
 // final reduces the event that ends a run.
 func (w *withholding) final(v *event.View) finalPayload {
-	p := decodePayload[finalPayload](v)
+	p := DecodePayload[finalPayload](v)
 	out := finalPayload{Status: p.Status, TotalUsage: withoutCost(p.TotalUsage), UnsettledUsage: withoutCost(p.UnsettledUsage)}
 	switch event.Type(v.Type) {
 	case event.RunCompleted:
@@ -198,7 +198,7 @@ func (w *withholding) final(v *event.View) finalPayload {
 	case event.RunFailed:
 		out.Error = w.error(p.Error)
 	default:
-		out.By = cmp.Or(w.optionalPrincipal(p.By), new(payload.Text(withheldName)))
+		out.By = cmp.Or(w.optionalPrincipal(p.By), new(payload.Text(WithheldName)))
 	}
 	return out
 }
@@ -217,7 +217,7 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 		return nil
 	}
 	callersLimit := event.CallersLimit(e.Details)
-	if callersLimit && (!w.st.Remote.out() || e.Details["quota"] == quota.MaxTokens) { // a supplier's amounts are ours
+	if callersLimit && (!w.st.Remote.ToPeer() || e.Details["quota"] == quota.MaxTokens) { // a supplier's amounts are ours
 		return e
 	}
 	out := &payload.Error{Code: e.Code, Retryable: e.Retryable, Details: payload.Details{"peer": w.organization}}
@@ -231,8 +231,8 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	if callersLimit {
 		out.Details["reason"] = e.Details["reason"]
 	}
-	if e.Details["reason"] == outputSchema { // the misfit itself would quote the withheld answer
-		out.Details["reason"] = outputSchema
+	if e.Details["reason"] == FeatureOutputSchema { // the misfit itself would quote the withheld answer
+		out.Details["reason"] = FeatureOutputSchema
 		out.Message = payload.Text("The answer at " + w.organization + " doesn't fit the run's output_schema, and is withheld.")
 	}
 	for _, name := range []string{"resets_at", "timeout_ms"} {
@@ -243,17 +243,17 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	return out
 }
 
-// hasPrincipal reports whether a principal is one of the origin's. Each further organisation that an
+// HasPrincipal reports whether a principal is one of the origin's. Each further organisation that an
 // outcome passes through appends another trust domain.
-func (o *Origin) hasPrincipal(principal string) bool {
+func (o *Origin) HasPrincipal(principal string) bool {
 	return slices.Contains(strings.Split(principal, "@")[1:], o.TrustDomain)
 }
 
 func (w *withholding) principal(by payload.Text) payload.Text {
-	if w.origin.hasPrincipal(string(by)) {
+	if w.origin.HasPrincipal(string(by)) {
 		return by
 	}
-	return withheldName
+	return WithheldName
 }
 
 func (w *withholding) optionalPrincipal(by *payload.Text) *payload.Text {
@@ -267,7 +267,7 @@ func (w *withholding) optionalPrincipal(by *payload.Text) *payload.Text {
 func (w *withholding) run(r *Run) {
 	r.AgentRevision, r.Usage.CostUSD, r.Options.MaxCostUSD = 0, 0, nil // the limit may be the host's own
 	p := r.Placement
-	if w.st.Remote.out() {
+	if w.st.Remote.ToPeer() {
 		p.StackID = w.stackID
 	}
 	r.Placement = Placement{StackID: p.StackID, Organization: w.organization, ForwardedFrom: p.ForwardedFrom, Superseded: p.Superseded}

@@ -42,8 +42,8 @@ type Assignment struct {
 	// Child is set if a call of another run has created the run.
 	Child bool
 
-	startedRemotely bool
-	chain           *chain
+	StartedRemotely bool
+	Chain           *HopChain
 }
 
 // Work is everything a worker needs to begin or continue a run.
@@ -107,45 +107,45 @@ type Append struct {
 	Tasks TaskUpdates `json:"tasks,omitzero"`
 }
 
-// assignment reads the run's record.
-func (st *state) assignment(r storage.Reader) (a Assignment, err error) {
-	rec, err := readRecord(r, st.keys)
+// ReadAssignment reads the run's record.
+func ReadAssignment(r storage.Reader, st *State) (a Assignment, err error) {
+	rec, err := ReadRecord(r, st.Keys)
 	if err != nil {
 		return a, err
 	}
-	req, err := rec.request()
+	req, err := rec.DecodeRequest()
 	if err != nil {
 		return a, err
 	}
 	a = Assignment{
-		Lease: st.lease(), AgentID: rec.AgentID, Auth: rec.Auth, Request: req, Traceparent: rec.Traceparent,
-		CorrelationID: rec.CorrelationID, CreatedAt: timeOf(rec.CreatedMS), Deadline: timeOf(st.DeadlineMS),
-		Origin: rec.Origin, Waited: st.hasWaited(time.Now()), startedRemotely: st.Remote.out() && st.StartedMS != 0,
+		Lease: st.Lease(), AgentID: rec.AgentID, Auth: rec.Auth, Request: req, Traceparent: rec.Traceparent,
+		CorrelationID: rec.CorrelationID, CreatedAt: TimeOf(rec.CreatedMS), Deadline: TimeOf(st.DeadlineMS),
+		Origin: rec.Origin, Waited: hasWaited(st, time.Now()), StartedRemotely: st.Remote.ToPeer() && st.StartedMS != 0,
 	}
 	a.Child = st.ParentID != ""
-	a.Auth.HomeTenantID, a.chain = rec.HomeTenantID, rec.Chain
+	a.Auth.HomeTenantID, a.Chain = rec.HomeTenantID, rec.Chain
 	if st.HasAccount {
-		account, err := st.readAccount(r)
+		account, err := st.ReadAccount(r)
 		if err != nil {
 			return a, err
 		}
 		a.Limited, a.Priced = len(account.Shares) > 0, account.Sale != nil
 	}
-	if st.Remote.in() && a.Origin == "" {
-		in, err := readInbound(r, st.keys)
+	if st.Remote.FromPeer() && a.Origin == "" {
+		in, err := ReadInbound(r, st.Keys)
 		if err != nil {
 			return a, err
 		}
-		a.Origin = in.name()
+		a.Origin = in.Name()
 	}
 	return a, nil
 }
 
-// readLeased reads the state of a run that l is the lease of, or returns fault.Conflict.
-func readLeased(r storage.Reader, l Lease) (*state, error) {
-	st, err := readState(r, keys{l.TenantID, l.RunID})
-	if err == nil && (st.Status.Final() || !st.leasedTo(l)) {
-		return nil, errFenced()
+// ReadLeased reads the state of a run that l is the lease of, or returns fault.Conflict.
+func ReadLeased(r storage.Reader, l Lease) (*State, error) {
+	st, err := ReadState(r, KeysOf(l.TenantID, l.RunID))
+	if err == nil && (st.Status.Final() || !st.LeasedTo(l)) {
+		return nil, ErrFenced()
 	}
 	return st, err
 }
@@ -153,47 +153,47 @@ func readLeased(r storage.Reader, l Lease) (*state, error) {
 // Load reads what a worker needs from this node's copy of the store. The error is fault.Conflict if l is no longer the run's
 // lease.
 func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
-	k, w := keys{l.TenantID, l.RunID}, new(Work)
+	k, w := KeysOf(l.TenantID, l.RunID), new(Work)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readLeased(r, l)
+		st, err := ReadLeased(r, l)
 		if err != nil {
 			return err
 		}
-		if w.Assignment, err = st.assignment(r); err != nil {
+		if w.Assignment, err = ReadAssignment(r, st); err != nil {
 			return err
 		}
 		if st.Reserved != "" {
-			if w.Reserved, err = quota.GetReservation(r, k.tenantID, st.Reserved); err != nil {
+			if w.Reserved, err = quota.GetReservation(r, k.TenantID, st.Reserved); err != nil {
 				return err
 			}
 		}
 		if st.Summary.ModelCalls > 0 {
-			if w.Turns, err = k.readTurns(r); err != nil {
+			if w.Turns, err = k.ReadTurns(r); err != nil {
 				return err
 			}
 		}
-		w.CanPark = (!st.Remote.in() || st.Remote.waits()) && feature.WaitingRuns.Require(r) == nil
-		w.NoQuestions = w.Origin != "" && st.ParentID != "" && !w.chain.liftsCalls()
-		if st.Remote.in() {
-			in, err := readInbound(r, k)
+		w.CanPark = (!st.Remote.FromPeer() || st.Remote.MayWait()) && feature.WaitingRuns.Require(r) == nil
+		w.NoQuestions = w.Origin != "" && st.ParentID != "" && !w.Chain.LiftsCalls()
+		if st.Remote.FromPeer() {
+			in, err := ReadInbound(r, k)
 			if err != nil {
 				return err
 			}
 			w.Terms = in.Terms
 		}
-		if w.Withheld, err = s.queries.withheld(r, st); err != nil {
+		if w.Withheld, err = s.queries.IsWithheld(r, st); err != nil {
 			return err
 		}
-		if w.PrivateMemory, err = st.privateMemory(r); err != nil {
+		if w.PrivateMemory, err = privateMemory(r, st); err != nil {
 			return err
 		}
-		if err := st.readOutside(r, w); err != nil {
+		if err := readOutside(r, st, w); err != nil {
 			return err
 		}
-		if w.ToolContexts, err = st.toolContexts(r); err != nil {
+		if w.ToolContexts, err = toolContexts(r, st); err != nil {
 			return err
 		}
-		if w.History, err = st.resumeHistory(r, w.Auth.PolicyContext, false); err != nil {
+		if w.History, err = Resume(r, st, w.Auth.PolicyContext, false); err != nil {
 			return err
 		}
 		w.Journal, err = readJournal(r, k, 0, st.Sequence)
@@ -205,13 +205,13 @@ func (s *Service) Load(ctx context.Context, l Lease) (*Work, error) {
 // LoadNews reads what others have done to a run since its journal had after events: Journal has those that follow, and Open, Approved and
 // Questions are set. Everything else is as Load has read it. The error is fault.Conflict if l is no longer the run's lease.
 func (s *Service) LoadNews(ctx context.Context, l Lease, after uint64) (*Work, error) {
-	k, w := keys{l.TenantID, l.RunID}, new(Work)
+	k, w := KeysOf(l.TenantID, l.RunID), new(Work)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		st, err := readLeased(r, l)
+		st, err := ReadLeased(r, l)
 		if err != nil {
 			return err
 		}
-		if err := st.readOutside(r, w); err != nil {
+		if err := readOutside(r, st, w); err != nil {
 			return err
 		}
 		w.Journal, err = readJournal(r, k, min(after, st.Sequence), st.Sequence)
@@ -221,16 +221,16 @@ func (s *Service) LoadNews(ctx context.Context, l Lease, after uint64) (*Work, e
 }
 
 // readOutside reads what a worker has to know of the calls that get their outcomes from outside.
-func (st *state) readOutside(r storage.Reader, w *Work) error {
-	calls, err := st.readCalls(r)
+func readOutside(r storage.Reader, st *State, w *Work) error {
+	calls, err := st.ReadCalls(r)
 	if len(calls) > 0 {
 		w.Approved, w.Questions = make(map[string]string), make(map[string]json.RawMessage)
 	}
 	for _, c := range calls {
 		switch {
-		case c.open():
-			w.Open = append(w.Open, c.waiting())
-		case c.answered():
+		case c.IsOpen():
+			w.Open = append(w.Open, c.Waiting())
+		case c.Answered():
 			w.Questions[c.ID] = c.Question
 		case c.Resolved.Decision == Approve:
 			w.Approved[c.ID] = c.Digest
@@ -240,9 +240,9 @@ func (st *state) readOutside(r storage.Reader, w *Work) error {
 }
 
 // readJournal reads the events of a run that follow after, up to last.
-func readJournal(r storage.Reader, k keys, after, last uint64) ([]event.Envelope, error) {
+func readJournal(r storage.Reader, k Keys, after, last uint64) ([]event.Envelope, error) {
 	journal := make([]event.Envelope, 0, last-after)
-	err := k.readEvents(r, after+1, last, func(v *event.View) error {
+	err := k.ReadEvents(r, after+1, last, func(v *event.View) error {
 		journal = append(journal, v.Envelope())
 		return nil
 	})
@@ -270,8 +270,8 @@ func (s *Service) Settle(ctx context.Context, commandID string, l Lease, settle 
 // Release ends the leases of unfinished runs, so that these continue on another node, or here again. A worker that stops before
 // its run's final event must call it, unless it stopped because it lost the lease.
 func (s *Service) Release(ctx context.Context, leases ...Lease) error {
-	out, err := leader.Split(len(leases), batch, func(from, to int) error {
-		_, _, err := s.commands.release.Do(ctx, s.store, "", releaseArgs{Leases: leases[from:to], EventIDs: newEventIDs(to - from)})
+	out, err := leader.Split(len(leases), BatchSize, func(from, to int) error {
+		_, _, err := s.commands.release.Do(ctx, s.store, "", releaseArgs{Leases: leases[from:to], EventIDs: NewEventIDs(to - from)})
 		return err
 	})
 	return cmp.Or(err, out.Err())
@@ -318,7 +318,7 @@ func (a *Append) validate() error {
 		}
 	}
 	for i := range a.Turns {
-		if err := a.Turns[i].validate(); err != nil {
+		if err := a.Turns[i].Validate(); err != nil {
 			return err
 		}
 	}
@@ -329,7 +329,7 @@ func oneLine(b []byte) bool { return bytes.IndexByte(b, '\n') < 0 && bytes.Index
 
 // evalAppend adds a worker's events to its run's journal and applies the append's reservation, settlements and tool call.
 func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) {
-	st, err := readState(tx, keys{a.TenantID, a.RunID})
+	st, err := ReadState(tx, KeysOf(a.TenantID, a.RunID))
 	if err != nil {
 		return 0, err
 	}
@@ -340,19 +340,19 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	}
 	switch {
 	case st.Status.Final():
-		return 0, errFinal(st)
-	case !st.leasedTo(a.Lease):
-		return 0, errFenced()
+		return 0, ErrFinal(st)
+	case !st.LeasedTo(a.Lease):
+		return 0, ErrFenced()
 	case st.Sequence != a.After:
 		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and decide again.").With("last_sequence", st.Sequence)
 	}
-	if err := st.settleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
+	if err := st.SettleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
 		return 0, err
 	}
-	if err := st.updateTasks(tx, &a.Tasks); err != nil {
+	if err := updateTasks(tx, st, &a.Tasks); err != nil {
 		return 0, err
 	}
-	st.beginPack(tx, len(a.Events))
+	st.BeginPack(tx, len(a.Events))
 	for i := range a.Events {
 		d := &a.Events[i]
 		if d.Type == event.StepStarted && st.Summary.Steps >= st.MaxSteps {
@@ -361,17 +361,17 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 		if !oneLine(d.Payload) {
 			return 0, fault.Invalid("events", "A payload has to be on one line.")
 		}
-		if err := st.append(tx, d); err != nil {
+		if err := st.Append(tx, d); err != nil {
 			return 0, err
 		}
 		if d.Type == event.ModelRequested {
-			if err := st.archiveContinued(tx); err != nil {
+			if err := st.ArchiveContinued(tx); err != nil {
 				return 0, err
 			}
 		}
 	}
-	st.endPack(tx)
-	if err := st.register(tx, a.Open); err != nil {
+	st.EndPack(tx)
+	if err := registerCall(tx, st, a.Open); err != nil {
 		return 0, err
 	}
 	if err := c.createChildren(tx, st, a.Open); err != nil {
@@ -383,14 +383,14 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	st.MemoryOfRun = cmp.Or(st.MemoryOfRun, a.MemoryOfRun)
 	switch {
 	case st.Status.Final():
-		err = st.finish(tx)
+		err = st.Finish(tx)
 	case a.Park:
-		err = st.suspend(tx, time.Duration(a.PauseMS)*time.Millisecond)
+		err = st.Suspend(tx, time.Duration(a.PauseMS)*time.Millisecond)
 	}
 	if err != nil {
 		return 0, err
 	}
-	st.save(tx)
+	st.Save(tx)
 	if a.ModelBack {
 		if err := wakeForModel(tx); err != nil {
 			return 0, err
@@ -401,13 +401,13 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 
 // appended reports whether a's events are already in the journal at the place where a would have put them: then a is a retry, and
 // the answer was lost. It returns the last event's sequence number, or 0 if the events are not there.
-func appended(r storage.Reader, a *Append, st *state) (last uint64, err error) {
+func appended(r storage.Reader, a *Append, st *State) (last uint64, err error) {
 	last = a.After + uint64(len(a.Events))
 	if last > st.Sequence || len(a.Events) == 0 {
 		return 0, nil
 	}
 	for i := range a.Events {
-		if v, err := st.readEvent(r, a.After+1+uint64(i)); err != nil || string(v.ID) != a.Events[i].ID {
+		if v, err := st.ReadEvent(r, a.After+1+uint64(i)); err != nil || string(v.ID) != a.Events[i].ID {
 			return 0, err
 		}
 	}

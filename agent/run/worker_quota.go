@@ -6,7 +6,7 @@ import (
 )
 
 // applyQuotas applies what must happen if, and only if, the events are appended.
-func (c *Commands) applyQuotas(tx storage.Tx, st *state, a *Append) error {
+func (c *Commands) applyQuotas(tx storage.Tx, st *State, a *Append) error {
 	for _, s := range a.Settle {
 		if err := quota.Settle(tx, a.TenantID, s); err != nil {
 			return err
@@ -15,7 +15,7 @@ func (c *Commands) applyQuotas(tx storage.Tx, st *state, a *Append) error {
 			st.Reserved = ""
 		}
 	}
-	st.saveTurns(tx, a.Turns)
+	st.SaveTurns(tx, a.Turns)
 	if !a.ToolCall && a.Reserve == nil {
 		return nil
 	}
@@ -31,27 +31,27 @@ func (c *Commands) applyQuotas(tx storage.Tx, st *state, a *Append) error {
 	if a.Reserve == nil {
 		return nil
 	}
-	if err := st.forfeit(tx); err != nil {
+	if err := st.ForfeitReservation(tx); err != nil {
 		return err
 	}
 	st.Reserved = a.Reserve.ID
-	if err := st.reserveCall(tx, a.Reserve); err != nil {
+	if err := reserveCall(tx, st, a.Reserve); err != nil {
 		return err
 	}
 	return quota.Reserve(tx, tenant, *a.Reserve)
 }
 
-// forfeit settles the reservation of a model call that will no longer be answered, as lost.
-func (st *state) forfeit(tx storage.Tx) error {
+// ForfeitReservation settles the reservation of a model call that will no longer be answered, as lost.
+func (st *State) ForfeitReservation(tx storage.Tx) error {
 	if st.Reserved == "" {
 		return nil
 	}
 	lost := quota.Settlement{ReservationID: st.Reserved, Lost: true}
-	if err := st.settleCall(tx, lost); err != nil {
+	if err := st.SettleCall(tx, lost); err != nil {
 		return err
 	}
 	st.Reserved = ""
-	return quota.Settle(tx, st.tenantID, lost)
+	return quota.Settle(tx, st.TenantID, lost)
 }
 
 type settleArgs struct {
@@ -72,13 +72,13 @@ func evalSettle(tx storage.Tx, a settleArgs) (none struct{}, err error) {
 	if a.Lease == nil {
 		return none, nil
 	}
-	err = update(tx, keys{a.TenantID, a.Lease.RunID}, func(st *state) error {
+	err = Update(tx, KeysOf(a.TenantID, a.Lease.RunID), func(st *State) error {
 		if !st.Status.Final() && st.Stalled > 0 && st.Epoch >= a.Lease.Epoch {
 			st.Stalled--
 		}
-		return st.settleCall(tx, a.Settle...)
+		return st.SettleCall(tx, a.Settle...)
 	})
-	if unreadable(err) {
+	if Unreadable(err) {
 		err = nil
 	}
 	return none, err
