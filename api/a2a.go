@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -40,7 +40,7 @@ type A2ARequest struct {
 	API http.RoundTripper
 	// Briefs and Journal read the tenant's runs in ways that /v1 lacks. They check no scope, so a call
 	// of API has to show first that the credential may read runs.
-	Briefs  func(ctx context.Context, f run.Filter, limit int) ([]run.Brief, error)
+	Briefs  func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error)
 	Journal func(ctx context.Context, runID string, each func(frames []byte) error) error
 	// Release gives back the memory that is reserved for Params, which must be dropped before. It may be called several times.
 	Release func()
@@ -72,7 +72,7 @@ func (c *call) callAgent() error {
 		Version: c.r.Header.Get("A2A-Version"), AgentID: agentID, TenantID: c.auth.TenantID, PrincipalID: c.auth.Principal.ID,
 		MayApprove: c.auth.Has(tenancy.CallsApprove),
 		Release:    c.release, API: c.asCaller(), Journal: c.readJournal,
-		Briefs: func(ctx context.Context, f run.Filter, limit int) ([]run.Brief, error) {
+		Briefs: func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error) {
 			return c.s.o.RunQueries.ListBriefs(ctx, c.auth.TenantID, f, limit)
 		},
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/model"
@@ -104,7 +104,7 @@ func TestAgentModel_OtherUser(t *testing.T) {
 		header := http.Header{"X-Agentos-User-Id": {userID}}
 		return w.want(200, request{method: "POST", path: "/v1/chat/completions", key: key, body: body, header: header})
 	}
-	callID := run.ClientCallID(ask("ann", "").Header.Get("X-AgentOS-Run-Id"), 0)
+	callID := history.ClientCallID(ask("ann", "").Header.Get("X-AgentOS-Run-Id"), 0)
 	result := fmt.Sprintf(`,{"role":"assistant","tool_calls":[{"id":%q,"type":"function",`+
 		`"function":{"name":"lookup","arguments":"{}"}}]},{"role":"tool","tool_call_id":%[1]q,"content":"found"}`, callID)
 	for userID, want := range map[string]string{"ann": `"content":"done"`, "bob": `"finish_reason":"tool_calls"`} {

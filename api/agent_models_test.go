@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -58,7 +58,7 @@ func TestAgentModel_Steps(t *testing.T) {
 			`{"role":"user","content":"/call tool.echo {}\n/call lookup {}\n/say done"}` + more + `]}`
 		return w.want(200, request{method: "POST", path: "/v1/chat/completions", key: key, body: body})
 	}
-	callID := run.ClientCallID(ask(own, "").Header.Get("X-AgentOS-Run-Id"), 0)
+	callID := history.ClientCallID(ask(own, "").Header.Get("X-AgentOS-Run-Id"), 0)
 	result := fmt.Sprintf(`,{"role":"assistant","tool_calls":[{"id":%q,"type":"function",`+
 		`"function":{"name":"lookup","arguments":"{}"}}]},{"role":"tool","tool_call_id":%[1]q,"content":"found"}`, callID)
 	// The built-in model counts its earlier turns, so it only gets to /say with the first run's step.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -12,7 +13,7 @@ func (c *call) listCalls() error {
 	if err != nil {
 		return err
 	}
-	f := run.CallFilter{Needs: run.Needs(c.query.Get("needs")), RunID: c.query.Get("run_id"), AgentID: c.query.Get("agent_id")}
+	f := query.CallFilter{Needs: run.Needs(c.query.Get("needs")), RunID: c.query.Get("run_id"), AgentID: c.query.Get("agent_id")}
 	calls, next, index, err := c.s.o.RunQueries.ListCalls(c.ctx(), read, c.auth.TenantID, f, cursor, limit)
 	return c.result(index, err, http.StatusOK, listOf("calls", calls), cursorOf(next))
 }

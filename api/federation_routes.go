@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/peer/placement"
@@ -78,7 +79,7 @@ func (c *call) explainRoute() error {
 	req := &run.Request{Input: body.Run.Input, Context: body.Run.Context, PolicyContext: body.Run.PolicyContext}
 	req.Options.MaxHops = body.Run.Options.MaxHops
 	req.Options.MaxCostUSD, req.Options.MaxTokens = body.Run.Options.MaxCostUSD, body.Run.Options.MaxTokens
-	placing, err := run.NewPlacing(c.auth, body.Run.AgentID, req)
+	placing, err := service.NewPlacing(c.auth, body.Run.AgentID, req)
 	if err != nil {
 		return within("run_request", err)
 	}

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -14,7 +14,7 @@ const resolveBody = 6 << 20
 
 // fetchCalls gives a tool worker its calls. The request may wait for one, until the node drains.
 func (c *call) fetchCalls() error {
-	var f run.Fetch
+	var f toolqueue.Fetch
 	if err := c.object("fetch", &f); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -55,7 +56,7 @@ func (w *world) mcpCall(key, want, tool, arguments string, args ...any) mcpResul
 func (w *world) runsIn(status run.Status) int {
 	w.t.Helper()
 	<-time.After(3 * time.Second)
-	runs, _, _, err := w.runs.Query.List(w.t.Context(), storage.Read{}, "tnt_a", run.Filter{Status: status}, "", 100)
+	runs, _, _, err := w.runs.Query.List(w.t.Context(), storage.Read{}, "tnt_a", query.Filter{Status: status}, "", 100)
 	w.must(err)
 	return len(runs)
 }
@@ -85,7 +86,7 @@ func TestMCP_Tools(t *testing.T) {
 		}
 		if tool.Title == "named" {
 			w.mcpCall(key, "^echo: hello$", tool.Name, `{"text":"hello"}`)
-			if runs, _, _, _ := w.runs.Query.List(t.Context(), storage.Read{}, "tnt_a", run.Filter{AgentID: tool.Description}, "", 2); len(runs) != 1 {
+			if runs, _, _, _ := w.runs.Query.List(t.Context(), storage.Read{}, "tnt_a", query.Filter{AgentID: tool.Description}, "", 2); len(runs) != 1 {
 				t.Errorf("%s has %d runs", tool.Description, len(runs))
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
@@ -53,11 +55,11 @@ func (c *call) runReceipt() error {
 // findReceipt returns the run's line on a page, or else an error that says why there is none. Without
 // a role, it is that of the hop on which this cluster is the origin, if there is one.
 func (c *call) findReceipt(read storage.Read, runID string, role run.Side) (*ledger.Record, error) {
-	var crossings []run.Crossing
+	var crossings []query.Crossing
 	var none error
 	err := c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) error {
-		if none = run.NoReceipt(s, c.auth.TenantID, runID); none == nil {
-			crossings, none = run.Crossings(s, c.auth.TenantID, runID)
+		if none = facts.NoReceipt(s, c.auth.TenantID, runID); none == nil {
+			crossings, none = facts.Crossings(s, c.auth.TenantID, runID)
 		}
 		return nil
 	})
@@ -84,16 +86,16 @@ func (c *call) findReceipt(read storage.Read, runID string, role run.Side) (*led
 		return absent("unsettled", "The run has no receipt: the %s ended before its line was signed.", records[i].Ledger.Title())
 	case i < 0 && none != nil:
 		return nil, none
-	case i < 0 && !slices.ContainsFunc(crossings, func(x run.Crossing) bool { return x.Side == role }):
+	case i < 0 && !slices.ContainsFunc(crossings, func(x query.Crossing) bool { return x.Side == role }):
 		return absent("not_forwarded", "This cluster is not the %s of the run.", role)
 	}
 	return absent("pending", "The run has no receipt yet: its line is not on a signed page. That usually takes a few seconds.")
 }
 
 func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*receipt.Content, error) {
-	var content *run.Content
+	var content *facts.Content
 	err := c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
-		content, err = run.ReadContent(s, c.auth.TenantID, runID, role)
+		content, err = facts.ReadContent(s, c.auth.TenantID, runID, role)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -61,7 +62,7 @@ func (c *call) listRuns() error {
 	if err != nil {
 		return err
 	}
-	f := run.Filter{
+	f := query.Filter{
 		AgentID: c.query.Get("agent_id"), Status: run.Status(c.query.Get("status")),
 		UserID: c.query.Get("user_id"), ConversationID: c.query.Get("conversation_id"), ParentRunID: c.query.Get("parent_run_id"),
 	}

@@ -17,7 +17,11 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
@@ -58,11 +62,11 @@ type Options struct {
 	// Issuers are the issuers whose tokens are accepted.
 	Issuers *oidc.Issuers
 	// Runs changes runs, and RunQueries reads them.
-	Runs       *run.Service
-	RunQueries *run.QueryService
-	History    *run.HistoryService
-	ToolQueue  *run.ToolqueueService
-	Chats      *run.ChatService
+	Runs       *service.Service
+	RunQueries *query.Service
+	History    *history.Service
+	ToolQueue  *toolqueue.Service
+	Chats      *chat.Service
 	Events     *event.Hub
 	Catalog    *agent.Catalog
 	// ToolLogins logs in to MCP servers that use OAuth.

@@ -19,6 +19,8 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
@@ -64,7 +66,7 @@ type world struct {
 	t         testing.TB
 	store     *mem.Store
 	tenants   *tenancy.Directory
-	runs      *run.Parts
+	runs      *wiring.Parts
 	periods   *audit.Retention
 	webhooks  *webhook.Service
 	files     *file.Service
@@ -121,7 +123,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	tenantCommands, agentCommands, memoryCommands, queueCommands := tenancy.Define(reg), agent.Define(reg), memory.Define(reg), queue.Define(reg)
 	modelCommands, policyCommands, meterCommands := model.Define(reg), policy.Define(reg), meter.Define(reg)
 	memberCommands, peeringCommands := registry.Define(reg), registry.DefinePeerings(reg)
-	runCommands, routeCommands := run.DefineWiring(reg, tenantCommands, agentCommands), placement.Define(reg)
+	runCommands, routeCommands := wiring.Define(reg, tenantCommands, agentCommands), placement.Define(reg)
 	offerCommands := offer.Define(reg, agentCommands)
 	forwardCommands := forward.Define(reg, runCommands.Runs, runCommands.Outbound, runCommands.Inbound)
 	w := &world{t: t, org: trusttest.New(t, organization+".test"), federation: "127.0.0.1:8421"}
@@ -167,7 +169,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	})
 	hub := event.New(event.Options{Store: w.store, Heartbeat: heartbeat})
 	sessions := queue.New(queue.Options{Store: w.store, Commands: queueCommands, StackID: "stk_a", Region: "local", Workers: 16})
-	w.runs = run.NewWiring(run.WiringOptions{
+	w.runs = wiring.New(wiring.Options{
 		Store: w.store, Commands: runCommands, QueueCommands: queueCommands, StackID: "stk_a", Organization: "acme", Region: "local", Session: sessions, Policy: gateway, Placer: placer, Files: w.files,
 	})
 	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: schedule.Define(reg), Runs: w.runs.Service, Queries: w.runs.Query, Principals: w.tenants})
@@ -302,7 +304,7 @@ func (w *world) waiting() (runID, callID string) {
 	}, run.Meta{CorrelationID: "corr_test"})
 	w.must(err)
 	for deadline := time.After(time.Minute); ; {
-		calls, _, _, err := w.runs.Query.ListCalls(w.t.Context(), storage.Read{}, "tnt_a", run.CallFilter{RunID: r.ID}, "", 1)
+		calls, _, _, err := w.runs.Query.ListCalls(w.t.Context(), storage.Read{}, "tnt_a", query.CallFilter{RunID: r.ID}, "", 1)
 		w.must(err)
 		if len(calls) == 1 {
 			return r.ID, calls[0].ID

@@ -11,7 +11,9 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/reconcile"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
@@ -129,7 +131,7 @@ func (n *Node) openOutsideAgents() *tool.A2A {
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}
-	poller := run.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, kind, n.log.Named("run"))
+	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, kind, n.log.Named("run"))
 	n.down.close("tasks of outside agents", poller.Close)
 	return kind
 }
@@ -181,7 +183,7 @@ func (n *Node) openSessions() {
 func (n *Node) openRuns() {
 	w := &n.w
 	w.placer = n.newPlacer()
-	w.runs = run.NewWiring(run.WiringOptions{
+	w.runs = wiring.New(wiring.Options{
 		Store:         w.store,
 		Commands:      w.commands.run,
 		QueueCommands: w.commands.queue,
@@ -198,7 +200,7 @@ func (n *Node) openRuns() {
 		CheckValue:    n.checkValue,
 		Principals:    w.directory,
 		Peerings:      forward.Grants{},
-		Checks: run.Checks{
+		Checks: service.Checks{
 			InputValue:        w.tools.InputValue,
 			CheckAnswer:       w.tools.CheckAnswer,
 			CheckToolInput:    n.checkEditedInput,

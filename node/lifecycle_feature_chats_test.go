@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
 	"github.com/nexixai/agentos/api/client"
 )
 
@@ -118,7 +119,7 @@ func checkChats(w *world) {
 				effective = append(effective, r)
 			}
 			undisturbed := w.disturbed.Add(recovery).Before(r.created.time) // a killed node can't tell that its client left
-			if r.final == "" && undisturbed && !c.abandoned.IsZero() && w.late(c.abandoned, run.ChatGrace+grace) {
+			if r.final == "" && undisturbed && !c.abandoned.IsZero() && w.late(c.abandoned, chat.Grace+grace) {
 				w.violate("a closed connection cancels its run", "%v goes on", r)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
@@ -120,7 +121,7 @@ func checkLines(w *world) {
 func checkContent(at runKey, record *ledger.Record, tenantID string) {
 	w := at.org.w
 	at.org.read(func(r storage.Snapshot) error {
-		c, err := run.ReadContent(r, tenantID, at.id, record.Ledger.Role)
+		c, err := facts.ReadContent(r, tenantID, at.id, record.Ledger.Role)
 		if fault.Is(err, fault.NotFound) || err == nil && (c.Input == nil || record.State != receipt.Agreed) {
 			return nil
 		}

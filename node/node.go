@@ -36,7 +36,7 @@ type Node struct {
 	runSizes runSizes
 
 	// Set by Start only, before any callback can run.
-	w          wiring
+	w          services
 	cluster    clusterParts
 	federation federation
 	instance   instanceParts

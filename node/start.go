@@ -14,7 +14,8 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/postgres"
 	"github.com/nexixai/agentos/agent/queue"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/retention"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
@@ -46,8 +47,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/sweep"
 )
 
-// wiring holds the parts of a started node, from the store to the agent loop.
-type wiring struct {
+// services holds the parts of a started node, from the store to the agent loop.
+type services struct {
 	metrics        *metrics.Metrics
 	running        *running.Clock
 	descriptors    descriptors
@@ -83,7 +84,7 @@ type wiring struct {
 	prices         *meter.Prices
 	routes         *placement.Routes
 	placer         *placement.Placer
-	runs           *run.Parts
+	runs           *wiring.Parts
 	feed           *feed.Service
 	webhooks       *webhook.Service
 	schedules      *schedule.Service
@@ -107,7 +108,7 @@ type commands struct {
 	file     *file.Commands
 	memory   *memory.Commands
 	queue    *queue.Commands
-	run      *run.WiringCommands
+	run      *wiring.Commands
 	toolAuth *toolauth.Commands
 	webhook  *webhook.Commands
 	schedule *schedule.Commands
@@ -144,7 +145,7 @@ func define() commands {
 	c.policy = policy.Define(reg)
 	c.meter = meter.Define(reg)
 	c.backend = backend.Define(reg)
-	c.run = run.DefineWiring(reg, c.tenancy, c.agent)
+	c.run = wiring.Define(reg, c.tenancy, c.agent)
 	c.webhook = webhook.Define(reg)
 	c.schedule = schedule.Define(reg)
 	c.members = registry.Define(reg)
@@ -212,7 +213,7 @@ func (n *Node) openTenancy(context.Context) error {
 		Store:       w.store,
 		Commands:    w.commands.tenancy,
 		Tokens:      w.issuers,
-		Unended:     run.Unended,
+		Unended:     retention.Unended,
 		AuditCopied: n.o.PostgresURLFile != "",
 		Logger:      n.log.Named("tenancy"),
 	})

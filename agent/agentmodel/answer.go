@@ -13,6 +13,8 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sse"
@@ -125,7 +127,7 @@ func (a *answer) follow(ctx context.Context) error {
 		if rests, err := a.askPerson(ctx); err != nil || rests {
 			return err
 		}
-		batch, _, err := cursor.Within(ctx, run.ProbeInterval)
+		batch, _, err := cursor.Within(ctx, chat.ProbeInterval)
 		if err == nil {
 			err = a.fold(ctx, batch.Frames)
 		}
@@ -152,7 +154,7 @@ func (a *answer) tick(ctx context.Context) error {
 			return err
 		}
 	}
-	if now.Sub(a.probed) < run.ProbeInterval {
+	if now.Sub(a.probed) < chat.ProbeInterval {
 		return nil
 	}
 	a.probed = now
@@ -292,7 +294,7 @@ func (a *answer) end(ctx context.Context) (*run.Run, error) {
 	}
 	a.result.FinishReason = "tool_calls"
 	for i, c := range out.ToolCalls {
-		call := model.ToolCall{ID: run.ClientCallID(r.ID, i), Name: c.Name, Arguments: c.Arguments}
+		call := model.ToolCall{ID: history.ClientCallID(r.ID, i), Name: c.Name, Arguments: c.Arguments}
 		a.result.Message.ToolCalls = append(a.result.Message.ToolCalls, call)
 		a.text.send(model.Delta{ToolCall: &model.ToolCallDelta{Index: i, ID: call.ID, Name: c.Name, Arguments: string(c.Arguments)}})
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -24,9 +27,9 @@ const (
 
 // Services are what calls work with. All are required.
 type Services struct {
-	Runs    *run.Service
-	Queries *run.QueryService
-	Chats   *run.ChatService
+	Runs    *service.Service
+	Queries *query.Service
+	Chats   *chat.Service
 	Events  *event.Hub
 	Files   *file.Service
 }
@@ -68,9 +71,9 @@ type Call struct {
 
 	s       Services
 	r       *Request
-	history history
+	history clientHistory
 	create  run.Request
-	run     *run.Attachment
+	run     *chat.Attachment
 	// resumed is what the history says that the run waits for; nil unless the call resumes a run.
 	resumed *wait
 	// continues says that the run gets earlier turns from its conversation.
@@ -118,29 +121,29 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 	return c, nil
 }
 
-// dialogueDigest returns the run.ChatCall.Dialogue of a call with this dialogue.
+// dialogueDigest returns the chat.Call.Dialogue of a call with this dialogue.
 func (c *Call) dialogueDigest(dialogue []model.Message) string {
 	r := c.r
 	return digest(dialogue, r.Actor.Auth.Principal.ID, r.AgentID, userID(r.Header), conversationName(r.Header))
 }
 
 // describe returns what tells a retry of the call from other calls.
-func (c *Call) describe() (run.ChatCall, error) {
+func (c *Call) describe() (chat.Call, error) {
 	h := c.r.Header
 	c.create.PolicyContext = &c.r.Actor.Auth.PolicyContext // keys of one principal may differ in it
 	rest, err := json.Marshal(&c.create)
 	if c.create.PolicyContext = nil; err != nil {
-		return run.ChatCall{}, fault.Invalid("tools", "A schema isn't JSON.").Because(err)
+		return chat.Call{}, fault.Invalid("tools", "A schema isn't JSON.").Because(err)
 	}
 	turnID, dialogue := codexTurnOf(h).ID, c.dialogueDigest(c.history.dialogue)
-	return run.ChatCall{
+	return chat.Call{
 		RunID: id.New(id.Run), Dialogue: dialogue, Digest: digest(c.history.system, dialogue, turnID, string(rest)),
 		Named: conversationName(h) != "", Retry: isRetry(h) || turnID != "", IdempotencyKey: h.Get("Idempotency-Key"),
 	}, nil
 }
 
 // open attaches the call to the run of an earlier attempt, or creates one.
-func (c *Call) open(ctx context.Context, call run.ChatCall) error {
+func (c *Call) open(ctx context.Context, call chat.Call) error {
 	dialogue, err := c.chooseConversation(ctx, call.RunID)
 	if err != nil {
 		return err
@@ -190,7 +193,7 @@ func (c *Call) chooseConversation(ctx context.Context, runID string) ([]model.Me
 	if named {
 		c.create.Context.Labels[nameLabel] = c.nameDigest()
 	}
-	c.create.Conversation = &run.Conversation{ID: run.ChatChannel + "-" + runID, IfBusy: run.Enqueue}
+	c.create.Conversation = &run.Conversation{ID: chat.Channel + "-" + runID, IfBusy: run.Enqueue}
 	answer := lastAnswer(dialogue)
 	if answer == nil || !named && chain.PreviousID == "" {
 		return dialogue, nil

@@ -4,7 +4,7 @@
 // The history belongs to the client, which may edit, regenerate and compact it. A call therefore
 // becomes a run with that history as its input, with three exceptions:
 //
-//   - A retry attaches to the run of the earlier attempt (run.ChatService.OpenChat).
+//   - A retry attaches to the run of the earlier attempt (chat.Service.OpenChat).
 //   - A run that needs a person ends the answer with a link to itself. The call that follows this
 //     link in the history belongs to the same run, and gives it the decision or the answer. In a
 //     named conversation, a decision finds its run without the link too.

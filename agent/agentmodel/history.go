@@ -10,12 +10,12 @@ import (
 	"github.com/nexixai/agentos/model"
 )
 
-// history is the messages of a request. The dialogue ends with the user or with a tool's result.
-type history struct{ system, dialogue []model.Message }
+// clientHistory is the messages of a request. The dialogue ends with the user or with a tool's result.
+type clientHistory struct{ system, dialogue []model.Message }
 
 // historyOf splits a request's messages. Codex repeats a broken call with the part of the answer that
 // it has got, which dropPartial removes.
-func historyOf(messages []model.Message, dropPartial bool) (h history, err error) {
+func historyOf(messages []model.Message, dropPartial bool) (h clientHistory, err error) {
 	for _, m := range messages {
 		switch {
 		case m.Content == "" && len(m.Files) == 0 && len(m.ToolCalls) == 0 && m.Role != "tool" && m.Role != "user":

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
@@ -22,25 +23,25 @@ const minFileKeep = time.Minute
 
 // runRequest returns the request for a run, without its messages.
 func (r *Request) runRequest() (run.Request, error) {
-	chat := r.Chat
+	body := r.Chat
 	req := run.Request{
-		Input:   run.Input{Type: "messages", ToolChoice: chat.ToolChoice},
-		Context: run.Context{Channel: run.ChatChannel, UserID: userID(r.Header)},
+		Input:   run.Input{Type: "messages", ToolChoice: body.ToolChoice},
+		Context: run.Context{Channel: chat.Channel, UserID: userID(r.Header)},
 	}
-	for _, t := range chat.Tools {
+	for _, t := range body.Tools {
 		req.Input.Tools = append(req.Input.Tools, run.ClientTool{
 			Name: t.Name, Description: t.Description, InputSchema: t.InputSchema, Strict: t.Strict,
 		})
 	}
 	p := run.Parameters{
-		Temperature: chat.Temperature, TopP: chat.TopP, MaxOutputTokens: chat.MaxOutputTokens, Stop: chat.Stop,
-		Seed: chat.Seed, ReasoningEffort: chat.ReasoningEffort, ParallelToolCalls: chat.ParallelToolCalls,
+		Temperature: body.Temperature, TopP: body.TopP, MaxOutputTokens: body.MaxOutputTokens, Stop: body.Stop,
+		Seed: body.Seed, ReasoningEffort: body.ReasoningEffort, ParallelToolCalls: body.ParallelToolCalls,
 	}
 	if !reflect.ValueOf(p).IsZero() {
 		req.Input.Parameters = &p
 	}
 	var err error
-	req.OutputSchema, err = outputSchema(chat.ResponseFormat)
+	req.OutputSchema, err = outputSchema(body.ResponseFormat)
 	return req, err
 }
 
@@ -105,7 +106,7 @@ func (c *Call) upload(ctx context.Context, f *model.File) (fileID string, err er
 	if ms := c.r.RetentionMS; ms != nil && *ms < keep.Milliseconds() {
 		keep = max(time.Duration(*ms)*time.Millisecond, minFileKeep)
 	}
-	by.Idem = &tenancy.Idempotency{Key: digest(nil, run.ChatChannel, f.ID, f.Name, f.MediaType, keep.String())}
+	by.Idem = &tenancy.Idempotency{Key: digest(nil, chat.Channel, f.ID, f.Name, f.MediaType, keep.String())}
 	stored, _, _, err := c.s.Files.Create(ctx, by, file.Upload{
 		Name: cmp.Or(f.Name, "file"), MediaType: f.MediaType, Size: int64(len(f.Data)), Body: bytes.NewReader(f.Data),
 		Keep: keep,

@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -78,7 +79,7 @@ func (c *Call) openCalls(ctx context.Context) ([]run.Call, error) {
 
 func (c *Call) openCallsOf(ctx context.Context, read storage.Read, runID string) ([]run.Call, error) {
 	const most = 500
-	calls, _, _, err := c.s.Queries.ListCalls(ctx, read, c.r.Actor.Auth.TenantID, run.CallFilter{RunID: runID}, "", most)
+	calls, _, _, err := c.s.Queries.ListCalls(ctx, read, c.r.Actor.Auth.TenantID, query.CallFilter{RunID: runID}, "", most)
 	return slices.DeleteFunc(calls, func(call run.Call) bool {
 		return call.Resolved != nil || call.Needs != run.NeedsApproval && call.Needs != run.NeedsAnswer
 	}), err

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/fault"
@@ -25,7 +26,7 @@ func (w *worker) append(action *Action) (Outcome, error) {
 	if err != nil {
 		return Outcome{Kind: AppendRefused, Err: err}, nil
 	}
-	a := run.Append{
+	a := service.Append{
 		Lease: w.lease, After: w.state.Last(), Events: events, Tasks: action.Tasks,
 		Reserve: action.Reserve, Settle: action.Settle, Turns: action.Turns, ToolCall: action.ToolCall, Open: action.Open, Park: action.Park, PauseMS: action.Pause.Milliseconds(), ModelBack: action.ModelBack,
 	}

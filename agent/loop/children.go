@@ -6,16 +6,16 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
 
 // childOptions returns what t, a tool of kind agent, says about the runs that its calls create.
-func (p *Plan) childOptions(t *agent.Tool) run.ChildOptions {
+func (p *Plan) childOptions(t *agent.Tool) service.ChildOptions {
 	config := tool.AgentConfigOf(t)
-	o := run.ChildOptions{Organization: config.Organization, OutputSchema: config.OutputSchema}
+	o := service.ChildOptions{Organization: config.Organization, OutputSchema: config.OutputSchema}
 	if config.Files {
 		o.FilesOf = append(slices.Clip(p.History), model.Message{Files: p.Files})
 	}
@@ -26,7 +26,7 @@ func (p *Plan) childOptions(t *agent.Tool) run.ChildOptions {
 }
 
 // prepareChildren prepares the runs of the agents that are about to be called: where they go is decided outside of the command that creates them.
-func (w *worker) prepareChildren(calls []run.OpenCall) error {
+func (w *worker) prepareChildren(calls []service.OpenCall) error {
 	for i := range calls {
 		c := &calls[i]
 		if c.Child == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -104,7 +105,7 @@ func (s *State) foldClientCalls(body *payload.ModelCompleted) {
 	answer := &payload.Output{Type: "text", Text: body.Output.Message.Content, Truncated: body.Truncated}
 	for _, c := range s.calls {
 		if c.Unfit == "" {
-			callID := run.ClientCallID(s.plan.Client.RunID, len(answer.ToolCalls))
+			callID := history.ClientCallID(s.plan.Client.RunID, len(answer.ToolCalls))
 			answer.ToolCalls = append(answer.ToolCalls, payload.ClientCall{ID: callID, Name: string(c.Name), Arguments: c.Arguments})
 		}
 	}

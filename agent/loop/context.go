@@ -5,7 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/model"
@@ -18,7 +18,7 @@ const maxCorrection = 8 << 10
 // because only it knows the model. The loop passes each call the cut of the one before.
 type contextState struct {
 	// Window is as the journal had it when the run was loaded, and then as this worker's calls left it.
-	run.Window
+	history.Window
 	start int // the index in State.messages at which the history begins
 
 	// Derived from the journal.
@@ -93,7 +93,7 @@ func (s *State) correction() payload.Text {
 // taken those files, and a turn that was canceled may never have been checked.
 func (s *State) withdrawSuspects(failed *payload.ModelCompleted) bool {
 	c := &s.context
-	refused := run.RefusesContent(failed.Error) && failed.Usage.OutputTokens == 0
+	refused := history.RefusesContent(failed.Error) && failed.Usage.OutputTokens == 0
 	if !refused || c.summarizing || !c.HasSuspects(s.messages[c.start:]) {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -139,7 +140,7 @@ type throttledRuns struct {
 }
 
 // Append implements Runs.
-func (t throttledRuns) Append(ctx context.Context, a run.Append) (uint64, error) {
+func (t throttledRuns) Append(ctx context.Context, a service.Append) (uint64, error) {
 	if err := t.writes.acquire(ctx); err != nil {
 		return 0, err
 	}

@@ -5,13 +5,14 @@ import (
 	"errors"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/model"
 )
 
 var errNoHistory = errors.New("no run of these tests has a trimmed history")
 
-func (h *fakeNode) WholeHistory(context.Context, *run.Assignment) (run.History, error) {
-	return run.History{}, errNoHistory
+func (h *fakeNode) WholeHistory(context.Context, *run.Assignment) (history.History, error) {
+	return history.History{}, errNoHistory
 }
 
 func (h *fakeNode) Room(context.Context, model.Caller, string) (int64, error) { return 0, errNoHistory }

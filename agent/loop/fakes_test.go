@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -36,7 +37,7 @@ type fakeNode struct {
 	signal func(tenantID, runID string)
 	valid  error
 	// refuse rejects an append if it returns an error.
-	refuse func(a *run.Append) error
+	refuse func(a *service.Append) error
 	// settle rejects a settlement outside a journal if it returns an error.
 	settle func() error
 	// model answers; if it is nil, the input is echoed.
@@ -54,7 +55,7 @@ type fakeNode struct {
 }
 
 type record struct {
-	work    run.Work
+	work    service.Work
 	epoch   uint64
 	journal []event.Envelope
 	settled map[string]int
@@ -107,7 +108,7 @@ func (h *fakeNode) create(text string, options run.RunOptions) *record {
 	}
 	now := time.Now()
 	rec := &record{
-		work: run.Work{Assignment: run.Assignment{
+		work: service.Work{Assignment: run.Assignment{
 			Lease: run.Lease{TenantID: tenantID, RunID: id.New(id.Run), SessionID: "ses_a"}, AgentID: "agt_a",
 			Auth:        tenancy.Auth{TenantID: tenantID, Principal: tenancy.Principal{ID: "usr_a"}, Scopes: h.scopes},
 			Request:     run.Request{Input: run.Input{Type: "text", Text: text}, Options: options},
@@ -156,7 +157,7 @@ func (r *record) add(d event.Draft) {
 	})
 }
 
-func (h *fakeNode) Append(_ context.Context, a run.Append) (uint64, error) {
+func (h *fakeNode) Append(_ context.Context, a service.Append) (uint64, error) {
 	h.appends.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -206,7 +207,7 @@ func (h *fakeNode) Append(_ context.Context, a run.Append) (uint64, error) {
 	return uint64(len(rec.journal)), nil
 }
 
-func (h *fakeNode) Load(_ context.Context, l run.Lease) (*run.Work, error) {
+func (h *fakeNode) Load(_ context.Context, l run.Lease) (*service.Work, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	rec := h.runs[l.RunID]
@@ -219,7 +220,7 @@ func (h *fakeNode) Load(_ context.Context, l run.Lease) (*run.Work, error) {
 	return &work, nil
 }
 
-func (h *fakeNode) LoadNews(ctx context.Context, l run.Lease, after uint64) (*run.Work, error) {
+func (h *fakeNode) LoadNews(ctx context.Context, l run.Lease, after uint64) (*service.Work, error) {
 	work, err := h.Load(ctx, l)
 	if err == nil {
 		work.Journal = work.Journal[after:]
@@ -235,7 +236,7 @@ func (h *fakeNode) Limits(context.Context, run.Lease, uint64) (*model.RunLimits,
 	return nil, errors.New("no run of these tests has limits")
 }
 
-func (h *fakeNode) PrepareChild(context.Context, *run.Assignment, string, *run.Child) error {
+func (h *fakeNode) PrepareChild(context.Context, *run.Assignment, string, *service.Child) error {
 	return nil
 }
 

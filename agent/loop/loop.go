@@ -14,6 +14,8 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/model"
@@ -25,18 +27,18 @@ import (
 type Runs interface {
 	// Append appends to a journal. It returns fault.Conflict with details.last_sequence if the journal has events after a.After,
 	// and fault.Conflict without it if the writer no longer holds the lease.
-	Append(ctx context.Context, a run.Append) (last uint64, err error)
+	Append(ctx context.Context, a service.Append) (last uint64, err error)
 	// Load reads what a worker needs from the local copy of the store. It returns fault.Conflict if the reader no longer holds
 	// the lease.
-	Load(ctx context.Context, l run.Lease) (*run.Work, error)
+	Load(ctx context.Context, l run.Lease) (*service.Work, error)
 	// LoadNews reads what others have done to the run since its journal had after events.
-	LoadNews(ctx context.Context, l run.Lease, after uint64) (*run.Work, error)
+	LoadNews(ctx context.Context, l run.Lease, after uint64) (*service.Work, error)
 	// Follow returns a channel that is closed once the local copy of the journal has events after after. stop must be called.
 	Follow(ctx context.Context, l run.Lease, after uint64) (more <-chan struct{}, stop func())
 	// Reauthorize returns the rights that the run's creator still has, or fault.Forbidden.
 	Reauthorize(ctx context.Context, a *run.Assignment) (tenancy.Auth, error)
 	// PrepareChild decides where the run of a call goes that is about to be journaled.
-	PrepareChild(ctx context.Context, by *run.Assignment, spanID string, c *run.Child) error
+	PrepareChild(ctx context.Context, by *run.Assignment, spanID string, c *service.Child) error
 	// Limits returns what the run's limits allow the model call that follows the event after.
 	Limits(ctx context.Context, l run.Lease, after uint64) (*model.RunLimits, error)
 	// Release ends the leases of unfinished runs, so that other nodes can continue them.
@@ -45,12 +47,12 @@ type Runs interface {
 	Settle(ctx context.Context, commandID string, l run.Lease, settle ...quota.Settlement) error
 }
 
-var _ Runs = (*run.Service)(nil)
+var _ Runs = (*service.Service)(nil)
 
 // History reads the messages that Runs.Load leaves out.
 type History interface {
 	// WholeHistory is Work.History with what earlier model calls have left out.
-	WholeHistory(ctx context.Context, a *run.Assignment) (run.History, error)
+	WholeHistory(ctx context.Context, a *run.Assignment) (history.History, error)
 	// InputMessages returns the messages of an input with tool calls, with the steps that led to them.
 	InputMessages(ctx context.Context, a *run.Assignment) ([]model.Message, error)
 }
@@ -72,10 +74,10 @@ var _ Leases = (*queue.Sessions)(nil)
 // Waits records what runs are waiting for.
 type Waits interface {
 	// RecordWait makes the wait visible to others; it costs a write.
-	RecordWait(ctx context.Context, w run.Wait) error
+	RecordWait(ctx context.Context, w service.Wait) error
 }
 
-var _ Waits = (*run.Service)(nil)
+var _ Waits = (*service.Service)(nil)
 
 // Agents looks up agents.
 type Agents interface {

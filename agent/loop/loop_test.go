@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -217,7 +218,7 @@ func TestRuntime_overtaken(t *testing.T) {
 			return json.RawMessage(`1`), nil
 		}
 		h.mu.Lock()
-		h.refuse = func(*run.Append) error { return nil }
+		h.refuse = func(*service.Append) error { return nil }
 		h.mu.Unlock()
 		ready := make(chan struct{})
 		h.model = func(ctx context.Context, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResult, error) {
@@ -243,7 +244,7 @@ func TestRuntime_unavailable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeNode(t)
 		away := 0
-		h.refuse = func(*run.Append) error {
+		h.refuse = func(*service.Append) error {
 			if away++; away%3 != 0 {
 				return fault.New(fault.Unavailable, "no leader").With("service", "quorum")
 			}
@@ -264,7 +265,7 @@ func TestRuntime_tooLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeNode(t)
 		tooLate := ""
-		h.refuse = func(a *run.Append) error {
+		h.refuse = func(a *service.Append) error {
 			if a.Reserve != nil && (tooLate == "" || tooLate == a.Reserve.ID) {
 				tooLate = a.Reserve.ID
 				return fault.New(fault.Timeout, "The call's time had passed before its budget was reserved.")

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -73,7 +74,7 @@ func digest(t *agent.Tool, input json.RawMessage) string {
 }
 
 // leaveTo returns what a call waits for if its outcome comes from outside, or the reason for refusing it.
-func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCall, error) {
+func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*service.OpenCall, error) {
 	// A call that was put up for approval stays subject to it, whatever its tool has become.
 	needsApproval := c.decided != nil || s.plan.Approvals.needed(t)
 	if !needsApproval && !resolvedOutside(t) {
@@ -85,7 +86,7 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 	if err := s.plan.CheckInput(t, c.Arguments); err != nil {
 		return nil, err
 	}
-	open := &run.OpenCall{ID: c.CallID, ToolID: c.ToolID, Input: c.Arguments}
+	open := &service.OpenCall{ID: c.CallID, ToolID: c.ToolID, Input: c.Arguments}
 	if t.WaitMS > 0 {
 		open.Until = now.Add(time.Duration(t.WaitMS) * time.Millisecond)
 	}
@@ -110,7 +111,7 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*run.OpenCal
 			Queue: served.Queue, Name: served.Name, TimeoutMS: served.Timeout.Milliseconds(), Repeatable: s.plan.Repeatable(t, c.Arguments),
 		}
 	case agentID != "":
-		open.Needs, open.Child = run.NeedsRun, &run.Child{RunID: s.plan.Source.ID(id.Run), AgentID: agentID, Text: tool.AgentInput(c.Arguments)}
+		open.Needs, open.Child = run.NeedsRun, &service.Child{RunID: s.plan.Source.ID(id.Run), AgentID: agentID, Text: tool.AgentInput(c.Arguments)}
 		open.Child.Options, open.Child.Restored = s.plan.childOptions(t), c.Restored
 	default: // approved, and this worker makes the call
 		return nil, nil
@@ -131,7 +132,7 @@ func denial(d *payload.ToolCallDecided) error {
 }
 
 // register journals that a call is left to others. If nothing is left to do, the same append parks the run.
-func (s *State) register(now time.Time, c *toolCall, open *run.OpenCall) Action {
+func (s *State) register(now time.Time, c *toolCall, open *service.OpenCall) Action {
 	s.next, s.starting = Register, c
 	if open.Needs != run.NeedsApproval { // a call that needs one may have no effect yet
 		s.intent = s.announce(now, c, s.allowed(c.ToolID))
@@ -149,7 +150,7 @@ func (s *State) register(now time.Time, c *toolCall, open *run.OpenCall) Action 
 }
 
 // leave returns the append that registers a call, or also parks the run.
-func (s *State) leave(now time.Time, c *toolCall, open run.OpenCall) Action {
+func (s *State) leave(now time.Time, c *toolCall, open service.OpenCall) Action {
 	c.outside = &run.WaitingCall{ID: c.CallID, ToolID: c.ToolID, Needs: open.Needs, Task: open.Task != nil}
 	if open.Question != nil {
 		c.outside.Input = open.Input
@@ -161,7 +162,7 @@ func (s *State) leave(now time.Time, c *toolCall, open run.OpenCall) Action {
 		until := open.Until.UTC()
 		c.outside.Until = &until
 	}
-	action := Action{Open: []run.OpenCall{open}, ToolCall: open.Needs == run.NeedsResult}
+	action := Action{Open: []service.OpenCall{open}, ToolCall: open.Needs == run.NeedsResult}
 	if s.find(func(c *toolCall) bool { return c.running || c.soon() }) == nil && s.startable() == nil {
 		return s.park(now, action)
 	}

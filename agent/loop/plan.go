@@ -7,7 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
@@ -27,7 +27,7 @@ func (w *worker) load() (Action, error) {
 	}
 	w.renew(w.work.Deadline)
 	plan, planErr := w.plan()
-	if errors.Is(planErr, run.ErrGrantClosed) {
+	if errors.Is(planErr, service.ErrGrantClosed) {
 		return Action{Kind: Stop, Release: true}, nil
 	}
 	if planErr != nil && retry.Transient(planErr) {
@@ -123,7 +123,7 @@ func (w *worker) reauthorize(next OutcomeKind) (Outcome, error) {
 	})
 	if fault.Is(err, fault.Forbidden) {
 		w.state.fatal, err = errorOf(err), nil
-	} else if errors.Is(err, run.ErrGrantClosed) {
+	} else if errors.Is(err, service.ErrGrantClosed) {
 		w.state.leaving, err = true, nil
 	}
 	w.state.plan.MayInvoke = w.work.Auth.Has(tenancy.ToolsInvoke)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
 )
@@ -38,7 +39,7 @@ func (s *State) ask(c *toolCall, err error) error {
 
 // registerQuestion leaves a call to whoever answers its tool. If nothing else is left to do, the same append parks the run.
 func (s *State) registerQuestion(now time.Time, c *toolCall) Action {
-	open := run.OpenCall{ID: c.CallID, ToolID: c.ToolID, Needs: run.NeedsAnswer, StepID: c.step.id, SpanID: c.step.span, Question: c.asks.State}
+	open := service.OpenCall{ID: c.CallID, ToolID: c.ToolID, Needs: run.NeedsAnswer, StepID: c.step.id, SpanID: c.step.span, Question: c.asks.State}
 	var err error
 	if open.Input, err = json.Marshal(map[string]any{"question": c.asks.Text, "schema": c.asks.Schema}); err != nil {
 		panic("loop: a question that is no JSON: " + err.Error()) // package mcp has encoded the schema

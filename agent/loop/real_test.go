@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -34,7 +35,7 @@ import (
 // node is Stack A wired as in production, on an in-memory store.
 type node struct {
 	store   *mem.Store
-	runs    *run.Parts
+	runs    *wiring.Parts
 	hub     *event.Hub
 	memory  *memory.Store
 	queue   *queue.Commands
@@ -82,7 +83,7 @@ func newNode(tb testing.TB, quotas string) *node {
 	reg := storage.NewRegistry()
 	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg)
 	n := &node{queue: queue.Define(reg), setVersion: storage.Define(reg, "test.version", evalSetVersion)}
-	runCommands, memoryCommands := run.DefineWiring(reg, tenantCommands, agentCommands), memory.Define(reg)
+	runCommands, memoryCommands := wiring.Define(reg, tenantCommands, agentCommands), memory.Define(reg)
 	n.store = mem.New(mem.Options{Registry: reg})
 	n.tenants = tenancy.New(tenancy.Options{Store: n.store, Commands: tenantCommands})
 	n.memory = memory.New(memory.Options{Store: n.store, Commands: memoryCommands})
@@ -92,7 +93,7 @@ func newNode(tb testing.TB, quotas string) *node {
 	n.catalog = agent.New(agent.Options{Store: n.store, Commands: agentCommands, Builtins: tool.Builtins(), CheckTool: n.tools.Check})
 	n.hub = event.New(event.Options{Store: n.store})
 	n.commands = &counted{Store: n.store, kinds: map[string]int{}}
-	n.runs = run.NewWiring(run.WiringOptions{
+	n.runs = wiring.New(wiring.Options{
 		Store: n.commands, Commands: runCommands, QueueCommands: n.queue,
 		StackID: "stk_a", Organization: "acme", Region: "usw2",
 	})

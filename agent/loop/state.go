@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -45,7 +46,7 @@ type Plan struct {
 	// History has the messages before Input, which is the last of the user's. Window says where they
 	// are in the conversation, and what the latest model call left out.
 	History []model.Message
-	Window  run.Window
+	Window  history.Window
 	Input   string
 	// Summarize is set if what is left out of the context is to be summarised.
 	Summarize bool

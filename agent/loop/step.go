@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -53,14 +54,14 @@ type Action struct {
 	Turns    []run.Turn
 	ToolCall bool
 	// Open has calls to register that get their outcomes from outside. Park leaves the run to others until then.
-	Open []run.OpenCall
+	Open []service.OpenCall
 	Park bool
 	// Pause is how long the run waits for its model without a worker; 0 if it waits for calls.
 	Pause time.Duration
 	// ModelBack says that a model has answered that was away.
 	ModelBack bool
 	// Tasks goes with an Append, and Exchange with a CallTool.
-	Tasks    run.TaskUpdates
+	Tasks    service.TaskUpdates
 	Exchange tool.Exchange
 	// Request is the model request for PrepareModel.
 	Request *model.ChatRequest
@@ -322,7 +323,7 @@ func (s *State) appendAction(e Action) Action {
 }
 
 func (s *State) appended(in Outcome) (Action, bool) {
-	s.last, s.tasks.updates = in.Last, run.TaskUpdates{}
+	s.last, s.tasks.updates = in.Last, service.TaskUpdates{}
 	s.facts, s.settle, s.turns.unsaved, s.modelBack = s.facts[:0], nil, nil, false
 	for i := range s.intent {
 		s.fold(&s.intent[i])

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -22,8 +23,8 @@ import (
 
 // taskState is the part of a State for such calls.
 type taskState struct {
-	updates     run.TaskUpdates // not journaled yet
-	cancelUntil time.Time       // a canceled run waits for its tasks until then
+	updates     service.TaskUpdates // not journaled yet
+	cancelUntil time.Time           // a canceled run waits for its tasks until then
 }
 
 // omitBlocked leaves out the outside agents that must not get the run's data and, with noMemory, the
@@ -47,13 +48,13 @@ func (p *Plan) omitBlocked(policy tenancy.PolicyContext, noMemory bool) {
 }
 
 // price returns what to reserve for a call of t that s.intent announces, or nil.
-func (s *State) price(c *toolCall, t *agent.Tool) *run.Charge {
+func (s *State) price(c *toolCall, t *agent.Tool) *service.Charge {
 	nusd := quota.NUSD(tool.A2AConfigOf(t).PerCallUSD)
 	if nusd == 0 {
 		return nil
 	}
 	s.intent[1].Body.(*payload.ToolCallRequested).PriceUSD = payload.USD(quota.USD(nusd))
-	return &run.Charge{CallID: c.CallID, ToolID: c.ToolID, ReservationID: s.plan.Source.ID(id.Reservation), CostNUSD: nusd}
+	return &service.Charge{CallID: c.CallID, ToolID: c.ToolID, ReservationID: s.plan.Source.ID(id.Reservation), CostNUSD: nusd}
 }
 
 // settlePrice settles the price of a call with the next append. Only the first settlement counts.
@@ -89,7 +90,7 @@ func (c *toolCall) unregisteredTask() bool { return c.task != nil && c.open() &&
 
 // registerTask stores a call's task. That precedes even the run's end, which could not cancel it otherwise.
 func (s *State) registerTask(now time.Time, c *toolCall, ends bool) Action {
-	open := run.OpenCall{
+	open := service.OpenCall{
 		ID: c.CallID, ToolID: c.ToolID, Needs: run.NeedsRun, Input: c.requested.Input, StepID: c.step.id, SpanID: c.step.span,
 		Task: c.task,
 	}
@@ -101,7 +102,7 @@ func (s *State) registerTask(now time.Time, c *toolCall, ends bool) Action {
 		return s.leave(now, c, open)
 	}
 	c.outside = &run.WaitingCall{ID: c.CallID, ToolID: c.ToolID, Needs: open.Needs, Task: true}
-	return s.appendAction(Action{Open: []run.OpenCall{open}})
+	return s.appendAction(Action{Open: []service.OpenCall{open}})
 }
 
 // gaveUpTask reports whether a call has failed after an outside agent had opened a task for it. That

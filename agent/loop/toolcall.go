@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -116,7 +117,7 @@ func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 	t := s.allowed(c.ToolID)
 	refusal := s.refusal(c)
 	if refusal == nil {
-		var open *run.OpenCall
+		var open *service.OpenCall
 		if open, refusal = s.leaveTo(now, c, t); open != nil && refusal == nil {
 			return s.register(now, c, open), true
 		}
@@ -126,7 +127,7 @@ func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 		return Action{}, false
 	}
 	s.intent, s.next, s.starting = s.announce(now, c, t), CallTool, c
-	return s.appendAction(Action{ToolCall: true, Tasks: run.TaskUpdates{Reserve: s.price(c, t)}}), true
+	return s.appendAction(Action{ToolCall: true, Tasks: service.TaskUpdates{Reserve: s.price(c, t)}}), true
 }
 
 // announce returns the entries with which a call begins.

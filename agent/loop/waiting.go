@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
@@ -42,7 +42,7 @@ func (w *worker) recordWait(e *Action) {
 	}
 	ctx, cancel := context.WithDeadline(w.ctx, e.Until)
 	defer cancel()
-	err := w.r.o.Waits.RecordWait(ctx, run.Wait{Lease: w.lease, After: w.state.Last(), For: e.For, Limit: e.Limit, Until: e.Until})
+	err := w.r.o.Waits.RecordWait(ctx, service.Wait{Lease: w.lease, After: w.state.Last(), For: e.For, Limit: e.Limit, Until: e.Until})
 	if err != nil {
 		w.log().Debug("the reason why the run waits could not be recorded", zap.Error(err))
 		return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
@@ -16,11 +17,11 @@ import (
 // wall records what runs are waiting for.
 type wall struct {
 	mu    sync.Mutex
-	notes []run.Wait
+	notes []service.Wait
 	stuck bool // notes block until it is too late
 }
 
-func (w *wall) RecordWait(ctx context.Context, one run.Wait) error {
+func (w *wall) RecordWait(ctx context.Context, one service.Wait) error {
 	if w.stuck {
 		<-ctx.Done()
 		return ctx.Err()
@@ -32,8 +33,8 @@ func (w *wall) RecordWait(ctx context.Context, one run.Wait) error {
 }
 
 // limitedFor rejects tool calls with the given Retry-After values, one after another.
-func limitedFor(after ...time.Duration) func(a *run.Append) error {
-	return func(a *run.Append) error {
+func limitedFor(after ...time.Duration) func(a *service.Append) error {
+	return func(a *service.Append) error {
 		if !a.ToolCall || len(after) == 0 {
 			return nil
 		}

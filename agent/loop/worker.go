@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/model"
@@ -25,7 +26,7 @@ const grace = 30 * time.Second
 type worker struct {
 	r      *Runtime
 	lease  run.Lease
-	work   *run.Work
+	work   *service.Work
 	tenant *tenancy.Tenant
 	// memoryOwner is that of the agent's definition.
 	memoryOwner string

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -53,7 +54,7 @@ type world struct {
 	await   func(w *world, e *loop.Action) loop.Outcome
 	results []loop.Outcome
 	// open are calls that get their outcomes from outside, and approved the digests of the approved ones.
-	open     []run.OpenCall
+	open     []service.OpenCall
 	approved map[string]string
 	// questions has what tools want back with the answers to their questions.
 	questions map[string]json.RawMessage

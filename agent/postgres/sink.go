@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/storage"
@@ -32,9 +33,9 @@ const (
 	oldestUsage = 399
 )
 
-// Journals reads journals of runs. A run.QueryService is one.
+// Journals reads journals of runs. A query.Service is one.
 type Journals interface {
-	Journal(ctx context.Context, tenantID, runID string, last uint64) (*run.Journal, error)
+	Journal(ctx context.Context, tenantID, runID string, last uint64) (*query.Journal, error)
 }
 
 // Options configure a Sink. All but Logger are required.

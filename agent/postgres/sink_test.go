@@ -12,14 +12,15 @@ import (
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/postgres"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 )
 
 type journals struct{}
 
-func (journals) Journal(context.Context, string, string, uint64) (*run.Journal, error) {
-	return &run.Journal{Run: &run.Run{ID: "run_a"}}, nil
+func (journals) Journal(context.Context, string, string, uint64) (*query.Journal, error) {
+	return &query.Journal{Run: &run.Run{ID: "run_a"}}, nil
 }
 
 // What listens at the database's address may be something else, and announce a message of a gigabyte. It isn't read.

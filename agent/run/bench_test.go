@@ -9,6 +9,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -45,7 +47,7 @@ func BenchmarkEvaluate(b *testing.B) {
 	b.Run("create", func(b *testing.B) {
 		w := mustWorld(b, limits())
 		c := &capture{Store: w.store}
-		runs := newServices(run.WiringOptions{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID})
+		runs := newServices(wiring.Options{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID})
 		defer runs.Close()
 		benchmark(b, w, func(n int) storage.Command {
 			req := text("summarize the quarterly report")
@@ -64,18 +66,18 @@ func BenchmarkEvaluate(b *testing.B) {
 		benchmark(b, w, func(n int) storage.Command {
 			d := started
 			d.ID = id.New(id.Event)
-			return storage.Command{Kind: "run.append", Args: run.Append{Lease: lease, After: uint64(n) + 1, Events: []event.Draft{d}}}
+			return storage.Command{Kind: "run.append", Args: service.Append{Lease: lease, After: uint64(n) + 1, Events: []event.Draft{d}}}
 		})
 	})
 	b.Run("model-turn", func(b *testing.B) {
 		w := mustWorld(b, limits())
 		lease := w.mustLease(b, text("hello"))
-		if _, err := w.runs.Append(b.Context(), run.Append{Lease: lease, After: 1, Events: []event.Draft{started}}); err != nil {
+		if _, err := w.runs.Append(b.Context(), service.Append{Lease: lease, After: 1, Events: []event.Draft{started}}); err != nil {
 			b.Fatal(err)
 		}
 		reserved := ""
 		benchmark(b, w, func(n int) storage.Command {
-			a := run.Append{Lease: lease, After: 2 + uint64(n)}
+			a := service.Append{Lease: lease, After: 2 + uint64(n)}
 			if n%2 == 0 {
 				reserved = id.New(id.Reservation)
 				a.Events = []event.Draft{draft(event.ModelRequested, `{"model_ref":"tier:fast","operation":"chat","input_summary":{"messages":2,"has_tools":true}}`)}
@@ -94,7 +96,7 @@ func BenchmarkEvaluate(b *testing.B) {
 		w := mustWorld(b, limits())
 		w.session.id, w.session.free = w.mustSession(b, stackID, 1000), 1
 		c := &capture{Store: w.store}
-		runs := newServices(run.WiringOptions{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID, Session: w.session})
+		runs := newServices(wiring.Options{Store: c, Commands: w.commands, QueueCommands: w.queue, StackID: stackID, Session: w.session})
 		defer runs.Close()
 		runID := ""
 		benchmark(b, w, func(n int) storage.Command {
@@ -102,10 +104,10 @@ func BenchmarkEvaluate(b *testing.B) {
 				if _, _, _, err := runs.Create(b.Context(), actor(tenantID), agentID, text("hello"), meta); !errors.Is(err, errCaptured) {
 					b.Fatal(err)
 				}
-				runID = run.CreatedID(c.last.Args)
+				runID = c.last.Args.(service.CreateArgs).RunID
 				return c.last
 			}
-			a := run.Append{Lease: run.Lease{TenantID: tenantID, RunID: runID, SessionID: w.session.id, Epoch: 1}, After: uint64(n % 3)}
+			a := service.Append{Lease: run.Lease{TenantID: tenantID, RunID: runID, SessionID: w.session.id, Epoch: 1}, After: uint64(n % 3)}
 			d := draft(event.RunStarted, `{"status":"running","stack_id":"stk_one","attempt":1}`)
 			if n%3 == 2 {
 				d = draft(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"echo: hello"}}`)

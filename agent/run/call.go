@@ -1,15 +1,13 @@
 package run
 
 import (
-	"cmp"
+	"bytes"
 	"encoding/json"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -92,236 +90,149 @@ type WaitingCall struct {
 	Task bool `json:"-"`
 }
 
-// CallRecord is a Call as stored. It is at runs/{run}/calls/{call} while it is open or has to be
-// continued, and then at runs/{run}/ended-calls/{call} until its run ends, so that an outcome can
-// be repeated. Commands scan only the former, so their cost doesn't grow with the run.
-type CallRecord struct {
-	Call
-	// StepID and SpanID are those of the event that ends the call; empty for a call that has not begun.
-	StepID string `json:"step_id,omitempty"`
-	SpanID string `json:"span_id,omitempty"`
-	// Digest identifies the input and the definition of the tool that an approval is asked for.
-	Digest string `json:"digest,omitempty"`
-	// Approved is the approval that the call had before it was made, if somebody else than a worker of the cluster makes it.
-	Approved *Resolution `json:"approved,omitempty"`
-	// EffectID is what a tool recognises a repetition by, if it isn't the call's own id.
-	EffectID string `json:"effect_id,omitempty"`
-	Served
-	// WorkerID is the tool worker that has the call, StopsMS is when its result is no longer waited for, in Unix milliseconds.
-	WorkerID string `json:"worker_id,omitempty"`
-	StopsMS  int64  `json:"stops_ms,omitempty"`
-	// StartID is the Fetch.StartID of the program that has the call.
-	StartID string `json:"start_id,omitempty"`
-	// ReservedFor is the only tool worker that may fetch the call, if one holds its run's session.
-	ReservedFor string `json:"reserved_for,omitempty"`
-	// Attachments go into the event that ends a call which needs a result.
-	Attachments payload.Attachments `json:"attachments,omitzero"`
-	// EndID is the id of the event that ends a call which needs a run.
-	EndID string `json:"end_id,omitempty"`
-	// Elsewhere is the organisation that gives the call its outcome, if another one does. Journaled is set once its events say how such a call
-	// ended.
-	Elsewhere string `json:"elsewhere,omitempty"`
-	Journaled bool   `json:"journaled,omitempty"`
-	// ParentCallID is set for a call that the executor has lifted from a run below this one.
-	ParentCallID string `json:"parent_call_id,omitempty"`
-	// Question is what the tool wants back with the answer, if the call goes on with that.
-	Question json.RawMessage `json:"question,omitempty"`
-	// OutputHash stands for Resolved.Output in an ended call. The journal has the output itself.
-	OutputHash string `json:"output_hash,omitempty"`
-	// Task is set while an outside agent may have an open task for the call.
-	Task *Task `json:"task,omitempty"`
-
-	polled *PollResult // the poll that ends the call
+// Requester says for whom a call is made: whoever created the topmost run above it in this cluster.
+type Requester struct {
+	// Organization is the peer that forwarded the run, or this organisation.
+	Organization string `json:"organization"`
+	// PrincipalID is the run's creator. For a peer's run it ends with "@" and the peer's trust domain.
+	PrincipalID string `json:"principal_id"`
+	// UserID is the user_id of the run's context, which the creator chooses freely.
+	UserID string `json:"user_id,omitempty"`
 }
 
-// Answered reports whether the call goes on because of its outcome, which is the answer to a question of its tool.
-func (c *CallRecord) Answered() bool {
-	return c.Question != nil && c.Resolved != nil && c.Resolved.Output != nil
+// Resolve is the outcome that somebody gives a call: exactly one of Decision, Output and Error.
+type Resolve struct {
+	Decision string          `json:"decision,omitempty"`
+	Reason   string          `json:"reason,omitempty"`
+	Output   json.RawMessage `json:"output,omitempty"`
+	Error    *CallError      `json:"error,omitempty"`
+	// Input replaces the input of a call that is approved.
+	Input json.RawMessage `json:"input,omitempty"`
+	// Unknown are the members of the request that have no meaning.
+	Unknown []approval.Member `json:"-"`
+	Attached
 }
 
-// Expects returns what r is an answer to: what the call needs, or the approval that it has had.
-func (c *CallRecord) Expects(r *Resolve) (Needs, *Resolution) {
-	if r.Decision != "" && c.Approved != nil {
-		return NeedsApproval, c.Approved
+// RequiredScope returns what somebody must be allowed to do who resolves a call.
+func (n Needs) RequiredScope() tenancy.Scope {
+	switch n {
+	case NeedsApproval:
+		return tenancy.CallsApprove
+	case NeedsResult:
+		return tenancy.ToolsServe
 	}
-	return c.Needs, c.Resolved
+	return tenancy.RunsCreate
 }
 
-// IsOpen reports whether the call still waits.
-func (c *CallRecord) IsOpen() bool { return c.Resolved == nil }
-
-// DueMS returns when the call ends by itself, in Unix milliseconds. It is positive for any time,
-// because 0 means that a run isn't in the deadline index.
-func (c *CallRecord) DueMS() int64 {
+// Describe says what somebody made of the call, as in "The call was approved".
+func (o *Resolution) Describe() string {
 	switch {
-	case c.Task != nil: // see SchedulePoll
-	case c.Until != nil:
-		return max(c.Until.UnixMilli(), 1)
-	case c.Needs == NeedsTimer: // until the zero time
-		return 1
+	case o.Decision == Approve:
+		return "approved"
+	case o.Decision == Deny:
+		return "denied"
+	case o.Error != nil:
+		return "ended with an error"
 	}
-	return Never
+	return "answered"
 }
 
-// ListKey returns the call's key in the list of calls that wait.
-func (c *CallRecord) ListKey(tenantID string) string {
-	return CallListPrefix(tenantID) + SortableMS(c.RequestedAt.UnixMilli()) + "/" + c.RunID + "/" + c.ID
+// Matches reports whether r is the outcome that o records.
+func (o *Resolution) Matches(r *Resolve) bool {
+	sameError := o.Error == nil && r.Error == nil || o.Error != nil && r.Error != nil && *o.Error == *r.Error
+	return o.Decision == r.Decision && o.Reason == r.Reason && bytes.Equal(o.Output, r.Output) && sameError &&
+		approval.SameInput(o.Input, r.Input)
 }
 
-// CallListPrefix returns the prefix of the index of a tenant's waiting calls.
-func CallListPrefix(tenantID string) string { return tenancy.TenantKey(tenantID, "run-call", "") }
-
-// CallKey returns the key of a call that is open or has to be continued.
-func (k Keys) CallKey(callID string) string { return k.join("/runs/", "/calls/"+callID) }
-
-// EndedCallKey returns the key of an archived call.
-func (k Keys) EndedCallKey(callID string) string { return k.join("/runs/", "/ended-calls/"+callID) }
-
-// ErrNoCall returns the error for a call that doesn't exist or doesn't wait.
-func ErrNoCall() error {
-	return fault.New(fault.NotFound, "There is no such call that waits; see GET /v1/calls for those there are.")
+// Attached is what a tool worker sends beside the output or error of a call.
+type Attached struct {
+	// SessionLost is set if the call was made in a new session, because the run's former one is gone.
+	SessionLost bool `json:"session_lost,omitempty"`
+	// Images has the images that the output describes, in base64. Invalid ones are left out.
+	Images []string `json:"images,omitempty"`
 }
 
-// ReadCall reads one call of a run, or returns fault.NotFound.
-func (k Keys) ReadCall(r storage.Reader, callID string) (*CallRecord, error) {
-	for _, key := range [...]string{k.CallKey(callID), k.EndedCallKey(callID)} {
-		if c, err := FindRecord[CallRecord](r, key); err != nil || c != nil {
-			return c, err
-		}
-	}
-	return nil, ErrNoCall()
+// Served says how a tool worker makes a call that needs a result.
+type Served struct {
+	// Queue is the name under which workers fetch the call.
+	Queue string `json:"queue,omitempty"`
+	// Name is what the worker's server calls the tool, if it isn't known by its id.
+	Name string `json:"name,omitempty"`
+	// TimeoutMS is how long the worker may take, from the fetch on.
+	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+	// Repeatable says that another worker may make the call again if this one is lost.
+	Repeatable bool `json:"repeatable,omitempty"`
 }
 
-// ReadCalls returns the run's calls that are not archived, in no particular order.
-func (st *State) ReadCalls(r storage.Reader) (calls []*CallRecord, err error) {
-	if !st.HasCalls {
-		return nil, nil
-	}
-	var damaged error
-	err = r.Scan(storage.Prefix(st.CallKey("")), func(_ string, raw []byte) bool {
-		c := new(CallRecord)
-		if err := json.Unmarshal(raw, c); err != nil {
-			damaged = ErrDamaged("call", st.Keys, err)
-			return false
-		}
-		calls = append(calls, c)
-		return true
-	})
-	return calls, cmp.Or(err, damaged)
+// CallError is the outcome of a call that somebody lets fail.
+type CallError struct {
+	Code    string `json:"code,omitempty"`
+	Message string `json:"message"`
 }
 
-// OpenCalls returns the run's calls that have no outcome yet.
-func (st *State) OpenCalls(r storage.Reader) ([]*CallRecord, error) {
-	calls, err := st.ReadCalls(r)
-	return slices.DeleteFunc(calls, func(c *CallRecord) bool { return !c.IsOpen() }), err
+// OutcomeUnknown is the code of an error after which the call may have had its effect all the same.
+const OutcomeUnknown = "outcome_unknown"
+
+// checkFirst is what the model is told about a call that may have had its effect.
+const checkFirst = " The call may have had its effect: check first whether it did, before you make it again."
+
+// EndedFirst returns the error of a call that has no outcome when its run ends. repeatable is set if the tool recognises a repetition.
+func EndedFirst(needs Needs, repeatable bool) *payload.Error {
+	f := fault.New(fault.Conflict, "The run ended before the call had an outcome.")
+	if needs == NeedsResult && !repeatable {
+		f = fault.New(fault.Unavailable, "The run ended before the outcome of the call was known."+checkFirst).Unknown()
+	}
+	shown := payload.ErrorOf(f)
+	return &shown
 }
 
-// WaitingCalls describes the run's calls that have no outcome yet.
-func (st *State) WaitingCalls(r storage.Reader) (waiting []WaitingCall, err error) {
-	calls, err := st.OpenCalls(r)
-	for _, c := range calls {
-		waiting = append(waiting, c.Waiting())
+// ForJournal returns the status of a call that failed with e, and the error that the journal has and the model reads. repeatable is set if the
+// tool recognises a repetition.
+func (e *CallError) ForJournal(needs Needs, repeatable bool) (status string, out *payload.Error) {
+	status = "error"
+	f := fault.New(fault.InvalidRequest, "%s", e.Message) // making the same call again would not help
+	code := fault.Code(e.Code)
+	switch {
+	case e.Code == OutcomeUnknown:
+		f.Code = fault.Unavailable
+	case code == fault.Timeout:
+		f.Code, status = code, "timeout"
+	case code.Retryable() && needs == NeedsResult, code == fault.RateLimited && needs == NeedsRun: // the run wasn't created
+		f.Code = code
 	}
-	return waiting, err
+	if e.Code != "" {
+		f = f.With("code", e.Code)
+	}
+	if uncertain := e.Code == OutcomeUnknown || code == fault.Timeout && needs == NeedsResult; uncertain && !repeatable {
+		f.Message += checkFirst
+		f = f.Unknown()
+	}
+	shown := payload.ErrorOf(f)
+	return status, &shown
 }
 
-// HasUncertainCall reports whether a tool worker or an outside agent has a call of the run that must not be made again.
-func (st *State) HasUncertainCall(r storage.Reader) (bool, error) {
-	calls, err := st.OpenCalls(r)
-	return slices.ContainsFunc(calls, func(c *CallRecord) bool {
-		return c.WorkerID != "" && !c.Repeatable || c.Task != nil && !c.Task.canceled()
-	}), err
+// Refusal returns the error for an edited approval that the executor has refused with e.
+func (e *CallError) Refusal() error {
+	code := fault.Code(e.Code)
+	if code == fault.InvalidRequest || code == fault.PayloadTooLarge {
+		return fault.New(code, "%s", e.Message).With("field", "resolve.input")
+	}
+	return fault.New(code, "%s", e.Message)
 }
 
-// Waiting returns the call as run.waiting lists it.
-func (c *CallRecord) Waiting() WaitingCall {
-	w := WaitingCall{ID: c.ID, ToolID: c.ToolID, Needs: c.Needs, Until: c.Until, ChildRunID: c.ChildRunID, Peer: c.Elsewhere}
-	if w.Task = c.Task != nil; c.Question != nil {
-		w.Input = c.Input
-	}
-	return w
-}
+// CancelConfirmed is the detail of a TaskCanceled error that says whether the agent has canceled the task.
+const CancelConfirmed = "cancel_confirmed"
 
-// SaveCall stores a call that is open or has to be continued.
-func (k Keys) SaveCall(tx storage.Tx, c *CallRecord) error {
-	return k.writeCall(tx, k.CallKey(c.ID), c)
-}
-
-// ArchiveCall stores a call that is over, with a hash of its output. It keeps the input only if
-// somebody may repeat the outcome, whose response shows it.
-func (k Keys) ArchiveCall(tx storage.Tx, c *CallRecord) error {
-	if err := c.abandonTask(tx, k.TenantID); err != nil {
-		return err
+// TaskCanceled returns the error of a call whose task was given up, because the run ends or, with
+// fault.Timeout, because the call's time is over.
+func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
+	why := "The run ended before the agent's task did."
+	if code == fault.Timeout {
+		why = "The agent's task did not end in time."
 	}
-	ended, o := *c, *c.Resolved
-	if o.Output != nil {
-		ended.OutputHash, o.Output = Hash(string(o.Output)), nil
+	f := fault.New(code, "%s The agent has canceled it.", why)
+	if !confirmed {
+		f = fault.New(code, "%s The agent has not confirmed a cancel.%s", why, checkFirst).Unknown()
 	}
-	if c.Needs == NeedsRun || o.By == tenancy.NodePrincipal || c.Question != nil {
-		ended.Input = json.RawMessage("{}")
-	}
-	ended.Resolved, ended.Question = &o, nil
-	tx.Delete(k.CallKey(c.ID))
-	return k.writeCall(tx, k.EndedCallKey(c.ID), &ended)
-}
-
-// ArchiveContinued archives the calls that were approved or answered. They are over once the model
-// is called again. Release 7bed3b09 leaves any number of them, so what doesn't fit stays until then.
-func (st *State) ArchiveContinued(tx storage.Tx) error {
-	calls, err := st.ReadCalls(tx)
-	room := MaxPayload
-	for _, c := range calls {
-		if err == nil && room > 0 && !c.IsOpen() && (c.Resolved.Decision == Approve || c.Answered()) {
-			room -= len(c.Input) + len(c.Resolved.Input) + len(c.Resolved.Reason) + 1<<10
-			err = st.ArchiveCall(tx, c)
-		}
-	}
-	return err
-}
-
-func (k Keys) writeCall(tx storage.Tx, key string, c *CallRecord) error {
-	raw, err := storage.Encode(c)
-	if err != nil {
-		return err
-	}
-	tx.Set(key, raw)
-	c.assign(tx, k.TenantID, false)
-	if c.IsOpen() && c.Elsewhere == "" {
-		tx.Set(c.ListKey(k.TenantID), nil)
-	} else {
-		tx.Delete(c.ListKey(k.TenantID))
-	}
-	return nil
-}
-
-// forgetCalls deletes the calls of a run that has ended.
-func (st *State) forgetCalls(tx storage.Tx) error {
-	calls, err := st.ReadCalls(tx)
-	if err != nil || !st.HasCalls {
-		return err
-	}
-	for _, c := range calls {
-		if err := c.abandonTask(tx, st.TenantID); err != nil {
-			return err
-		}
-		c.abandon(tx, st.TenantID)
-		tx.Delete(st.CallKey(c.ID))
-		tx.Delete(c.ListKey(st.TenantID))
-		c.assign(tx, st.TenantID, true)
-	}
-	// A range keeps the command small, but costs the engine more than a few keys.
-	var ended []string
-	span := storage.Prefix(st.EndedCallKey(""))
-	err = tx.Scan(span, func(key string, _ []byte) bool {
-		ended = append(ended, strings.Clone(key))
-		return len(ended) <= BatchSize
-	})
-	if len(ended) > BatchSize {
-		tx.DeleteRange(span)
-		return err
-	}
-	for _, key := range ended {
-		tx.Delete(key)
-	}
-	return err
+	return new(payload.ErrorOf(f.With(CancelConfirmed, confirmed)))
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -55,14 +57,14 @@ func (r meteredReader) Scan(span storage.Range, visit func(string, []byte) bool)
 
 // writerCost lets a run make n calls, 16 for each answer of its model, and wait for them. It resolves
 // each with r, ends the run, and returns what all that has cost the writer.
-func writerCost(t *testing.T, n int, call run.OpenCall, r run.Resolve) *meteredStore {
+func writerCost(t *testing.T, n int, call service.OpenCall, r run.Resolve) *meteredStore {
 	t.Helper()
 	m := new(meteredStore)
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { m.Store, o.Store = o.Store, m })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { m.Store, o.Store = o.Store, m })
 	m.reg = w.reg
 	l := w.mustLease(t, text("x"))
 	after := uint64(1)
-	appendTo := func(a run.Append) {
+	appendTo := func(a service.Append) {
 		t.Helper()
 		a.Lease, a.After = l, after
 		var err error
@@ -70,18 +72,18 @@ func writerCost(t *testing.T, n int, call run.OpenCall, r run.Resolve) *meteredS
 			t.Fatal(err)
 		}
 	}
-	resolve := func(c run.OpenCall, r run.Resolve) (*run.Call, error) {
+	resolve := func(c service.OpenCall, r run.Resolve) (*run.Call, error) {
 		got, _, err := w.runs.ResolveCall(t.Context(), actor(tenantID), l.RunID, c.ID, r)
 		return got, err
 	}
-	appendTo(run.Append{Events: []event.Draft{draft(event.RunStarted, `{}`)}})
-	var all []run.OpenCall
+	appendTo(service.Append{Events: []event.Draft{draft(event.RunStarted, `{}`)}})
+	var all []service.OpenCall
 	for range n / 16 {
-		calls := slices.Repeat([]run.OpenCall{call}, 16)
+		calls := slices.Repeat([]service.OpenCall{call}, 16)
 		for i := range calls {
 			calls[i].ID, calls[i].ToolID = id.New(id.ToolCall), "tool.crm"
 		}
-		appendTo(run.Append{Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Open: calls, Park: true})
+		appendTo(service.Append{Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Open: calls, Park: true})
 		for _, c := range calls {
 			if _, err := resolve(c, r); err != nil {
 				t.Fatal(err)
@@ -101,7 +103,7 @@ func writerCost(t *testing.T, n int, call run.OpenCall, r run.Resolve) *meteredS
 	if _, err := resolve(all[0], other); !fault.Is(err, fault.Conflict) {
 		t.Errorf("another outcome for the first call: %v", err)
 	}
-	appendTo(run.Append{Events: []event.Draft{done()}})
+	appendTo(service.Append{Events: []event.Draft{done()}})
 	_ = w.store.View(t.Context(), storage.Read{}, func(s storage.Snapshot) error {
 		return s.Scan(storage.Prefix("tenant/"+tenantID+"/runs/"), func(key string, _ []byte) bool {
 			if strings.Contains(key, "calls/") {
@@ -119,11 +121,11 @@ func TestCalls_WriterCost(t *testing.T) {
 	result.Input = json.RawMessage(`{"q":1}`)
 	large := json.RawMessage(fmt.Sprintf("%q", strings.Repeat("x", 100_000)))
 	for name, c := range map[string]struct {
-		call    run.OpenCall
+		call    service.OpenCall
 		outcome run.Resolve
 	}{
 		"results":   {result, run.Resolve{Output: large}},
-		"approvals": {run.OpenCall{Needs: run.NeedsApproval, Input: result.Input}, run.Resolve{Decision: run.Approve}},
+		"approvals": {service.OpenCall{Needs: run.NeedsApproval, Input: result.Input}, run.Resolve{Decision: run.Approve}},
 	} {
 		few, many := writerCost(t, 32, c.call, c.outcome), writerCost(t, 128, c.call, c.outcome)
 		t.Logf("%s: 32 cost %d bytes and %v, 128 cost %d bytes and %v", name, few.bytes, few.took, many.bytes, many.took)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -16,7 +17,7 @@ import (
 )
 
 // openChat opens a call. Calls with the same variant, a single character, are equal.
-func (w *world) openChat(t *testing.T, variant string, call run.ChatCall) *run.Attachment {
+func (w *world) openChat(t *testing.T, variant string, call chat.Call) *chat.Attachment {
 	t.Helper()
 	call.RunID, call.Dialogue, call.Digest = id.New(id.Run), strings.Repeat("d", 64), strings.Repeat(variant, 64)
 	a, err := w.runs.OpenChat(t.Context(), actor(tenantID), agentID, text("hello"), meta, call)
@@ -28,31 +29,31 @@ func (w *world) openChat(t *testing.T, variant string, call run.ChatCall) *run.A
 
 // TestOpenChat_Retries: a retry must find its run, and no other call may.
 func TestOpenChat_Retries(t *testing.T) {
-	lost := func(*testing.T, *run.Attachment) error { return nil } // its node answers no probe
-	left := func(t *testing.T, a *run.Attachment) error { return a.Leave(t.Context(), true) }
-	answered := func(t *testing.T, a *run.Attachment) error { return a.Answered(t.Context()) }
-	open := func(t *testing.T, a *run.Attachment) error {
-		time.AfterFunc(run.ProbeInterval, func() { _ = a.AnswerProbe(t.Context()) })
+	lost := func(*testing.T, *chat.Attachment) error { return nil } // its node answers no probe
+	left := func(t *testing.T, a *chat.Attachment) error { return a.Leave(t.Context(), true) }
+	answered := func(t *testing.T, a *chat.Attachment) error { return a.Answered(t.Context()) }
+	open := func(t *testing.T, a *chat.Attachment) error {
+		time.AfterFunc(chat.ProbeInterval, func() { _ = a.AnswerProbe(t.Context()) })
 		return nil
 	}
 	for name, c := range map[string]struct {
-		first    func(*testing.T, *run.Attachment) error
+		first    func(*testing.T, *chat.Attachment) error
 		variant  string
-		second   run.ChatCall
+		second   chat.Call
 		attaches bool
 	}{
-		"the caller has left":            {left, "a", run.ChatCall{}, true},
-		"its node is lost":               {lost, "a", run.ChatCall{}, true},
-		"another person":                 {open, "a", run.ChatCall{}, false},
-		"the same conversation":          {lost, "a", run.ChatCall{Named: true}, true},
-		"regenerate":                     {answered, "a", run.ChatCall{Named: true}, false},
-		"the answer was lost on the way": {answered, "a", run.ChatCall{Retry: true}, true},
-		"other instructions":             {left, "b", run.ChatCall{Retry: true}, false},
+		"the caller has left":            {left, "a", chat.Call{}, true},
+		"its node is lost":               {lost, "a", chat.Call{}, true},
+		"another person":                 {open, "a", chat.Call{}, false},
+		"the same conversation":          {lost, "a", chat.Call{Named: true}, true},
+		"regenerate":                     {answered, "a", chat.Call{Named: true}, false},
+		"the answer was lost on the way": {answered, "a", chat.Call{Retry: true}, true},
+		"other instructions":             {left, "b", chat.Call{Retry: true}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := mustWorld(t, tenancy.Quotas{})
-				first := w.openChat(t, "a", run.ChatCall{})
+				first := w.openChat(t, "a", chat.Call{})
 				if err := c.first(t, first); err != nil {
 					t.Fatal(err)
 				}
@@ -71,7 +72,7 @@ func TestOpenChat_Race(t *testing.T) {
 		w, runs := mustWorld(t, tenancy.Quotas{}), make(chan string)
 		const attempts = 8
 		for range attempts {
-			go func() { runs <- w.openChat(t, "a", run.ChatCall{Retry: true}).RunID }()
+			go func() { runs <- w.openChat(t, "a", chat.Call{Retry: true}).RunID }()
 		}
 		first := <-runs
 		for range attempts - 1 {
@@ -87,25 +88,25 @@ func TestAttachment_Grace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := mustWorld(t, tenancy.Quotas{})
 		w.store.Start()
-		stopped, retried := w.openChat(t, "a", run.ChatCall{}), w.openChat(t, "b", run.ChatCall{})
-		for _, a := range []*run.Attachment{stopped, retried} {
+		stopped, retried := w.openChat(t, "a", chat.Call{}), w.openChat(t, "b", chat.Call{})
+		for _, a := range []*chat.Attachment{stopped, retried} {
 			if err := a.Leave(t.Context(), true); err != nil {
 				t.Fatal(err)
 			}
 		}
-		<-time.After(run.ChatGrace - time.Second)
-		w.openChat(t, "b", run.ChatCall{})
+		<-time.After(chat.Grace - time.Second)
+		w.openChat(t, "b", chat.Call{})
 		if err := retried.Leave(t.Context(), true); err != nil { // the first connection's late report
 			t.Fatal(err)
 		}
 		if r := w.get(t.Context(), t, stopped.RunID); r.Status.Final() {
 			t.Errorf("%s within the grace", r.Status)
 		}
-		<-time.After(3 * run.ChatGrace)
+		<-time.After(3 * chat.Grace)
 		if a, b := w.get(t.Context(), t, stopped.RunID), w.get(t.Context(), t, retried.RunID); a.Status != run.Canceled || b.Status.Final() {
 			t.Errorf("without a retry %s, with one %s", a.Status, b.Status)
 		}
-		if again := w.openChat(t, "a", run.ChatCall{}); !again.Created {
+		if again := w.openChat(t, "a", chat.Call{}); !again.Created {
 			t.Error("the question after a stop gets the canceled run")
 		}
 	})
@@ -156,7 +157,7 @@ func TestChat_BeforeUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, _, err := w.runs.Create(t.Context(), actor(tenantID), agentID, chatRequest(t, oneQuestion+`,"tools":[{"name":"f"}]`), meta)
-	_, other := w.runs.OpenChat(t.Context(), actor(tenantID), agentID, text("hello"), meta, run.ChatCall{})
+	_, other := w.runs.OpenChat(t.Context(), actor(tenantID), agentID, text("hello"), meta, chat.Call{})
 	if !fault.Is(err, fault.UnsupportedCapability) || !fault.Is(other, fault.UnsupportedCapability) {
 		t.Errorf("a create gets %v, and a call %v", err, other)
 	}

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
-func checkArrival(runID string) *run.Arrival {
+func checkArrival(runID string) *inbound.Arrival {
 	a := arrival(runID, 1)
 	a.AgentID, a.FinalAck = run.CheckAgent, true
 	for i := range a.Journal {
@@ -42,7 +44,7 @@ func (w *accepting) contents(t *testing.T) string {
 // Every grant allows the check agent, so a peer must not be able to store anything through it, reach
 // a route, or leave records that pile up.
 func TestCheckAgent_leavesNothing(t *testing.T) {
-	w := newAccepting(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = nowhere{} })
+	w := newAccepting(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer = nowhere{} })
 	var sizes []int
 	for i := range 4 {
 		a := checkArrival(fmt.Sprint("run_check", i))

@@ -9,6 +9,8 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -16,19 +18,19 @@ import (
 )
 
 // mustCall registers a call of an agent, as a worker does, and returns it.
-func (w *world) mustCall(t *testing.T, l run.Lease, after uint64, agentID string) run.OpenCall {
+func (w *world) mustCall(t *testing.T, l run.Lease, after uint64, agentID string) service.OpenCall {
 	t.Helper()
 	work, err := w.runs.Load(t.Context(), l)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.helper", Needs: run.NeedsRun, Input: json.RawMessage(`{"text":"help"}`), StepID: id.New(id.Step)}
-	c.Child = &run.Child{RunID: id.New(id.Run), AgentID: agentID, Text: "help"}
+	c := service.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.helper", Needs: run.NeedsRun, Input: json.RawMessage(`{"text":"help"}`), StepID: id.New(id.Step)}
+	c.Child = &service.Child{RunID: id.New(id.Run), AgentID: agentID, Text: "help"}
 	if err := w.runs.PrepareChild(t.Context(), &work.Assignment, "00f067aa0ba902b7", c.Child); err != nil {
 		t.Fatal(err)
 	}
 	requested := draft(event.ToolCallRequested, `{"tool_call_id":"`+c.ID+`","tool_id":"tool.helper","input":{},"timeout_ms":1}`)
-	a := run.Append{Lease: l, After: after, Open: []run.OpenCall{c}, Events: []event.Draft{requested}}
+	a := service.Append{Lease: l, After: after, Open: []service.OpenCall{c}, Events: []event.Draft{requested}}
 	for range 2 { // the answer may be lost
 		if last, err := w.runs.Append(t.Context(), a); err != nil || last != after+1 {
 			t.Fatalf("called at %d: %v", last, err)
@@ -38,7 +40,7 @@ func (w *world) mustCall(t *testing.T, l run.Lease, after uint64, agentID string
 }
 
 // mustChild returns the lease of a run that a call has created.
-func (w *world) mustChild(t *testing.T, c run.OpenCall) run.Lease {
+func (w *world) mustChild(t *testing.T, c service.OpenCall) run.Lease {
 	t.Helper()
 	l := run.Lease{TenantID: tenantID, RunID: c.Child.RunID, SessionID: w.session.id, Epoch: 1}
 	if _, err := w.runs.Load(t.Context(), l); err != nil {
@@ -88,7 +90,7 @@ func TestChild_WholeLife(t *testing.T) {
 	if top.TotalUsage == nil || top.TotalUsage.TotalTokens != 5 || top.Usage.TotalTokens != 0 || len(top.Children) != 1 || top.Children[0].ID != child.RunID {
 		t.Errorf("the parent is %+v", top)
 	}
-	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{ParentRunID: parent.RunID}, "", 0)
+	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{ParentRunID: parent.RunID}, "", 0)
 	if err != nil || len(list) != 1 || list[0].ID != child.RunID {
 		t.Errorf("its children are %+v: %v", list, err)
 	}
@@ -179,7 +181,7 @@ func TestChild_WaitsForSlot(t *testing.T) {
 		if err := w.park(t, parent, 4); err != nil {
 			t.Fatal(err)
 		}
-		for _, c := range []run.OpenCall{first, second} {
+		for _, c := range []service.OpenCall{first, second} {
 			time.Sleep(10 * time.Second)
 			if held, _ := w.slots(t); held != 1 {
 				t.Errorf("%d slots are held", held)

@@ -11,6 +11,9 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -32,7 +35,7 @@ func (w *world) first(runID string) run.Lease {
 func (w *world) mustEnd(t *testing.T, l run.Lease, events ...event.Draft) {
 	t.Helper()
 	events = append([]event.Draft{draft(event.RunStarted, `{}`)}, events...)
-	if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 1, Events: events}); err != nil {
+	if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 1, Events: events}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -94,13 +97,13 @@ func TestConversation_Order(t *testing.T) {
 	if held, waiting := w.slots(t); held != 0 || waiting != 0 {
 		t.Errorf("after the last run, %d slots are held, and %d runs wait", held, waiting)
 	}
-	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{ConversationID: "cnv"}, "", 0)
+	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{ConversationID: "cnv"}, "", 0)
 	if err != nil || len(list) != 4 {
 		t.Errorf("the list has %d runs: %v", len(list), err)
 	}
 }
 
-func talk(h run.History) string {
+func talk(h history.History) string {
 	var said []string
 	for _, m := range h.Messages {
 		said = append(said, m.Role+" "+m.Content)
@@ -169,7 +172,7 @@ func TestConversation_Limits(t *testing.T) {
 	if _, err := w.runs.ForgetConversation(t.Context(), actor(tenantID), "cnv"); !fault.Is(err, fault.Conflict) {
 		t.Errorf("a conversation with an unfinished run is forgotten: %v", err)
 	}
-	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{ConversationID: "cnv", Status: run.Queued}, "", 0)
+	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{ConversationID: "cnv", Status: run.Queued}, "", 0)
 	if err != nil || len(list) != 17 {
 		t.Fatalf("%d runs are queued: %v", len(list), err)
 	}
@@ -191,7 +194,7 @@ func TestConversation_Limits(t *testing.T) {
 	if work, err := w.runs.Load(t.Context(), w.first(anew.ID)); err != nil || len(work.History.Messages) != 0 || work.History.Dropped != 0 {
 		t.Errorf("after it was forgotten, a run gets %+v: %v", work, err)
 	}
-	if list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{ConversationID: "cnv"}, "", 0); err != nil || len(list) != 1 {
+	if list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{ConversationID: "cnv"}, "", 0); err != nil || len(list) != 1 {
 		t.Errorf("the list has %d runs: %v", len(list), err)
 	}
 }

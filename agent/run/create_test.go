@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -370,7 +371,7 @@ func (f fakePolicy) Check(_ context.Context, _ model.Caller, text, ruleset strin
 func TestService_DryRun(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{Runs: tenancy.RunQuotas{MaxConcurrentRuns: count(1)}})
 	w.mustCreate(t, text("takes the only slot"))
-	runs := newServices(run.WiringOptions{
+	runs := newServices(wiring.Options{
 		Store: w.store, Commands: w.commands, QueueCommands: w.queue, StackID: stackID, Organization: "acme",
 		Policy: fakePolicy(func(text, _ string) (model.PolicyOutcome, error) {
 			if text == "bad" {

@@ -11,6 +11,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -19,7 +22,7 @@ import (
 func TestReconciler_Damaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core, lines := observer.New(zap.ErrorLevel)
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Logger = zap.New(core) })
+		w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Logger = zap.New(core) })
 		damage := storage.Define(w.reg, "test.damage", func(tx storage.Tx, runID string) (none struct{}, err error) {
 			tx.Set("tenant/"+tenantID+"/runs/"+runID+"/state", []byte("?"))
 			return none, nil
@@ -62,7 +65,7 @@ func TestReconciler_Damaged(t *testing.T) {
 		if n := lines.Len(); n > 6 {
 			t.Errorf("%d lines within two minutes", n)
 		}
-		if list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "", 0); err != nil || len(list) != 3 {
+		if list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{}, "", 0); err != nil || len(list) != 3 {
 			t.Errorf("%d runs are listed, want the 3 that can be read: %v", len(list), err)
 		}
 	})
@@ -73,7 +76,7 @@ func TestReconciler_ReadableAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := mustWorld(t, tenancy.Quotas{})
 		examine := storage.Define(w.reg, "test.examine", func(tx storage.Tx, runID string) (none struct{}, err error) {
-			run.Examine(tx, tenantID, runID)
+			state.ScheduleCheckNow(tx, state.KeysOf(tenantID, runID))
 			return none, nil
 		})
 		w.store.Start()

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/retention"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -19,7 +21,7 @@ func TestService_EndAll_PeerAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ack := globex
 		ack.FinalAck = true
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer, o.Grace = forwarding{ack}, time.Second })
+		w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer, o.Grace = forwarding{ack}, time.Second })
 		w.store.Start()
 		node := w.mustOpen(t, stackID, 1)
 		req := text("hi")
@@ -44,7 +46,7 @@ func TestService_EndAll_PeerAway(t *testing.T) {
 		}
 		var waits []tenancy.UnendedRuns
 		err := w.store.View(t.Context(), storage.Read{}, func(s storage.Snapshot) (err error) {
-			waits, err = run.Unended(s, tenantID, began)
+			waits, err = retention.Unended(s, tenantID, began)
 			return err
 		})
 		if err != nil || len(waits) != 1 || waits[0].Peer != "globex" || waits[0].Runs != 1 || waits[0].Until == nil || waits[0].Until.Sub(began) > time.Hour+time.Second {

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -51,9 +52,9 @@ func (w *world) mustWebhooks(t *testing.T) (req run.Request, wantNotified func(r
 func (w *world) mustOpenAll(t *testing.T, l run.Lease) {
 	t.Helper()
 	for range agent.MaxParallelCalls {
-		c := run.OpenCall{ID: id.New(id.ToolCall), ToolID: strings.Repeat("t", id.MaxLen), Needs: run.NeedsAnswer, StepID: id.New(id.Step)}
+		c := service.OpenCall{ID: id.New(id.ToolCall), ToolID: strings.Repeat("t", id.MaxLen), Needs: run.NeedsAnswer, StepID: id.New(id.Step)}
 		c.Input = json.RawMessage(`"` + strings.Repeat("x", run.MaxInput) + `"`)
-		if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 2, Open: []run.OpenCall{c}}); err != nil {
+		if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 2, Open: []service.OpenCall{c}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,12 +81,12 @@ func TestEnd_AtAllLimits(t *testing.T) {
 				t.Fatal(err)
 			}
 			input := strings.Repeat("x", run.MaxInput-20)
-			c := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.helper", Needs: run.NeedsRun, StepID: id.New(id.Step)}
-			c.Input, c.Child = json.RawMessage(`{"text":"`+input+`"}`), &run.Child{RunID: id.New(id.Run), AgentID: agentID, Text: input}
+			c := service.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.helper", Needs: run.NeedsRun, StepID: id.New(id.Step)}
+			c.Input, c.Child = json.RawMessage(`{"text":"`+input+`"}`), &service.Child{RunID: id.New(id.Run), AgentID: agentID, Text: input}
 			if err := w.runs.PrepareChild(t.Context(), &work.Assignment, "00f067aa0ba902b7", c.Child); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := w.runs.Append(t.Context(), run.Append{Lease: parent, After: 2, Open: []run.OpenCall{c}}); err != nil {
+			if _, err := w.runs.Append(t.Context(), service.Append{Lease: parent, After: 2, Open: []service.OpenCall{c}}); err != nil {
 				t.Fatal(err)
 			}
 			return w.mustChild(t, c)

@@ -10,15 +10,17 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // fetchOne fetches for a worker that keeps sessions.
-func (w *world) fetchOne(t *testing.T, worker string, wait time.Duration, sessions ...string) *run.Fetched {
+func (w *world) fetchOne(t *testing.T, worker string, wait time.Duration, sessions ...string) *toolqueue.Fetched {
 	t.Helper()
-	f := run.Fetch{WorkerID: worker, StartID: worker, Queue: "office", WaitMS: wait.Milliseconds(), Sessions: append([]string{}, sessions...)}
+	f := toolqueue.Fetch{WorkerID: worker, StartID: worker, Queue: "office", WaitMS: wait.Milliseconds(), Sessions: append([]string{}, sessions...)}
 	got, _, err := w.runs.FetchCalls(t.Context(), tenantID, f, still)
 	if err != nil {
 		t.Fatal(err)
@@ -27,9 +29,9 @@ func (w *world) fetchOne(t *testing.T, worker string, wait time.Duration, sessio
 }
 
 // mustParkWith parks a run that waits for n calls like c.
-func (w *world) mustParkWith(t *testing.T, c run.OpenCall, n int) run.Lease {
+func (w *world) mustParkWith(t *testing.T, c service.OpenCall, n int) run.Lease {
 	t.Helper()
-	a := run.Append{Lease: w.mustLease(t, text("works")), After: 1, Park: true, Events: []event.Draft{
+	a := service.Append{Lease: w.mustLease(t, text("works")), After: 1, Park: true, Events: []event.Draft{
 		draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`), draft(event.RunWaiting, `{"calls":[]}`),
 	}}
 	for range n {
@@ -46,11 +48,11 @@ func (w *world) mustParkWith(t *testing.T, c run.OpenCall, n int) run.Lease {
 func (w *world) sessionsLost(t *testing.T, runID string) (lost []bool) {
 	t.Helper()
 	err := w.store.View(t.Context(), storage.Read{}, func(r storage.Snapshot) error {
-		hot, err := run.HotOf(r, tenantID, runID)
+		hot, err := readHot(r, tenantID, runID)
 		if err != nil {
 			return err
 		}
-		journal, err := run.ReadJournal(r, tenantID, runID, hot.Sequence)
+		journal, err := readJournal(r, tenantID, runID, hot.Sequence)
 		for _, e := range journal {
 			var p payload.ToolCallCompleted
 			if e.Type == event.ToolCallCompleted && json.Unmarshal(e.Payload, &p) == nil {

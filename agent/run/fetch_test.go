@@ -10,21 +10,23 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // work is a call of a tool that a worker serves.
-func work(repeatable bool) run.OpenCall {
-	return run.OpenCall{Needs: run.NeedsResult, Served: run.Served{Queue: "office", TimeoutMS: 60_000, Repeatable: repeatable}}
+func work(repeatable bool) service.OpenCall {
+	return service.OpenCall{Needs: run.NeedsResult, Served: run.Served{Queue: "office", TimeoutMS: 60_000, Repeatable: repeatable}}
 }
 
 func still(context.Context) error { return nil }
 
-func (w *world) fetch(t *testing.T, worker string, wait time.Duration, holding ...string) *run.Fetched {
+func (w *world) fetch(t *testing.T, worker string, wait time.Duration, holding ...string) *toolqueue.Fetched {
 	t.Helper()
-	got, _, err := w.runs.FetchCalls(t.Context(), tenantID, run.Fetch{WorkerID: worker, StartID: worker, Queue: "office", Max: new(10), WaitMS: wait.Milliseconds(), Holding: holding}, still)
+	got, _, err := w.runs.FetchCalls(t.Context(), tenantID, toolqueue.Fetch{WorkerID: worker, StartID: worker, Queue: "office", Max: new(10), WaitMS: wait.Milliseconds(), Holding: holding}, still)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +34,7 @@ func (w *world) fetch(t *testing.T, worker string, wait time.Duration, holding .
 }
 
 // mustFetch fetches exactly this call.
-func (w *world) mustFetch(t *testing.T, worker string, wait time.Duration, c run.OpenCall) run.FetchedCall {
+func (w *world) mustFetch(t *testing.T, worker string, wait time.Duration, c service.OpenCall) toolqueue.FetchedCall {
 	t.Helper()
 	got := w.fetch(t, worker, wait)
 	if len(got.Calls) != 1 || got.Calls[0].ID != c.ID || len(got.Canceled) != 0 {
@@ -46,9 +48,9 @@ func (w *world) outcome(t *testing.T, runID string) *payload.ToolCallCompleted {
 	t.Helper()
 	var journal []event.Envelope
 	err := w.store.View(t.Context(), storage.Read{}, func(r storage.Snapshot) error {
-		hot, err := run.HotOf(r, tenantID, runID)
+		hot, err := readHot(r, tenantID, runID)
 		if err == nil {
-			journal, err = run.ReadJournal(r, tenantID, runID, hot.Sequence)
+			journal, err = readJournal(r, tenantID, runID, hot.Sequence)
 		}
 		return err
 	})
@@ -125,7 +127,7 @@ func TestService_FetchCalls_sameWorker(t *testing.T) {
 		_, call := w.mustPark(t, text("works"), work(c.repeatable))
 		fetch := func(startID string) int {
 			t.Helper()
-			got, _, err := w.runs.FetchCalls(t.Context(), tenantID, run.Fetch{WorkerID: "office-pc", StartID: startID, Queue: call.Queue, Max: new(10)}, still)
+			got, _, err := w.runs.FetchCalls(t.Context(), tenantID, toolqueue.Fetch{WorkerID: "office-pc", StartID: startID, Queue: call.Queue, Max: new(10)}, still)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -151,7 +153,7 @@ func TestService_FetchCalls_waits(t *testing.T) {
 		if after := w.store.Status().Applied; after != before {
 			t.Errorf("an idle worker wrote %d entries", after-before)
 		}
-		got := make(chan *run.Fetched, 3)
+		got := make(chan *toolqueue.Fetched, 3)
 		for _, worker := range []string{"wrk_a", "wrk_b", "wrk_c"} {
 			go func() { got <- w.fetch(t, worker, 20*time.Second) }()
 		}
@@ -259,7 +261,7 @@ func TestService_Offers(t *testing.T) {
 	if _, err := w.runs.Offers(t.Context(), storage.Read{}, tenantID, "office"); !fault.Is(err, fault.NotFound) {
 		t.Errorf("offers of nobody: %v", err)
 	}
-	f := run.Fetch{WorkerID: "wrk_a", Queue: "office", Offers: []run.Offer{{Name: "find", InputSchema: json.RawMessage(`{"type":"object"}`)}}}
+	f := toolqueue.Fetch{WorkerID: "wrk_a", Queue: "office", Offers: []toolqueue.Offer{{Name: "find", InputSchema: json.RawMessage(`{"type":"object"}`)}}}
 	for range 2 {
 		before := w.store.Status().Applied
 		if _, _, err := w.runs.FetchCalls(t.Context(), tenantID, f, still); err != nil {
@@ -284,14 +286,14 @@ func TestService_Offers(t *testing.T) {
 // A fetch names what it may not ask for.
 func TestService_FetchCalls_refused(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
-	ok := run.Fetch{WorkerID: "wrk_a", Queue: "office"}
-	for field, change := range map[string]func(*run.Fetch){
-		"fetch.worker_id": func(f *run.Fetch) { f.WorkerID = "a/b" },
-		"fetch.start_id":  func(f *run.Fetch) { f.StartID = "a/b" },
-		"fetch.queue":     func(f *run.Fetch) { f.Queue = "" },
-		"fetch.max":       func(f *run.Fetch) { f.Max = new(26) },
-		"fetch.wait_ms":   func(f *run.Fetch) { f.WaitMS = 30_001 },
-		"fetch.holding":   func(f *run.Fetch) { f.Holding = []string{"a b"} },
+	ok := toolqueue.Fetch{WorkerID: "wrk_a", Queue: "office"}
+	for field, change := range map[string]func(*toolqueue.Fetch){
+		"fetch.worker_id": func(f *toolqueue.Fetch) { f.WorkerID = "a/b" },
+		"fetch.start_id":  func(f *toolqueue.Fetch) { f.StartID = "a/b" },
+		"fetch.queue":     func(f *toolqueue.Fetch) { f.Queue = "" },
+		"fetch.max":       func(f *toolqueue.Fetch) { f.Max = new(26) },
+		"fetch.wait_ms":   func(f *toolqueue.Fetch) { f.WaitMS = 30_001 },
+		"fetch.holding":   func(f *toolqueue.Fetch) { f.Holding = []string{"a b"} },
 	} {
 		f := ok
 		change(&f)

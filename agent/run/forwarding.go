@@ -1,11 +1,13 @@
 package run
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // Phase is the state of a run's forwarding, as recorded at its origin.
@@ -111,73 +113,110 @@ func (f *Forwarding) Placement() Placement {
 	}
 }
 
-// ReadForwarding reads the forwarding of a run that another organisation executes.
-func ReadForwarding(r storage.Reader, k Keys) (*Forwarding, error) {
-	f, err := FindRecord[Forwarding](r, k.ForwardKey())
-	if err == nil && (f == nil || len(f.Targets) == 0) {
-		return nil, ErrDamaged("forward", k, nil)
-	}
-	return f, err
+// Stop is one organisation on the path of a run that is passed on.
+type Stop struct {
+	Organization string `json:"organization"`
+	StackID      string `json:"stack_id"`
 }
 
-// SaveForwarding stores the forwarding of a run.
-func (k Keys) SaveForwarding(tx storage.Tx, f *Forwarding) error {
-	return jsonkv.Set(tx, k.ForwardKey(), f)
-}
-
-// recordRefusal records why the current target does not take the run, and moves on to the next one that has not permanently refused. It
-// returns false if there is none.
-func recordRefusal(f *Forwarding, why Refusal) bool {
-	if f.Refusals == nil {
-		f.Refusals = make(map[int]Refusal)
+// path returns the organisations that a run passes through, or nil if its target executes it.
+func (f *Forwarding) path() []Stop {
+	if len(f.Beyond) == 0 {
+		return nil
 	}
-	f.Refusals[f.Next], f.LastRefusal = why, &why
-	for range f.Targets {
-		f.Next = (f.Next + 1) % len(f.Targets)
-		if !f.Refusals[f.Next].Permanent {
-			return true
-		}
-	}
-	return false
-}
-
-// errNotTaken says that nobody took the run before its deadline.
-func errNotTaken(f *Forwarding, st *State) *fault.Error {
 	t := f.Target()
-	e := fault.New(fault.Unavailable, "No peer took the run within its %v: %s was tried last; see 'agentos peers list', or give the run more time.",
-		time.Duration(st.DeadlineMS-st.CreatedMS)*time.Millisecond, t.Organization)
-	return withRefusals(f, e.With("service", "peer").With("peer", t.Organization))
+	return append([]Stop{{Organization: t.Organization, StackID: t.StackID}}, f.Beyond...)
 }
 
-// errRefused says that every target has permanently refused the run.
-func errRefused(f *Forwarding) *fault.Error {
-	last := f.LastRefusal
-	e := fault.New(last.Code, "%s does not take the run: %s", last.Organization, last.Message)
-	if last.Reason != "" {
-		e = e.With("reason", last.Reason)
-	}
-	if last.ResetsAt != nil {
-		e = e.With("resets_at", last.ResetsAt.UTC().Format(time.RFC3339))
-	}
-	return withRefusals(f, e.With("peer", last.Organization))
+// MayApprove reports whether every grant on the run's path has calls:approve.
+func (f *Forwarding) MayApprove() bool { return f.Target().Approving && f.UnapprovedHop == 0 }
+
+// MayWait reports whether the run may wait for calls at any of its targets.
+func (f *Forwarding) MayWait() bool {
+	return slices.ContainsFunc(f.Targets, func(t Target) bool { return t.Waiting })
 }
 
-func withRefusals(f *Forwarding, e *fault.Error) *fault.Error {
-	var list []Refusal
-	for i := range f.Targets {
-		if r, ok := f.Refusals[i]; ok {
-			list = append(list, r)
-		}
+// MaxWaitMS returns how far the deadline of a run may move while it waits at its executor. If the request doesn't say, the executor's agent does,
+// so the origin goes along as far as any run may wait.
+func (f *Forwarding) MaxWaitMS(o *RunOptions) int64 {
+	if f.MayWait() && f.Given&(GivenWait|GivenTimeout) == 0 {
+		return agent.MaxWaitMS
 	}
-	if len(list) == 0 {
-		return e
-	}
-	return e.With("refusals", list)
+	return o.MaxWaitMS
 }
 
-// errLost says that the peer that has the run did not respond in time.
-func errLost(f *Forwarding, st *State) *fault.Error {
-	t := f.Target()
-	e := fault.New(fault.Unavailable, "%s took the run and did not respond in time; whatever it reports from now on does not count. It may have had effects: check first, before you create it again.", t.Organization)
-	return e.With("service", "peer").With("peer", t.Organization).With("peer_lost", true).With("last_sequence", st.Sequence).Unknown()
+// Redaction is how the request of one offer is redacted. It is a copy of the route's ruleset,
+// because the executor recognises a repeated request by its hash: whoever sends it again has to
+// produce the same content, even if the ruleset has changed since.
+type Redaction struct {
+	Ruleset      policy.Ruleset `json:"ruleset"`
+	PseudonymKey string         `json:"pseudonym_key"`
 }
+
+// RulesetFor returns the id of the ruleset that redacts what is sent to t, or "" for none.
+func (f *Forwarding) RulesetFor(t *Target) string { return *cmp.Or(t.Redact, &f.Redact) }
+
+// Redacts reports whether what is sent to any of the targets is redacted.
+func (f *Forwarding) Redacts() bool {
+	return slices.ContainsFunc(f.Targets, func(t Target) bool { return f.RulesetFor(&t) != "" })
+}
+
+// Failover is the part of a Forwarding that only runs have whose route replaces them.
+type Failover struct {
+	// Earlier is the number of runs that were replaced before this one.
+	Earlier int `json:"earlier,omitempty"`
+	// Obstacle is set once something has happened that must not happen twice.
+	Obstacle Obstacle `json:"obstacle,omitempty"`
+	// Restrictions are those of the first run. Earlier releases don't store them, and a replacement
+	// then goes only to targets that the lost run had.
+	Restrictions *Restrictions `json:"restrictions,omitempty"`
+	// Excluded has the keys of the targets that earlier runs have lost, or that refused them for good.
+	Excluded []string `json:"excluded,omitempty"`
+	// ReplacedBy is the id of the run that has replaced this one.
+	ReplacedBy string `json:"replaced_by,omitempty"`
+}
+
+// Obstacle is the reason why a lost run is not replaced, as details.not_replaced names it.
+type Obstacle string
+
+// The obstacles to a replacement.
+const (
+	ObstacleNotOrigin     Obstacle = "not_origin"
+	ObstacleCallEnded     Obstacle = "call_ended"
+	ObstacleApproval      Obstacle = "approval"
+	ObstacleAnswer        Obstacle = "answer"
+	ObstacleCalledAgent   Obstacle = "called_agent"
+	ObstacleNotRepeatable Obstacle = "not_repeatable"
+	ObstacleReplacedTwice Obstacle = "replaced_twice"
+	ObstacleNoTarget      Obstacle = "no_target"
+	ObstacleNoTime        Obstacle = "no_time"
+	ObstacleNoMoney       Obstacle = "no_money"
+	ObstacleRefused       Obstacle = "refused"
+)
+
+// Error completes the sentence "It was not replaced, because".
+func (o Obstacle) Error() string {
+	return map[Obstacle]string{
+		ObstacleNotOrigin:     "only the organisation that created a run replaces it",
+		ObstacleCallEnded:     "the run that called it no longer waits for it",
+		ObstacleApproval:      "it has asked for an approval, which may have been given",
+		ObstacleAnswer:        "one of its questions was answered",
+		ObstacleCalledAgent:   "it has called another agent, whose approvals and effects are not known here",
+		ObstacleNotRepeatable: "the offer is not marked as repeatable",
+		ObstacleReplacedTwice: "its work has been replaced twice already",
+		ObstacleNoTarget:      "its route has no other target that can take it",
+		ObstacleNoTime:        "its time is over",
+		ObstacleNoMoney:       "too little is left of its limit or of the tenant's budget",
+		ObstacleRefused:       "the tenant is not active, or something that the run needs is gone",
+	}[o]
+}
+
+// Restrictions are the parts of a Placing that a run's record doesn't have.
+type Restrictions struct {
+	Selector *Selector `json:"selector,omitempty"`
+	Features []string  `json:"features,omitempty"`
+	StepsAt  *string   `json:"steps_at,omitempty"`
+}
+
+// ClusterKey identifies the target's cluster.
+func (t *Target) ClusterKey() string { return t.Organization + "/" + t.PeeringID }

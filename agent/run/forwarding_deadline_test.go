@@ -7,6 +7,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
@@ -45,7 +47,7 @@ func TestForward_Deadline(t *testing.T) {
 		if got.Error.Code != string(fault.Unavailable) || got.Error.Details["peer_lost"] != true {
 			t.Errorf("it was lost: %+v", got.Error)
 		}
-		if _, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 2, Events: relayed(f, 2, draft(event.RunStarted, `{}`))}); !refusedAs(err, "final") {
+		if _, err := s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: 2, Events: relayed(f, 2, draft(event.RunStarted, `{}`))}); !refusedAs(err, "final") {
 			t.Errorf("what comes late: %v", err)
 		}
 	})
@@ -58,7 +60,7 @@ func TestForward_Deadline(t *testing.T) {
 func TestForward_DeadlineWhilePaused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wake := time.Now().Add(time.Minute)
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) {
+		w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) {
 			o.Placer = forwarding{globex}
 			o.Resumed = func() time.Time { // pauses without end, until wake
 				if now := time.Now(); now.Before(wake) {

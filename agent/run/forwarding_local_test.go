@@ -11,6 +11,8 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -48,7 +50,7 @@ func TestForward_Home(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			one := int64(1)
-			w := mustWorld(t, tenancy.Quotas{Runs: tenancy.RunQuotas{MaxConcurrentRuns: &one}}, func(o *run.WiringOptions) { o.Placer = forwarding{globex, own} })
+			w := mustWorld(t, tenancy.Quotas{Runs: tenancy.RunQuotas{MaxConcurrentRuns: &one}}, func(o *wiring.Options) { o.Placer = forwarding{globex, own} })
 			defaults := json.RawMessage(`{"max_steps":3,"timeout_ms":90000}`)
 			if _, _, _, err := w.catalog.PutAgent(t.Context(), actor(tenantID), agent.Agent{ID: agentID, RunDefaults: defaults}); err != nil {
 				t.Fatal(err)
@@ -75,7 +77,7 @@ func TestForward_Home(t *testing.T) {
 			}
 			last := uint64(len(work.Journal))
 			end := []event.Draft{draft(event.RunStarted, `{}`), draft(event.RunCompleted, `{"output":{"type":"text","text":"done"}}`)}
-			if _, err := s.Append(t.Context(), run.Append{Lease: l, After: last, Events: end}); err != nil {
+			if _, err := s.Append(t.Context(), service.Append{Lease: l, After: last, Events: end}); err != nil {
 				t.Fatal(err)
 			}
 			if got = w.get(t.Context(), t, made.ID); got.Status != run.Completed || got.Output.Text != "done" {
@@ -102,7 +104,7 @@ func TestForward_Home(t *testing.T) {
 // TestForward_HomeRefuses checks that a run that can't be executed here after all goes on to the next target, and ends if there
 // is none.
 func TestForward_HomeRefuses(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = forwarding{globex, own} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer = forwarding{globex, own} })
 	s, node := w.runs, w.mustOpen(t, stackID, 1)
 	made, l := mustFallback(t, s, node, "agt_gone")
 	if err := s.Offer(t.Context(), l, 1, "", id.New(id.Event)); err != nil {
@@ -137,7 +139,7 @@ func (p asked) Place(ctx context.Context, in run.Placing, fresh bool) (*run.Plac
 // A run whose answer has to fit a schema is given only to organisations that check it. A dry run says the same.
 func TestService_Create_outputSchemaAbroad(t *testing.T) {
 	var features []string
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = asked{forwarding{globex}, &features} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer = asked{forwarding{globex}, &features} })
 	for schema, want := range map[string]string{`{"type":"object"}`: "output_schema", `null`: ""} {
 		req := text("hello")
 		req.OutputSchema = json.RawMessage(schema)

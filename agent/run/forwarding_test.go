@@ -9,6 +9,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
@@ -29,7 +31,7 @@ var (
 // mustForwarding creates a world whose runs go to targets, and returns its service as well.
 func mustForwarding(t *testing.T, targets ...run.Target) (*world, *services) {
 	t.Helper()
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer, o.Grace = forwarding(targets), time.Second })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer, o.Grace = forwarding(targets), time.Second })
 	return w, w.runs
 }
 
@@ -44,7 +46,7 @@ func mustNext(t *testing.T, leases <-chan run.Lease) run.Lease {
 	}
 }
 
-func mustForward(t *testing.T, s *services, l run.Lease) *run.Forward {
+func mustForward(t *testing.T, s *services, l run.Lease) *outbound.Forward {
 	t.Helper()
 	f, err := s.LoadForward(t.Context(), l)
 	if err != nil {
@@ -54,7 +56,7 @@ func mustForward(t *testing.T, s *services, l run.Lease) *run.Forward {
 }
 
 // relayed returns envelopes as an executor would send them, beginning with sequence number after+1.
-func relayed(f *run.Forward, after uint64, drafts ...event.Draft) [][]byte {
+func relayed(f *outbound.Forward, after uint64, drafts ...event.Draft) [][]byte {
 	var out [][]byte
 	head := f.Head()
 	for i := range drafts {
@@ -103,7 +105,7 @@ func TestForward_WholeLife(t *testing.T) {
 	}
 	started := relayed(f, 2, draft(event.RunStarted, `{"status":"running","stack_id":"stk_g2","attempt":1}`))
 	for range 2 {
-		last, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 2, Events: started})
+		last, err := s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: 2, Events: started})
 		if err != nil || last != 3 {
 			t.Fatalf("relayed to %d, %v", last, err)
 		}
@@ -111,12 +113,12 @@ func TestForward_WholeLife(t *testing.T) {
 	if err := s.Withdraw(t.Context(), l, 1, run.Refusal{}); !refusedAs(err, "phase") {
 		t.Errorf("withdrawn after it was taken: %v", err)
 	}
-	if _, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 2, After: 3, Events: relayed(f, 3, draft(event.StepStarted, `{}`))}); !refusedAs(err, "phase") {
+	if _, err := s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 2, After: 3, Events: relayed(f, 3, draft(event.StepStarted, `{}`))}); !refusedAs(err, "phase") {
 		t.Errorf("another attempt's events: %v", err)
 	}
 	final := relayed(f, 3, draft(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"done"}}`))
 	for range 2 {
-		last, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 3, Events: final})
+		last, err := s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: 3, Events: final})
 		if err != nil || last != 4 {
 			t.Fatalf("relayed to %d, %v", last, err)
 		}
@@ -126,7 +128,7 @@ func TestForward_WholeLife(t *testing.T) {
 		t.Errorf("ended as %+v", got)
 	}
 	waitFor(t, func() bool { return node.Held() == 0 })
-	if _, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 4, Events: relayed(f, 4, draft(event.StepStarted, `{}`))}); !refusedAs(err, "final") {
+	if _, err := s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: 4, Events: relayed(f, 4, draft(event.StepStarted, `{}`))}); !refusedAs(err, "final") {
 		t.Errorf("after the end: %v", err)
 	}
 }
@@ -289,7 +291,7 @@ func (a live) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 // TestForward_OfferedAtOnce checks that a run that its node can send immediately is created and offered in one command. Only the
 // holder of the lease from that command knows that nobody has sent the run.
 func TestForward_OfferedAtOnce(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer, o.Grace = live{globex, initech}, time.Second })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer, o.Grace = live{globex, initech}, time.Second })
 	s, node := w.runs, w.mustOpen(t, "stk_first", 2)
 	waitFor(t, func() bool { return node.ID() != "" })
 	create := func(session string) (*run.Run, run.Lease) {
@@ -359,7 +361,7 @@ func (h here) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 }
 
 func TestCreate_AtANode(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = here("stk_second") })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer = here("stk_second") })
 	first, second := w.mustOpen(t, "stk_first", 5), w.mustOpen(t, "stk_second", 2)
 	waitFor(t, func() bool { return first.ID() != "" && second.ID() != "" })
 	for i, want := range []string{"stk_second", "stk_second", "stk_first"} { // the third run finds no free worker there
@@ -383,7 +385,7 @@ func TestRelay_Unreadable(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := mustForward(t, s, l)
-	a := run.Relay{Lease: l, Attempt: f.Attempt, After: f.Last, Events: relayed(f, f.Last, draft(event.RunStarted, `{}`))}
+	a := outbound.Relay{Lease: l, Attempt: f.Attempt, After: f.Last, Events: relayed(f, f.Last, draft(event.RunStarted, `{}`))}
 	if a.After, err = s.Relay(t.Context(), a); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,9 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -21,7 +24,7 @@ type remoteWait struct {
 	runID  string
 	lease  run.Lease
 	leases <-chan run.Lease
-	f      *run.Forward
+	f      *outbound.Forward
 	last   uint64
 	began  time.Time // by globex's clock
 	notify storage.Call[[]run.News, int]
@@ -31,7 +34,7 @@ type remoteWait struct {
 func mustWaitThere(t *testing.T, needs string, target run.Target, o run.RunOptions) *remoteWait {
 	t.Helper()
 	target.Waiting = true
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = forwarding{target} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer = forwarding{target} })
 	r := &remoteWait{world: w, t: t, began: time.Now().Add(-time.Hour).Truncate(time.Millisecond)}
 	r.notify = storage.Define(w.reg, "test.notify", func(tx storage.Tx, news []run.News) (int, error) {
 		return w.commands.Outbound.Notify(tx, globex.PeeringID, news)
@@ -58,7 +61,7 @@ func mustWaitThere(t *testing.T, needs string, target run.Target, o run.RunOptio
 func (r *remoteWait) relay(at time.Time, drafts ...event.Draft) {
 	r.t.Helper()
 	head := r.f.Head()
-	a := run.Relay{Lease: r.lease, Attempt: 1, After: r.last}
+	a := outbound.Relay{Lease: r.lease, Attempt: 1, After: r.last}
 	for i := range drafts {
 		a.Events = append(a.Events, event.AppendEnvelope(nil, &head, &drafts[i], r.last+uint64(i)+1, at))
 	}
@@ -165,7 +168,7 @@ func TestLetGo_ExecutorDeadline(t *testing.T) {
 // What people here answer is kept until the executor's journal has it. A cancel needs a relay, too.
 func TestLetGo_Unsent(t *testing.T) {
 	r := mustWaitThere(t, "answer", globex, run.RunOptions{})
-	calls, _, _, err := r.runs.ListCalls(t.Context(), storage.Read{}, tenantID, run.CallFilter{}, "", 0)
+	calls, _, _, err := r.runs.ListCalls(t.Context(), storage.Read{}, tenantID, query.CallFilter{}, "", 0)
 	if err != nil || len(calls) != 1 || string(calls[0].Input) != `{"question":"Well?"}` {
 		t.Fatalf("the list has %+v: %v", calls, err)
 	}

@@ -9,6 +9,11 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -18,11 +23,11 @@ import (
 // judged is an executor of runs whose origin reports how they ended there.
 type judged struct {
 	*accepting
-	conclude storage.Call[run.Conclusion, run.Concluded]
+	conclude storage.Call[inbound.Conclusion, inbound.Concluded]
 	node     *queue.Sessions
 }
 
-func mustJudged(t *testing.T, quotas tenancy.Quotas, change ...func(*run.WiringOptions)) *judged {
+func mustJudged(t *testing.T, quotas tenancy.Quotas, change ...func(*wiring.Options)) *judged {
 	t.Helper()
 	w := &judged{accepting: newAccepting(t, quotas, change...)}
 	w.conclude = storage.Define(w.reg, "test.conclude", w.commands.Inbound.Conclude)
@@ -46,7 +51,7 @@ func (w *judged) mustAccept(t *testing.T, runID string) run.Lease {
 
 func (w *judged) mustAppend(t *testing.T, l run.Lease, after uint64, d event.Draft) string {
 	t.Helper()
-	if _, err := w.s.Append(t.Context(), run.Append{Lease: l, After: after, Events: []event.Draft{d}}); err != nil {
+	if _, err := w.s.Append(t.Context(), service.Append{Lease: l, After: after, Events: []event.Draft{d}}); err != nil {
 		t.Fatal(err)
 	}
 	return d.ID
@@ -58,9 +63,9 @@ func (w *judged) mustEnd(t *testing.T, l run.Lease) string {
 	return w.mustAppend(t, l, 3, draft(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"done"}}`))
 }
 
-func (w *judged) mustReport(t *testing.T, runID string, sequence uint64, finalID string, stop bool) run.Concluded {
+func (w *judged) mustReport(t *testing.T, runID string, sequence uint64, finalID string, stop bool) inbound.Concluded {
 	t.Helper()
-	done, _, err := w.conclude.Do(t.Context(), w.store, "", run.Conclusion{
+	done, _, err := w.conclude.Do(t.Context(), w.store, "", inbound.Conclusion{
 		Origin: acme, TenantID: tenantID, RunID: runID, Sequence: sequence, FinalID: finalID, Stop: stop, By: "usr_one@acme.example", EventID: id.New(id.Event),
 	})
 	if err != nil {
@@ -72,7 +77,7 @@ func (w *judged) mustReport(t *testing.T, runID string, sequence uint64, finalID
 // listed returns the ids of the runs with a status.
 func (w *judged) listed(t *testing.T, s run.Status) (ids []string) {
 	t.Helper()
-	list, _, _, err := w.s.List(t.Context(), storage.Read{}, tenantID, run.Filter{Status: s}, "", 0)
+	list, _, _, err := w.s.List(t.Context(), storage.Read{}, tenantID, query.Filter{Status: s}, "", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +130,7 @@ func TestConclude(t *testing.T) {
 func TestConclude_FirstRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := mustJudged(t, tenancy.Quotas{})
-		hide := storage.Define(w.reg, "test.hide", run.Hide)
+		hide := storage.Define(w.reg, "test.hide", hideEnd)
 		for _, reported := range []bool{true, false} {
 			name := map[bool]string{true: "run_1", false: "run_2"}[reported]
 			final := w.mustEnd(t, w.mustAccept(t, name))
@@ -156,10 +161,10 @@ func TestConclude_FirstRelease(t *testing.T) {
 	})
 }
 
-func hotOf(t *testing.T, w *world, runID string) (hot run.Hot, err error) {
+func hotOf(t *testing.T, w *world, runID string) (hot hotState, err error) {
 	t.Helper()
 	err = w.store.View(t.Context(), storage.Read{}, func(r storage.Snapshot) (err error) {
-		hot, err = run.HotOf(r, tenantID, runID)
+		hot, err = readHot(r, tenantID, runID)
 		return err
 	})
 	return hot, err
@@ -235,7 +240,7 @@ func TestConclude_Otherwise(t *testing.T) {
 	if _, err := w.arrive(t, arrival("run_4", 1)); !refusedAs(err, "canceled") {
 		t.Errorf("it comes late: %v", err)
 	}
-	stranger := run.Conclusion{Origin: acme, TenantID: tenantID, RunID: "run_3", Sequence: 4, FinalID: "evt_x"}
+	stranger := inbound.Conclusion{Origin: acme, TenantID: tenantID, RunID: "run_3", Sequence: 4, FinalID: "evt_x"}
 	stranger.Origin.PeeringID = "prg_other"
 	if _, _, err := w.conclude.Do(t.Context(), w.store, "", stranger); !fault.Is(err, fault.NotFound) {
 		t.Errorf("told by another peering: %v", err)
@@ -243,7 +248,7 @@ func TestConclude_Otherwise(t *testing.T) {
 }
 
 // mustPass accepts a run from acme that is forwarded to globex, which has accepted it.
-func (w *judged) mustPass(t *testing.T, runID string) (run.Lease, *run.Forward) {
+func (w *judged) mustPass(t *testing.T, runID string) (run.Lease, *outbound.Forward) {
 	t.Helper()
 	a, hops := arrival(runID, 1), 2
 	a.FinalAck, a.Meta.Hops, a.Meta.Via = true, &hops, []run.Hop{{Node: "spiffe://acme.example/node/stk_a1", ClusterID: "clu_a"}}
@@ -257,7 +262,7 @@ func (w *judged) mustPass(t *testing.T, runID string) (run.Lease, *run.Forward) 
 	return l, mustForward(t, w.s, l)
 }
 
-func tellsGlobex(o *run.WiringOptions) {
+func tellsGlobex(o *wiring.Options) {
 	tells := globex
 	tells.FinalAck = true
 	o.Placer = forwarding{tells}
@@ -272,7 +277,7 @@ func TestConclude_Middle(t *testing.T) {
 		name := map[bool]string{true: "run_1", false: "run_2"}[same]
 		l, f := w.mustPass(t, name)
 		events := relayed(f, 3, draft(event.RunStarted, `{"status":"running"}`), draft(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"x"}}`))
-		if _, err := w.s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 3, Events: events}); err != nil {
+		if _, err := w.s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: 3, Events: events}); err != nil {
 			t.Fatal(err)
 		}
 		if f, err := w.s.LoadForward(t.Context(), l); !refusedAs(err, "fenced") {
@@ -365,7 +370,7 @@ func TestRecordAck(t *testing.T) {
 			err = s.GiveUp(t.Context(), l, 1, nil)
 		} else {
 			events := relayed(f, 2, draft(event.RunStarted, `{"status":"running"}`), draft(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"x"}}`))
-			_, err = s.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: 2, Events: events})
+			_, err = s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: 2, Events: events})
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -20,7 +22,7 @@ import (
 type accepting struct {
 	*world
 	s    *services
-	take storage.Call[run.Inbound, run.InboundResult]
+	take storage.Call[inbound.Inbound, inbound.Result]
 	stop storage.Call[cancelInbound, struct{}]
 }
 
@@ -30,7 +32,7 @@ type cancelInbound struct {
 	Event  string
 }
 
-func newAccepting(t *testing.T, quotas tenancy.Quotas, change ...func(*run.WiringOptions)) *accepting {
+func newAccepting(t *testing.T, quotas tenancy.Quotas, change ...func(*wiring.Options)) *accepting {
 	t.Helper()
 	w := &accepting{world: mustWorld(t, quotas, change...)}
 	w.take = storage.Define(w.reg, "test.take", w.commands.Inbound.Accept)
@@ -43,12 +45,12 @@ func newAccepting(t *testing.T, quotas tenancy.Quotas, change ...func(*run.Wirin
 
 var acme = run.Origin{PeeringID: "prg_a", Organization: "acme", TrustDomain: "acme.example", ClusterID: "clu_a", StackID: "stk_a1", TenantID: "tnt_theirs"}
 
-func arrival(runID string, attempt uint64) *run.Arrival {
+func arrival(runID string, attempt uint64) *inbound.Arrival {
 	return arrivalOf(acme.TenantID, runID, attempt)
 }
 
 // arrivalOf returns a run of the tenant theirs at acme.
-func arrivalOf(theirs, runID string, attempt uint64) *run.Arrival {
+func arrivalOf(theirs, runID string, attempt uint64) *inbound.Arrival {
 	origin := acme
 	origin.TenantID = theirs
 	head := event.Head{TenantID: theirs, AgentID: agentID, RunID: runID, Traceparent: traceparent}
@@ -63,17 +65,17 @@ func arrivalOf(theirs, runID string, attempt uint64) *run.Arrival {
 	by.Auth.Principal.ID = "usr_one@acme.example"
 	request := text("hi")
 	request.IdempotencyKey = "key-" + runID
-	return &run.Arrival{
-		Inbound: run.Inbound{Origin: origin, Attempt: attempt, RemainingMS: 60_000},
+	return &inbound.Arrival{
+		Inbound: inbound.Inbound{Origin: origin, Attempt: attempt, RemainingMS: 60_000},
 		RunID:   runID, AgentID: agentID, By: by, Request: request, Journal: journal, Meta: meta,
 	}
 }
 
-func (w *accepting) arrive(t *testing.T, a *run.Arrival) (run.InboundResult, error) {
+func (w *accepting) arrive(t *testing.T, a *inbound.Arrival) (inbound.Result, error) {
 	t.Helper()
 	in, err := w.s.PrepareInbound(t.Context(), a)
 	if err != nil {
-		return run.InboundResult{}, err
+		return inbound.Result{}, err
 	}
 	taken, _, err := w.take.Do(t.Context(), w.store, "", *in)
 	return taken, err
@@ -88,7 +90,7 @@ func (nowhere) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 
 // TestPrepareInbound_Nowhere checks that the refusal of another organisation's run doesn't reveal where our own runs could go.
 func TestPrepareInbound_Nowhere(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = nowhere{} })
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer = nowhere{} })
 	_, err := w.runs.PrepareInbound(t.Context(), arrival("run_1", 1))
 	if f := fault.Of(err); f.Code != fault.UnsupportedCapability || len(f.Details) != 0 || strings.Contains(f.Message, "secret") {
 		t.Errorf("refused with %+v", f)
@@ -126,7 +128,7 @@ func TestAccept(t *testing.T) {
 		t.Errorf("the id of our own run: %+v, %v", taken, err)
 	}
 	err = w.store.View(t.Context(), storage.Read{}, func(r storage.Snapshot) error {
-		if o, ok, err := run.OriginOf(r, tenantID, "run_1"); err != nil || !ok || o != acme {
+		if o, ok, err := inbound.OriginOf(r, tenantID, "run_1"); err != nil || !ok || o != acme {
 			t.Errorf("it's from %+v, %v, %v", o, ok, err)
 		}
 		return nil
@@ -354,7 +356,7 @@ func TestAccept_RefusesMany(t *testing.T) {
 func TestAccept_GrantBound(t *testing.T) {
 	w := newAccepting(t, tenancy.Quotas{})
 	two := int64(2)
-	bounded := func(runID string) run.InboundResult {
+	bounded := func(runID string) inbound.Result {
 		a := arrival(runID, 1)
 		a.MaxRuns = &two
 		taken, err := w.arrive(t, a)
@@ -379,12 +381,12 @@ func TestAccept_GrantBound(t *testing.T) {
 
 func TestAccept_BadJournal(t *testing.T) {
 	w := newAccepting(t, tenancy.Quotas{})
-	for name, spoil := range map[string]func(a *run.Arrival){
-		"none":           func(a *run.Arrival) { a.Journal = nil },
-		"another tenant": func(a *run.Arrival) { a.Origin.TenantID = "tnt_x" },
-		"gap":            func(a *run.Arrival) { a.Journal = a.Journal[1:] },
-		"garbage":        func(a *run.Arrival) { a.Journal[0] = json.RawMessage(`{}`) },
-		"another run":    func(a *run.Arrival) { a.RunID = "run_2" },
+	for name, spoil := range map[string]func(a *inbound.Arrival){
+		"none":           func(a *inbound.Arrival) { a.Journal = nil },
+		"another tenant": func(a *inbound.Arrival) { a.Origin.TenantID = "tnt_x" },
+		"gap":            func(a *inbound.Arrival) { a.Journal = a.Journal[1:] },
+		"garbage":        func(a *inbound.Arrival) { a.Journal[0] = json.RawMessage(`{}`) },
+		"another run":    func(a *inbound.Arrival) { a.RunID = "run_2" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := arrival("run_1", 1)

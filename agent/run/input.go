@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // The types of an input.
@@ -292,4 +293,54 @@ func sizeOf(messages []InputMessage) int {
 		return MaxMessageBytes
 	}
 	return len(raw)
+}
+
+// HasToolCalls reports whether the input has calls of the client's tools.
+func (in *Input) HasToolCalls() bool {
+	return slices.ContainsFunc(in.Messages, func(m InputMessage) bool { return len(m.ToolCalls) > 0 })
+}
+
+// Texts returns the text of the input, or that of each of its messages.
+func (in *Input) Texts() []string {
+	if len(in.Messages) == 0 {
+		return []string{in.Text}
+	}
+	texts := make([]string, len(in.Messages))
+	for i := range in.Messages {
+		texts[i] = in.Messages[i].text()
+	}
+	return texts
+}
+
+// Redact replaces the input's texts, without modifying the messages that it shares. Replacements
+// can be longer than the originals, so it drops as many of the first earlier messages as necessary.
+func (in *Input) Redact(rules *policy.Rules, earlier int) {
+	if len(in.Messages) == 0 {
+		in.Text = rules.Redact(in.Text)
+		return
+	}
+	messages := slices.Clone(in.Messages)
+	for i := range messages {
+		parts := slices.Clone(messages[i].Content)
+		for j := range parts {
+			parts[j].Text = rules.Redact(parts[j].Text)
+		}
+		messages[i].Content, messages[i].ToolCalls = parts, redactCalls(rules, messages[i].ToolCalls)
+	}
+	in.redactTools(rules)
+	if size := sizeOf(messages) + in.toolBytes(); size > MaxMessageBytes {
+		for ; earlier > 0 && (size > MaxMessageBytes || messages[0].Role != "user"); earlier-- {
+			size -= sizeOf(messages[:1]) - len("[]") + len(",")
+			messages = messages[1:]
+		}
+	}
+	in.Messages = messages
+	in.SetDefaults()
+}
+
+// HasFiles reports whether a message has an image or a file.
+func (in *Input) HasFiles() bool {
+	return slices.ContainsFunc(in.Messages, func(m InputMessage) bool {
+		return slices.ContainsFunc(m.Content, func(p Part) bool { return p.Type != TextPart })
+	})
 }

@@ -11,6 +11,9 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -24,7 +27,7 @@ func started() event.Draft { return draft(event.RunStarted, `{"status":"running"
 
 func (w *world) mustAppend(tb testing.TB, l run.Lease, after uint64, events ...event.Draft) uint64 {
 	tb.Helper()
-	last, err := w.runs.Append(tb.Context(), run.Append{Lease: l, After: after, Events: events})
+	last, err := w.runs.Append(tb.Context(), service.Append{Lease: l, After: after, Events: events})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -38,7 +41,7 @@ func TestService_Append(t *testing.T) {
 	l := w.mustLease(t, text("hello"))
 	w.mustAppend(t, l, 1, started())
 	hash := w.store.Status().Hash
-	refused := func(name string, a run.Append, code fault.Code) *fault.Error {
+	refused := func(name string, a service.Append, code fault.Code) *fault.Error {
 		t.Helper()
 		_, err := w.runs.Append(t.Context(), a)
 		if !fault.Is(err, code) {
@@ -50,7 +53,7 @@ func TestService_Append(t *testing.T) {
 		return fault.Of(err)
 	}
 	step := draft(event.StepStarted, `{}`)
-	long := draft(event.StepStarted, `{"x":"`+strings.Repeat("x", run.MaxPayload)+`"}`)
+	long := draft(event.StepStarted, `{"x":"`+strings.Repeat("x", state.MaxPayload)+`"}`)
 	for name, c := range map[string]struct {
 		events []event.Draft
 		code   fault.Code
@@ -67,53 +70,53 @@ func TestService_Append(t *testing.T) {
 		"unknown type":            {[]event.Draft{draft("agentos.other", `{}`)}, fault.InvalidRequest},
 		"usage that isn't":        {[]event.Draft{draft(event.ModelCompleted, `{"usage":{"input_tokens":-5}}`)}, fault.InvalidRequest},
 	} {
-		refused(name, run.Append{Lease: l, After: 2, Events: c.events}, c.code)
+		refused(name, service.Append{Lease: l, After: 2, Events: c.events}, c.code)
 	}
 	other := l
 	other.SessionID = "ses_other"
-	if e := refused("another's lease", run.Append{Lease: other, After: 2, Events: []event.Draft{step}}, fault.Conflict); e.Details["last_sequence"] != nil {
+	if e := refused("another's lease", service.Append{Lease: other, After: 2, Events: []event.Draft{step}}, fault.Conflict); e.Details["last_sequence"] != nil {
 		t.Error("a fenced writer is told where to go on")
 	}
-	if e := refused("behind", run.Append{Lease: l, After: 1, Events: []event.Draft{step}}, fault.Conflict); e.Details["last_sequence"] != uint64(2) {
+	if e := refused("behind", service.Append{Lease: l, After: 1, Events: []event.Draft{step}}, fault.Conflict); e.Details["last_sequence"] != uint64(2) {
 		t.Errorf("details %v", e.Details)
 	}
-	refused("ahead", run.Append{Lease: l, After: 3, Events: []event.Draft{step}}, fault.Conflict)
+	refused("ahead", service.Append{Lease: l, After: 3, Events: []event.Draft{step}}, fault.Conflict)
 	elsewhere := l
 	elsewhere.TenantID = "tnt_other"
-	refused("another tenant's", run.Append{Lease: elsewhere, After: 2, Events: []event.Draft{step}}, fault.NotFound)
+	refused("another tenant's", service.Append{Lease: elsewhere, After: 2, Events: []event.Draft{step}}, fault.NotFound)
 
 	t.Run("what rides along is refused with it", func(t *testing.T) {
 		reserve := func(tokens int64) *quota.Reservation {
 			return &quota.Reservation{ID: id.New(id.Reservation), Tokens: tokens, Expires: time.Now().Add(time.Hour)}
 		}
-		refused("over the budget", run.Append{Lease: l, After: 2, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: reserve(101)}, fault.QuotaExceeded)
-		last, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 2, Events: []event.Draft{draft(event.ToolCallRequested, `{}`)}, ToolCall: true})
+		refused("over the budget", service.Append{Lease: l, After: 2, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: reserve(101)}, fault.QuotaExceeded)
+		last, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 2, Events: []event.Draft{draft(event.ToolCallRequested, `{}`)}, ToolCall: true})
 		if err != nil || last != 3 {
 			t.Fatal(last, err)
 		}
 		hash = w.store.Status().Hash
-		refused("one tool call too many", run.Append{Lease: l, After: 3, Events: []event.Draft{draft(event.ToolCallRequested, `{}`)}, ToolCall: true}, fault.RateLimited)
+		refused("one tool call too many", service.Append{Lease: l, After: 3, Events: []event.Draft{draft(event.ToolCallRequested, `{}`)}, ToolCall: true}, fault.RateLimited)
 		held := reserve(60)
-		if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 3, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: held}); err != nil {
+		if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 3, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: held}); err != nil {
 			t.Fatal(err)
 		}
 		hash = w.store.Status().Hash
-		refused("more than is left", run.Append{Lease: l, After: 4, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: reserve(60)}, fault.QuotaExceeded)
-		_, err = w.runs.Append(t.Context(), run.Append{
+		refused("more than is left", service.Append{Lease: l, After: 4, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: reserve(60)}, fault.QuotaExceeded)
+		_, err = w.runs.Append(t.Context(), service.Append{
 			Lease: l, After: 4, Events: []event.Draft{draft(event.ModelCompleted, `{}`)}, Settle: []quota.Settlement{{ReservationID: held.ID}},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		second := reserve(60)
-		if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 5, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: second}); err != nil {
+		if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 5, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: second}); err != nil {
 			t.Errorf("what was released can't be reserved: %v", err)
 		}
 		// An attempt that has lost its lease still settles what it spent.
 		if err := w.runs.Settle(t.Context(), id.New(id.Command), l, quota.Settlement{ReservationID: second.ID}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 6, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: reserve(60)}); err != nil {
+		if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 6, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: reserve(60)}); err != nil {
 			t.Errorf("what was settled aside is still held: %v", err)
 		}
 	})
@@ -130,7 +133,7 @@ func TestService_Append(t *testing.T) {
 		}
 	})
 	t.Run("the end", func(t *testing.T) {
-		last, err := w.runs.Append(t.Context(), run.Append{
+		last, err := w.runs.Append(t.Context(), service.Append{
 			Lease: l, After: 8, Events: []event.Draft{draft(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"done"}}`)},
 		})
 		if err != nil || last != 9 {
@@ -139,7 +142,7 @@ func TestService_Append(t *testing.T) {
 		if r := w.get(t.Context(), t, l.RunID); r.Output == nil || r.Output.Text != "done" || r.Error != nil {
 			t.Errorf("run %+v", r)
 		}
-		if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 9, Events: []event.Draft{step}}); !fault.Is(err, fault.Conflict) {
+		if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 9, Events: []event.Draft{step}}); !fault.Is(err, fault.Conflict) {
 			t.Errorf("after the end: %v", err)
 		}
 		if _, err := w.runs.Load(t.Context(), l); !fault.Is(err, fault.Conflict) {
@@ -154,7 +157,7 @@ func TestService_Append_StepLimit(t *testing.T) {
 	req.Options.MaxSteps = 2
 	l := w.mustLease(t, req)
 	last := w.mustAppend(t, l, 1, started(), draft(event.StepStarted, `{}`), draft(event.StepStarted, `{}`))
-	_, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: last, Events: []event.Draft{draft(event.StepStarted, `{}`)}})
+	_, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: last, Events: []event.Draft{draft(event.StepStarted, `{}`)}})
 	if !fault.Is(err, fault.StepLimit) {
 		t.Errorf("got %v", err)
 	}
@@ -209,7 +212,7 @@ func TestService_Cancel(t *testing.T) {
 			if runID := <-told; runID != r.ID {
 				t.Errorf("the worker of %s was told", runID)
 			}
-			_, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 2, Events: []event.Draft{draft(event.RunCompleted, `{}`)}})
+			_, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 2, Events: []event.Draft{draft(event.RunCompleted, `{}`)}})
 			if !fault.Is(err, fault.Conflict) || fault.Of(err).Details["last_sequence"] != uint64(3) {
 				t.Fatalf("a worker that did not know: %v", err)
 			}
@@ -281,7 +284,7 @@ func TestService_List_bytes(t *testing.T) {
 	}
 	seen, cursor, pages := map[string]bool{}, "", 0
 	for {
-		list, next, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, cursor, 500)
+		list, next, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{}, cursor, 500)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -328,18 +331,18 @@ func TestService_List(t *testing.T) {
 		return want
 	}
 	for name, c := range map[string]struct {
-		filter run.Filter
+		filter query.Filter
 		want   []string
 	}{
-		"all":          {run.Filter{}, pick(func(int) bool { return true })},
-		"agent":        {run.Filter{AgentID: agentID}, pick(func(int) bool { return true })},
-		"other agent":  {run.Filter{AgentID: "agt_x"}, nil},
-		"status":       {run.Filter{Status: run.Canceled}, pick(func(i int) bool { return i%3 == 0 })},
-		"label":        {run.Filter{Labels: map[string]string{"team": "blue"}}, pick(func(i int) bool { return i%2 == 0 })},
-		"spelling":     {run.Filter{Labels: map[string]string{"city": "ko\u0308ln"}}, pick(func(int) bool { return true })},
-		"wrong value":  {run.Filter{Labels: map[string]string{"team": "green"}}, nil},
-		"two labels":   {run.Filter{Labels: map[string]string{"team": "red", "all": "x"}}, pick(func(i int) bool { return i%2 == 1 })},
-		"all of these": {run.Filter{AgentID: agentID, Status: run.Queued, Labels: map[string]string{"team": "red"}}, pick(func(i int) bool { return i%2 == 1 && i%3 != 0 })},
+		"all":          {query.Filter{}, pick(func(int) bool { return true })},
+		"agent":        {query.Filter{AgentID: agentID}, pick(func(int) bool { return true })},
+		"other agent":  {query.Filter{AgentID: "agt_x"}, nil},
+		"status":       {query.Filter{Status: run.Canceled}, pick(func(i int) bool { return i%3 == 0 })},
+		"label":        {query.Filter{Labels: map[string]string{"team": "blue"}}, pick(func(i int) bool { return i%2 == 0 })},
+		"spelling":     {query.Filter{Labels: map[string]string{"city": "ko\u0308ln"}}, pick(func(int) bool { return true })},
+		"wrong value":  {query.Filter{Labels: map[string]string{"team": "green"}}, nil},
+		"two labels":   {query.Filter{Labels: map[string]string{"team": "red", "all": "x"}}, pick(func(i int) bool { return i%2 == 1 })},
+		"all of these": {query.Filter{AgentID: agentID, Status: run.Queued, Labels: map[string]string{"team": "red"}}, pick(func(i int) bool { return i%2 == 1 && i%3 != 0 })},
 	} {
 		for _, limit := range []int{1, 3, 500} {
 			var got []string
@@ -367,32 +370,32 @@ func TestService_List(t *testing.T) {
 			}
 		}
 	}
-	if list, _, _, err := w.runs.List(t.Context(), storage.Read{}, "tnt_other", run.Filter{}, "", 0); err != nil || len(list) != 0 {
+	if list, _, _, err := w.runs.List(t.Context(), storage.Read{}, "tnt_other", query.Filter{}, "", 0); err != nil || len(list) != 0 {
 		t.Errorf("another tenant sees %d runs, %v", len(list), err)
 	}
-	_, cursor, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "", 2)
+	_, cursor, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{}, "", 2)
 	if err != nil || cursor == "" {
 		t.Fatal(cursor, err)
 	}
 	for name, bad := range map[string]func() error{
 		"another filter": func() error {
-			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{Status: run.Queued}, cursor, 2)
+			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{Status: run.Queued}, cursor, 2)
 			return err
 		},
 		"another tenant": func() error {
-			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, "tnt_other", run.Filter{}, cursor, 2)
+			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, "tnt_other", query.Filter{}, cursor, 2)
 			return err
 		},
 		"made up": func() error {
-			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "zzz", 2)
+			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{}, "zzz", 2)
 			return err
 		},
 		"limit": func() error {
-			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "", 501)
+			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{}, "", 501)
 			return err
 		},
 		"status": func() error {
-			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{Status: "done"}, "", 2)
+			_, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{Status: "done"}, "", 2)
 			return err
 		},
 	} {

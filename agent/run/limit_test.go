@@ -11,6 +11,10 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -31,7 +35,7 @@ func (w *world) reserveCall(t *testing.T, l run.Lease, after uint64, worst int64
 		ID: id.New(id.Reservation), Expires: time.Now().Add(time.Hour),
 		Tokens: worst / 10, CostNUSD: worst / 10, MaxTokens: worst, MaxCostNUSD: worst,
 	}
-	_, err = w.runs.Append(t.Context(), run.Append{Lease: l, After: after, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: r})
+	_, err = w.runs.Append(t.Context(), service.Append{Lease: l, After: after, Events: []event.Draft{draft(event.ModelRequested, `{}`)}, Reserve: r})
 	return r.ID, err
 }
 
@@ -174,7 +178,7 @@ func TestLimit_PricedRun(t *testing.T) {
 			}
 			quotas := tenancy.Quotas{Models: tenancy.ModelQuotas{TokenBudget: &tenancy.TokenBudget{Window: "month", MaxCostUSD: &budget}}}
 			synctest.Test(t, func(t *testing.T) {
-				w := mustWorld(t, quotas, func(o *run.WiringOptions) { o.Placer = forwarding{target} })
+				w := mustWorld(t, quotas, func(o *wiring.Options) { o.Placer = forwarding{target} })
 				r := w.endPriced(t, w.mustLease(t, limited(run.RunOptions{MaxCostUSD: c.maxCost})), c.events, c.then)
 				if !r.Status.Final() || r.Usage.CostUSD != c.cost || c.then == "fail" && r.Error.Code != "quota_exceeded" {
 					t.Errorf("the run is %s with %+v and %+v", r.Status, r.Usage, r.Error)
@@ -209,7 +213,7 @@ func TestLimit_BoughtTokens(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				target := globex
 				target.Terms = &negotiation.Terms{Fee: 1, Cap: 1}
-				w := mustWorld(t, quotas, func(o *run.WiringOptions) { o.Placer = forwarding{target} })
+				w := mustWorld(t, quotas, func(o *wiring.Options) { o.Placer = forwarding{target} })
 				w.endPriced(t, w.mustLease(t, text("hi")), []event.Draft{
 					draft(event.RunStarted, `{}`), draft(event.ModelCompleted, `{"usage":{"output_tokens":5000}}`), done(),
 				}, "")
@@ -234,13 +238,13 @@ func TestLimit_BoughtTokens(t *testing.T) {
 
 // The agent's own limits bind a peer's run that falls back to this cluster, whatever the peer allows.
 func TestLimit_InboundFallback(t *testing.T) {
-	for name, change := range map[string]func(*run.Arrival){
-		"no limit":       func(*run.Arrival) {},
-		"a higher limit": func(a *run.Arrival) { a.Request.Options.MaxCostUSD = new(5.0) },
-		"a price":        func(a *run.Arrival) { a.Terms = &negotiation.Terms{Fee: 1, Cap: negotiation.Dollar} },
+	for name, change := range map[string]func(*inbound.Arrival){
+		"no limit":       func(*inbound.Arrival) {},
+		"a higher limit": func(a *inbound.Arrival) { a.Request.Options.MaxCostUSD = new(5.0) },
+		"a price":        func(a *inbound.Arrival) { a.Terms = &negotiation.Terms{Fee: 1, Cap: negotiation.Dollar} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newAccepting(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Placer = forwarding{initech, own} })
+			w := newAccepting(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Placer = forwarding{initech, own} })
 			capped := agent.Agent{ID: agentID, RunDefaults: json.RawMessage(`{"max_cost_usd":0.000001}`)}
 			if _, _, _, err := w.catalog.PutAgent(t.Context(), actor(tenantID), capped); err != nil {
 				t.Fatal(err)
@@ -273,7 +277,7 @@ func (w *world) endPriced(t *testing.T, l run.Lease, events []event.Draft, then 
 	t.Helper()
 	relay := func(events ...event.Draft) error {
 		f := mustForward(t, w.runs, l)
-		_, err := w.runs.Relay(t.Context(), run.Relay{Lease: l, Attempt: 1, After: f.Last, Events: relayed(f, f.Last, events...)})
+		_, err := w.runs.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: f.Last, Events: relayed(f, f.Last, events...)})
 		return err
 	}
 	err := w.runs.Offer(t.Context(), l, 0, "", id.New(id.Event))

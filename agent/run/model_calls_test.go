@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 )
@@ -31,12 +32,12 @@ func (c *chaos) leave(r *rapid.T) {
 		return
 	}
 	l := rapid.SampledFrom(held).Draw(r, "lease")
-	a := run.Append{Lease: l, After: c.hot(r, l.RunID).Sequence, Park: rapid.Bool().Draw(r, "park"), Events: []event.Draft{draft(event.RunStarted, `{}`)}}
+	a := service.Append{Lease: l, After: c.hot(r, l.RunID).Sequence, Park: rapid.Bool().Draw(r, "park"), Events: []event.Draft{draft(event.RunStarted, `{}`)}}
 	if a.Park && rapid.IntRange(0, 3).Draw(r, "for the model") == 0 {
 		a.PauseMS = rapid.Int64Range(1, 10_000).Draw(r, "pause")
 	} else {
 		for range rapid.IntRange(1, 3).Draw(r, "calls") {
-			one := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.x", Input: json.RawMessage(`{}`), StepID: id.New(id.Step)}
+			one := service.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.x", Input: json.RawMessage(`{}`), StepID: id.New(id.Step)}
 			one.Needs = rapid.SampledFrom([]run.Needs{run.NeedsAnswer, run.NeedsApproval, run.NeedsTimer}).Draw(r, "needs")
 			if one.Needs == run.NeedsTimer || rapid.Bool().Draw(r, "bounded") {
 				one.Until = time.Now().Add(time.Duration(c.ahead.Load()) + time.Duration(rapid.IntRange(0, 8000).Draw(r, "until"))*time.Millisecond)

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -36,7 +37,7 @@ type chaos struct {
 
 // acknowledged is an append that succeeded.
 type acknowledged struct {
-	append run.Append
+	append service.Append
 	last   uint64
 }
 
@@ -149,7 +150,7 @@ func (c *chaos) work(r *rapid.T) {
 	}
 	l := rapid.SampledFrom(c.leases).Draw(r, "lease")
 	hot := c.hot(r, l.RunID)
-	a := run.Append{Lease: l, After: hot.Sequence}
+	a := service.Append{Lease: l, After: hot.Sequence}
 	if rapid.IntRange(0, 9).Draw(r, "behind") == 0 && a.After > 0 {
 		a.After--
 	}
@@ -231,9 +232,9 @@ func (c *chaos) pass(r *rapid.T) {
 	}
 }
 
-func (c *chaos) hot(r *rapid.T, runID string) (hot run.Hot) {
+func (c *chaos) hot(r *rapid.T, runID string) (hot hotState) {
 	err := c.store.View(c.t.Context(), storage.Read{}, func(s storage.Snapshot) (err error) {
-		hot, err = run.HotOf(s, tenantID, runID)
+		hot, err = readHot(s, tenantID, runID)
 		return err
 	})
 	if err != nil {
@@ -249,7 +250,7 @@ func (c *chaos) judge(r *rapid.T) {
 		held := map[string]int{}
 		waiting := uint64(0)
 		for _, runID := range c.runs {
-			hot, err := run.HotOf(s, tenantID, runID)
+			hot, err := readHot(s, tenantID, runID)
 			if err != nil {
 				return fmt.Errorf("I1: acknowledged run %s: %w", runID, err)
 			}
@@ -287,8 +288,8 @@ func (c *chaos) judge(r *rapid.T) {
 	}
 }
 
-func (c *chaos) judgeJournal(s storage.Snapshot, runID string, hot *run.Hot) error {
-	journal, err := run.ReadJournal(s, tenantID, runID, hot.Sequence)
+func (c *chaos) judgeJournal(s storage.Snapshot, runID string, hot *hotState) error {
+	journal, err := readJournal(s, tenantID, runID, hot.Sequence)
 	if err != nil {
 		return fmt.Errorf("I3: %w", err)
 	}
@@ -302,7 +303,7 @@ func (c *chaos) judgeJournal(s storage.Snapshot, runID string, hot *run.Hot) err
 			return fmt.Errorf("I4: %s goes on after its final event", runID)
 		}
 	}
-	folded, err := run.Fold(journal)
+	folded, err := fold(journal)
 	if err != nil {
 		return err
 	}
@@ -356,7 +357,7 @@ func (c *chaos) judgeSums(s storage.Snapshot, live int64, waiting uint64, held m
 			counts[part]++
 			if part == "run-status" {
 				at := strings.Split(key, "/")
-				hot, err := run.HotOf(s, tenantID, at[len(at)-1])
+				hot, err := readHot(s, tenantID, at[len(at)-1])
 				if err != nil || string(hot.Status) != at[3] {
 					counts["wrong"]++
 				}

@@ -7,32 +7,33 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
 )
 
 // mustRegister starts a run and registers a call for each need, and returns the run's lease and the calls. The worker goes on.
-func (w *world) mustRegister(t *testing.T, needs ...run.Needs) (run.Lease, []run.OpenCall) {
+func (w *world) mustRegister(t *testing.T, needs ...run.Needs) (run.Lease, []service.OpenCall) {
 	t.Helper()
 	l := w.mustLease(t, text("asks"))
-	var calls []run.OpenCall
+	var calls []service.OpenCall
 	for _, one := range needs {
-		calls = append(calls, run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: one, Input: json.RawMessage(`{}`)})
+		calls = append(calls, service.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: one, Input: json.RawMessage(`{}`)})
 	}
-	a := run.Append{Lease: l, After: 1, Events: []event.Draft{draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`)}}
+	a := service.Append{Lease: l, After: 1, Events: []event.Draft{draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`)}}
 	if _, err := w.runs.Append(t.Context(), a); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // without events, and the answer may be lost
-		if last, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 2, Open: calls}); err != nil || last != 2 {
+		if last, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 2, Open: calls}); err != nil || last != 2 {
 			t.Fatalf("registered at %d: %v", last, err)
 		}
 	}
 	return l, calls
 }
 
-func (w *world) mustResolve(t *testing.T, l run.Lease, c run.OpenCall, r run.Resolve) {
+func (w *world) mustResolve(t *testing.T, l run.Lease, c service.OpenCall, r run.Resolve) {
 	t.Helper()
 	if _, _, err := w.runs.ResolveCall(t.Context(), actor(tenantID), l.RunID, c.ID, r); err != nil {
 		t.Fatal(err)
@@ -42,7 +43,7 @@ func (w *world) mustResolve(t *testing.T, l run.Lease, c run.OpenCall, r run.Res
 func (w *world) park(t *testing.T, l run.Lease, after uint64) error {
 	t.Helper()
 	waiting := draft(event.RunWaiting, `{"calls":[]}`)
-	_, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: after, Park: true, Events: []event.Draft{waiting}})
+	_, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: after, Park: true, Events: []event.Draft{waiting}})
 	return err
 }
 

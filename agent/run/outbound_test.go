@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 )
 
-func redactingForward() *run.Forward {
-	f := new(run.Forward)
+func redactingForward() *outbound.Forward {
+	f := new(outbound.Forward)
 	f.Redaction = &run.Redaction{Ruleset: policy.Default(), PseudonymKey: "key"}
 	return f
 }

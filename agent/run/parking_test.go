@@ -8,6 +8,10 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -16,11 +20,11 @@ import (
 )
 
 // mustPark starts a run and parks it with one call, and returns its lease from before and the call.
-func (w *world) mustPark(t *testing.T, req run.Request, c run.OpenCall) (run.Lease, run.OpenCall) {
+func (w *world) mustPark(t *testing.T, req run.Request, c service.OpenCall) (run.Lease, service.OpenCall) {
 	t.Helper()
 	l := w.mustLease(t, req)
 	c.ID, c.ToolID, c.Input = id.New(id.ToolCall), "tool.ask", json.RawMessage(`{"question":"Well?"}`)
-	a := run.Append{Lease: l, After: 1, Open: []run.OpenCall{c}, Park: true, Events: []event.Draft{
+	a := service.Append{Lease: l, After: 1, Open: []service.OpenCall{c}, Park: true, Events: []event.Draft{
 		draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`),
 		draft(event.RunWaiting, `{"calls":[{"tool_call_id":"`+c.ID+`","tool_id":"tool.ask","needs":"`+string(c.Needs)+`"}]}`),
 	}}
@@ -50,14 +54,14 @@ func (w *world) slots(t *testing.T) (held, waiting int64) {
 // A parked run has neither lease nor slot. Its outcome may be given again, but not changed, and lets it go on under a new lease.
 func TestService_ResolveCall(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
-	l, c := w.mustPark(t, text("asks"), run.OpenCall{Needs: run.NeedsAnswer})
+	l, c := w.mustPark(t, text("asks"), service.OpenCall{Needs: run.NeedsAnswer})
 	if held, waiting := w.slots(t); held != 0 || waiting != 1 {
 		t.Errorf("%d slots are held, and %d runs wait", held, waiting)
 	}
 	if _, err := w.runs.Load(t.Context(), l); !fault.Is(err, fault.Conflict) {
 		t.Errorf("the worker still has its lease: %v", err)
 	}
-	calls, _, _, err := w.runs.ListCalls(t.Context(), storage.Read{}, tenantID, run.CallFilter{Needs: run.NeedsAnswer}, "", 0)
+	calls, _, _, err := w.runs.ListCalls(t.Context(), storage.Read{}, tenantID, query.CallFilter{Needs: run.NeedsAnswer}, "", 0)
 	if err != nil || len(calls) != 1 || calls[0].ID != c.ID {
 		t.Fatalf("the list has %+v: %v", calls, err)
 	}
@@ -78,7 +82,7 @@ func TestService_ResolveCall(t *testing.T) {
 	if err != nil || len(work.Journal) != 4 || work.Journal[3].Type != event.ToolCallCompleted {
 		t.Errorf("the next worker reads %+v: %v", work, err)
 	}
-	if calls, _, _, err := w.runs.ListCalls(t.Context(), storage.Read{}, tenantID, run.CallFilter{}, "", 0); err != nil || len(calls) != 0 {
+	if calls, _, _, err := w.runs.ListCalls(t.Context(), storage.Read{}, tenantID, query.CallFilter{}, "", 0); err != nil || len(calls) != 0 {
 		t.Errorf("the list still has %+v: %v", calls, err)
 	}
 }
@@ -99,7 +103,7 @@ func TestService_ListCalls_deadline(t *testing.T) {
 	} {
 		req := text("asks")
 		req.Options.TimeoutMS, req.Options.MaxWaitMS = 60_000, c.maxWait
-		open := run.OpenCall{Needs: run.NeedsAnswer}
+		open := service.OpenCall{Needs: run.NeedsAnswer}
 		if c.until != 0 {
 			open.Until = now.Add(c.until).Truncate(time.Millisecond)
 		}
@@ -108,7 +112,7 @@ func TestService_ListCalls_deadline(t *testing.T) {
 		if c.want != 0 {
 			want = w.get(t.Context(), t, l.RunID).CreatedAt.Add(c.want)
 		}
-		calls, _, _, err := w.runs.ListCalls(t.Context(), storage.Read{}, tenantID, run.CallFilter{RunID: l.RunID}, "", 0)
+		calls, _, _, err := w.runs.ListCalls(t.Context(), storage.Read{}, tenantID, query.CallFilter{RunID: l.RunID}, "", 0)
 		if err != nil || len(calls) != 1 || calls[0].Deadline == nil || !calls[0].Deadline.Equal(want) {
 			t.Errorf("%s: want %v, the list has %+v: %v", name, want, calls, err)
 		}
@@ -118,7 +122,7 @@ func TestService_ListCalls_deadline(t *testing.T) {
 // The answer to a question of a tool doesn't end the call: the run goes on, and makes the call again with it.
 func TestService_ResolveCall_question(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
-	l, c := w.mustPark(t, text("asks"), run.OpenCall{Needs: run.NeedsAnswer, Question: json.RawMessage(`"state"`)})
+	l, c := w.mustPark(t, text("asks"), service.OpenCall{Needs: run.NeedsAnswer, Question: json.RawMessage(`"state"`)})
 	if _, _, err := w.runs.ResolveCall(t.Context(), actor(tenantID), l.RunID, c.ID, run.Resolve{Output: json.RawMessage(`{"n":1}`)}); err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +134,7 @@ func TestService_ResolveCall_question(t *testing.T) {
 	if news, err := w.runs.LoadNews(t.Context(), l, 3); err != nil || len(news.Journal) != 1 || news.Journal[0].Sequence != 4 || string(news.Questions[c.ID]) != `"state"` {
 		t.Errorf("since the third event there is %+v: %v", news, err)
 	}
-	l, c = w.mustPark(t, text("asks"), run.OpenCall{Needs: run.NeedsAnswer, Question: json.RawMessage(`"state"`)})
+	l, c = w.mustPark(t, text("asks"), service.OpenCall{Needs: run.NeedsAnswer, Question: json.RawMessage(`"state"`)})
 	if _, _, err := w.runs.ResolveCall(t.Context(), actor(tenantID), l.RunID, c.ID, run.Resolve{Error: &run.CallError{Message: "I don't know."}}); err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +147,7 @@ func TestService_ResolveCall_question(t *testing.T) {
 // Nobody may resolve a call without the right to, or with an outcome of the wrong kind.
 func TestService_ResolveCall_refused(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
-	l, c := w.mustPark(t, text("wants"), run.OpenCall{Needs: run.NeedsApproval})
+	l, c := w.mustPark(t, text("wants"), service.OpenCall{Needs: run.NeedsApproval})
 	service := actor(tenantID)
 	service.Auth.Scopes = tenancy.ScopesOf([]tenancy.Role{tenancy.RoleTenantService})
 	stranger := actor("tnt_other")
@@ -177,12 +181,12 @@ func TestReconciler_Parked(t *testing.T) {
 		patient := text("waits")
 		patient.Options.TimeoutMS, patient.Options.MaxWaitMS = 60_000, 3_600_000
 		begun := time.Now()
-		timer, _ := w.mustPark(t, patient, run.OpenCall{Needs: run.NeedsTimer, Until: begun.Add(30 * time.Minute)})
-		unanswered, _ := w.mustPark(t, patient, run.OpenCall{Needs: run.NeedsAnswer, Until: begun.Add(10 * time.Minute)})
-		forgotten, _ := w.mustPark(t, patient, run.OpenCall{Needs: run.NeedsAnswer})
+		timer, _ := w.mustPark(t, patient, service.OpenCall{Needs: run.NeedsTimer, Until: begun.Add(30 * time.Minute)})
+		unanswered, _ := w.mustPark(t, patient, service.OpenCall{Needs: run.NeedsAnswer, Until: begun.Add(10 * time.Minute)})
+		forgotten, _ := w.mustPark(t, patient, service.OpenCall{Needs: run.NeedsAnswer})
 		impatient := text("waits")
 		impatient.Options.TimeoutMS = 60_000
-		short, _ := w.mustPark(t, impatient, run.OpenCall{Needs: run.NeedsAnswer})
+		short, _ := w.mustPark(t, impatient, service.OpenCall{Needs: run.NeedsAnswer})
 
 		time.Sleep(2 * time.Minute)
 		if r := w.get(t.Context(), t, short.RunID); r.Status != run.Failed || r.Error.Code != string(fault.Timeout) {
@@ -217,8 +221,8 @@ func TestReconciler_Parked_uncertain(t *testing.T) {
 		short := text("calls")
 		short.Options.TimeoutMS = 20_000
 		for _, repeatable := range []bool{false, true} {
-			l, _ := w.mustPark(t, short, run.OpenCall{Needs: run.NeedsResult, Served: run.Served{Queue: "office", TimeoutMS: 60_000, Repeatable: repeatable}})
-			got, _, err := w.runs.FetchCalls(t.Context(), tenantID, run.Fetch{WorkerID: "wrk_a", Queue: "office"}, nil)
+			l, _ := w.mustPark(t, short, service.OpenCall{Needs: run.NeedsResult, Served: run.Served{Queue: "office", TimeoutMS: 60_000, Repeatable: repeatable}})
+			got, _, err := w.runs.FetchCalls(t.Context(), tenantID, toolqueue.Fetch{WorkerID: "wrk_a", Queue: "office"}, nil)
 			if err != nil || len(got.Calls) != 1 {
 				t.Fatalf("fetched %+v: %v", got, err)
 			}
@@ -233,8 +237,8 @@ func TestReconciler_Parked_uncertain(t *testing.T) {
 // A run that would exceed the tenant's waiting runs keeps its slot, and a canceled one gives up what it has.
 func TestCommands_Park_limited(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{Runs: tenancy.RunQuotas{MaxWaitingRuns: new(int64(1))}})
-	first, _ := w.mustPark(t, text("one"), run.OpenCall{Needs: run.NeedsAnswer})
-	second, _ := w.mustPark(t, text("two"), run.OpenCall{Needs: run.NeedsAnswer})
+	first, _ := w.mustPark(t, text("one"), service.OpenCall{Needs: run.NeedsAnswer})
+	second, _ := w.mustPark(t, text("two"), service.OpenCall{Needs: run.NeedsAnswer})
 	if held, waiting := w.slots(t); held != 1 || waiting != 1 {
 		t.Errorf("%d slots are held, and %d runs wait", held, waiting)
 	}
@@ -255,7 +259,7 @@ func TestCommands_Append_modelBack(t *testing.T) {
 	patient.Options.TimeoutMS = 600_000
 	for range 5 {
 		l := w.mustLease(t, patient)
-		if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 1, Park: true, PauseMS: 45_000, Events: []event.Draft{
+		if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 1, Park: true, PauseMS: 45_000, Events: []event.Draft{
 			draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`),
 		}}); err != nil {
 			t.Fatal(err)
@@ -263,7 +267,7 @@ func TestCommands_Append_modelBack(t *testing.T) {
 	}
 	l := w.mustLease(t, text("goes on"))
 	for i, waits := range []int64{2, 0} {
-		if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: uint64(i + 1), ModelBack: true, Events: []event.Draft{
+		if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: uint64(i + 1), ModelBack: true, Events: []event.Draft{
 			draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`),
 		}}); err != nil {
 			t.Fatal(err)
@@ -283,7 +287,7 @@ func TestReconciler_Paused(t *testing.T) {
 		patient.Options.TimeoutMS, patient.Options.MaxWaitMS = 600_000, 3_600_000
 		pause := func() run.Lease {
 			l := w.mustLease(t, patient)
-			a := run.Append{Lease: l, After: 1, Park: true, PauseMS: 45_000, Events: []event.Draft{
+			a := service.Append{Lease: l, After: 1, Park: true, PauseMS: 45_000, Events: []event.Draft{
 				draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`),
 			}}
 			if _, err := w.runs.Append(t.Context(), a); err != nil {
@@ -322,7 +326,7 @@ func TestReconciler_Paused(t *testing.T) {
 // An approval may be given again after the call has gone to a tool worker, as if it had not gone on meanwhile.
 func TestService_ResolveCall_approvedBefore(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
-	l, c := w.mustPark(t, text("wants"), run.OpenCall{Needs: run.NeedsApproval})
+	l, c := w.mustPark(t, text("wants"), service.OpenCall{Needs: run.NeedsApproval})
 	approve := func() error {
 		_, _, err := w.runs.ResolveCall(t.Context(), actor(tenantID), l.RunID, c.ID, run.Resolve{Decision: run.Approve, Reason: "fine"})
 		return err
@@ -332,7 +336,7 @@ func TestService_ResolveCall_approvedBefore(t *testing.T) {
 	}
 	l.Epoch++
 	c.Needs = run.NeedsResult
-	if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 4, Open: []run.OpenCall{c}, Events: []event.Draft{
+	if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 4, Open: []service.OpenCall{c}, Events: []event.Draft{
 		draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":2}`),
 	}}); err != nil {
 		t.Fatal(err)
@@ -358,7 +362,7 @@ func TestService_ResolveCall_late(t *testing.T) {
 		"answered": {run.NeedsAnswer, run.Resolve{Output: json.RawMessage(`1`)}, run.Resolve{Output: json.RawMessage(`2`)}, "The call was answered already, by usr_one."},
 		"nobody":   {run.NeedsApproval, run.Resolve{}, run.Resolve{Decision: run.Deny}, "The run is canceled; its journal is closed."},
 	} {
-		l, call := w.mustPark(t, text(name), run.OpenCall{Needs: c.needs})
+		l, call := w.mustPark(t, text(name), service.OpenCall{Needs: c.needs})
 		late := func() string {
 			_, _, err := w.runs.ResolveCall(t.Context(), actor(tenantID), l.RunID, call.ID, c.then)
 			if !fault.Is(err, fault.Conflict) {
@@ -383,13 +387,13 @@ func TestService_ResolveCall_late(t *testing.T) {
 
 // Only the answer to a question is checked against the schema in the call's input. The input of another tool may have such a member too.
 func TestService_ResolveCall_schema(t *testing.T) {
-	w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) {
+	w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) {
 		o.Checks.CheckAnswer = func(json.RawMessage, json.RawMessage) error {
 			return fault.Invalid("resolve.output", "It doesn't fit.")
 		}
 	})
 	for needs, want := range map[run.Needs]fault.Code{run.NeedsAnswer: fault.InvalidRequest, run.NeedsResult: ""} {
-		l, c := w.mustPark(t, text(string(needs)), run.OpenCall{Needs: needs})
+		l, c := w.mustPark(t, text(string(needs)), service.OpenCall{Needs: needs})
 		_, _, err := w.runs.ResolveCall(t.Context(), actor(tenantID), l.RunID, c.ID, run.Resolve{Output: json.RawMessage(`1`)})
 		if (want == "") != (err == nil) || want != "" && !fault.Is(err, want) {
 			t.Errorf("%s: %v", needs, err)
@@ -401,8 +405,8 @@ func TestService_ResolveCall_schema(t *testing.T) {
 func TestReview_Unscheduled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := mustWorld(t, tenancy.Quotas{})
-		unschedule := storage.Define(w.reg, "test.unschedule", run.Unschedule)
-		l, _ := w.mustPark(t, text("waits"), run.OpenCall{Needs: run.NeedsTimer, Until: time.Unix(0, 0)})
+		unschedule := storage.Define(w.reg, "test.unschedule", unschedule)
+		l, _ := w.mustPark(t, text("waits"), service.OpenCall{Needs: run.NeedsTimer, Until: time.Unix(0, 0)})
 		if _, _, err := unschedule.Do(t.Context(), w.store, "", [2]string{tenantID, l.RunID}); err != nil {
 			t.Fatal(err)
 		}

@@ -5,10 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -36,22 +33,6 @@ type Placing struct {
 	Lost *Target
 	// Explain asks for the candidates even if there is nothing to choose between.
 	Explain bool
-}
-
-// NewPlacing validates a request for a run and returns the Placing to pass to a Placer.
-func NewPlacing(by *tenancy.Auth, agentID string, req *Request) (Placing, error) {
-	if !id.Valid(agentID) {
-		return Placing{}, fault.Invalid("agent_id", "An agent id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
-	}
-	req.SetDefaults()
-	if err := req.Validate(); err != nil {
-		return Placing{}, err
-	}
-	auth := *by
-	var err error
-	auth.PolicyContext, err = TightenPolicy(auth.PolicyContext, req.PolicyContext)
-	asked := CreateArgs{HasMessages: req.Input.Type == MessagesInput, Files: req.Input.FileIDs()}
-	return new(Constraints).Constrain(Placing{Auth: &auth, AgentID: agentID, Request: req, Features: asked.features(req)}), err
 }
 
 // Selector is the caller's own restriction of where a run goes. Zero fields don't restrict.
@@ -145,117 +126,17 @@ type Placer interface {
 // MaxHops is how many organisations a run may cross.
 const MaxHops = agent.MaxHops
 
-// Place asks the Placer where a run goes, and sets a.Forwarding if that is another organisation.
-func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, req *Request, meta *Meta, fresh bool) error {
-	a.Forwarding, a.OfferID = nil, ""
-	if s.placer == nil || a.isCheck() {
-		return nil
-	}
-	auth := *by
-	auth.PolicyContext = a.PolicyContext
-	stepsAt, err := s.stepsAt(ctx, a, &req.Input)
-	if err != nil {
-		return err
-	}
-	asked := meta.Constrain(Placing{
-		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
-		NoResale: meta.NoResale, StepsAt: stepsAt,
-	})
-	placed, err := s.placer.Place(ctx, asked, fresh)
-	if err != nil {
-		return a.keptByFiles(err)
-	}
-	if err := s.checkInput(ctx, a, &req.Input, placed); err != nil {
-		return err
-	}
-	if placed.Local || len(placed.Targets) == 0 {
-		a.Wanted = placed.StackID
-		return nil
-	}
-	if a.Forwarding, err = s.screener.PlanForwarding(ctx, &meta.Constraints, &asked, placed); err != nil {
-		return err
-	}
-	a.Forwarding.Given = a.Given
-	if s.session != nil {
-		a.Session = s.session.ID() // a relay occupies no worker
-	}
-	if placed.Live && a.Session != "" && s.screener.MayOfferAtOnce(ctx, a) {
-		a.OfferID = id.New(id.Event)
-	}
-	return nil
+// Candidate is one place where a run could go, with the reasons for or against it.
+type Candidate struct {
+	StackID      string   `json:"stack_id"`
+	Organization string   `json:"organization"`
+	Chosen       bool     `json:"chosen"`
+	Reasons      []Reason `json:"reasons"`
 }
 
-// The features of organisations that take runs whose input is a list of messages, as which a conversation travels, and runs whose answers have to
-// fit a schema.
-const (
-	FeatureInputMessages = "input_messages"
-	FeatureOutputSchema  = "output_schema"
-)
-
-// runWaiting is the feature of organisations whose runs wait for calls. Others would make a call without the approval that it needs.
-const runWaiting = "run_waiting"
-
-// features returns what another organisation must support to take the run.
-func (a *CreateArgs) features(req *Request) (names []string) {
-	if a.Continues || a.HasMessages {
-		names = append(names, FeatureInputMessages)
-	}
-	if req.Input.NeedsChatInput() {
-		names = append(names, ChatInput)
-	}
-	if len(a.Files) > 0 {
-		names = append(names, inputFiles)
-	}
-	if a.Limited || LimitOf(&req.Options) != NoLimit() {
-		names = append(names, runLimits)
-	}
-	if len(req.Tooling.RequireApproval) > 0 {
-		names = append(names, runWaiting)
-	}
-	if schema := string(req.OutputSchema); schema != "" && schema != "null" {
-		names = append(names, FeatureOutputSchema)
-	}
-	return names
-}
-
-// createdBefore returns the id of the run that was created with the request's idempotency key, for a request that can no longer be
-// placed; "" if there is none.
-func (s *Service) createdBefore(ctx context.Context, a *CreateArgs) (runID string, index uint64, err error) {
-	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(v storage.Snapshot) (err error) {
-		runID, err = findByKey(v, a)
-		index = v.Index()
-		return err
-	})
-	return runID, index, err
-}
-
-// createPlaced places a run and creates it. If the run can't be placed, it may still have been created earlier with the same key.
-func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenancy.Auth, req *Request, meta *Meta) (created, uint64, error) {
-	err := s.checkFiles(ctx, args.TenantID, &req.Input)
-	if err == nil {
-		if err = s.Place(ctx, args, by, req, meta, false); fault.Is(err, fault.NotFound) {
-			err = s.Place(ctx, args, by, req, meta, true)
-		}
-	}
-	if err != nil {
-		runID, index, other := s.createdBefore(ctx, args)
-		if fault.Is(other, fault.Conflict) {
-			err = other
-		} else if runID != "" {
-			err = nil
-		}
-		return created{RunID: runID, Replayed: true}, index, err
-	}
-	done, index, err := s.commands.create.Do(ctx, s.store, "", *args)
-	if s.placer == nil || args.Forwarding != nil || !fault.Is(err, fault.NotFound) {
-		return done, index, err
-	}
-	// The agent doesn't exist here, but another node may have just created a route to one.
-	switch again := s.Place(ctx, args, by, req, meta, true); {
-	case again != nil && !fault.Is(again, fault.NotFound): // there is a route, and it refuses the run
-		return created{}, 0, again
-	case again != nil || args.Forwarding == nil:
-		return done, index, err
-	}
-	return s.commands.create.Do(ctx, s.store, "", *args)
+// Reason is the result of one check of a candidate.
+type Reason struct {
+	Check  string `json:"check"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
 }

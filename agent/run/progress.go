@@ -132,3 +132,40 @@ func UsageIn(body []byte, member string) (Spend, error) {
 	}
 	return Spend{u.InputTokens, u.OutputTokens, u.TotalTokens, int64(cost)}, nil
 }
+
+// ChildRun is a run below another one.
+type ChildRun struct {
+	ID           string     `json:"run_id"`
+	AgentID      string     `json:"agent_id"`
+	Status       Status     `json:"status"`
+	Organization string     `json:"organization"` // that executes it
+	Usage        Usage      `json:"usage"`        // its own
+	Waiting      *Waiting   `json:"waiting,omitempty"`
+	Children     []ChildRun `json:"children"`
+}
+
+// Spend is what runs have spent on models. The cost is in nano-dollars.
+type Spend struct{ InputTokens, OutputTokens, TotalTokens, CostNUSD int64 }
+
+// Spend returns what the run itself has spent.
+func (p *Progress) Spend() Spend {
+	return Spend{p.InputTokens, p.OutputTokens, p.TotalTokens, p.CostNUSD}
+}
+
+// Plus returns the sum.
+func (s Spend) Plus(o Spend) Spend {
+	return Spend{s.InputTokens + o.InputTokens, s.OutputTokens + o.OutputTokens, s.TotalTokens + o.TotalTokens, s.CostNUSD + o.CostNUSD}
+}
+
+// Minus returns the difference, without negative amounts.
+func (s Spend) Minus(o Spend) Spend {
+	return Spend{
+		max(s.InputTokens-o.InputTokens, 0), max(s.OutputTokens-o.OutputTokens, 0),
+		max(s.TotalTokens-o.TotalTokens, 0), max(s.CostNUSD-o.CostNUSD, 0),
+	}
+}
+
+// Usage returns the amounts as the API shows them.
+func (s Spend) Usage() Usage {
+	return Usage{InputTokens: s.InputTokens, OutputTokens: s.OutputTokens, TotalTokens: s.TotalTokens, CostUSD: float64(s.CostNUSD) / 1e9}
+}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -75,7 +77,7 @@ func (b *busy) Do(ctx context.Context, cmd storage.Command) (any, uint64, error)
 func TestReconciler_DeadlinesUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &busy{}
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { b.Store, o.Store = o.Store, b })
+		w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { b.Store, o.Store = o.Store, b })
 		short := text("hello")
 		short.Options.TimeoutMS = 5_000
 		var first *run.Run
@@ -193,7 +195,7 @@ func TestReconciler_Takeover(t *testing.T) {
 			t.Errorf("taken over: %v", seen)
 		}
 		for _, l := range old {
-			if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 3, Events: []event.Draft{draft(event.StepCompleted, `{}`)}}); !fault.Is(err, fault.Conflict) {
+			if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 3, Events: []event.Draft{draft(event.StepCompleted, `{}`)}}); !fault.Is(err, fault.Conflict) {
 				t.Errorf("the dead node wrote: %v", err)
 			}
 		}
@@ -241,7 +243,7 @@ func TestReconciler_CrashLoop(t *testing.T) {
 		l := run.Lease{TenantID: tenantID, RunID: r.ID, SessionID: session, Epoch: uint64(n)}
 		got := w.get(t.Context(), t, r.ID)
 		if got.Status.Final() {
-			if n != run.MaxBarren+3 || got.Status != run.Failed || got.Error.Code != string(fault.Internal) {
+			if n != maxStalled+3 || got.Status != run.Failed || got.Error.Code != string(fault.Internal) {
 				t.Errorf("ended at lease %d as %s, %+v", n, got.Status, got.Error)
 			}
 			return
@@ -265,7 +267,7 @@ func TestReconciler_RollingUpgrade(t *testing.T) {
 		w := mustWorld(t, tenancy.Quotas{})
 		w.store.Start()
 		r := w.mustCreate(t, text("hello"))
-		for n := range run.MaxBarren + 2 {
+		for n := range maxStalled + 2 {
 			s := w.mustOpen(t, fmt.Sprint("stk_", n), 1)
 			l := <-s.Leases()
 			w.mustAppend(t, l, uint64(n)+1, started())
@@ -286,7 +288,7 @@ func TestReconciler_RollingUpgrade(t *testing.T) {
 func TestReconciler_Outlived(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
 	r := w.mustCreate(t, text("hello"))
-	for n := range 2*run.MaxBarren + 2 {
+	for n := range 2*maxStalled + 2 {
 		session := w.mustSession(t, stackID, 1) // ends the one before
 		if err := w.runs.Sweep(t.Context()); err != nil {
 			t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -41,7 +43,7 @@ func mustFailover(t *testing.T, req run.Request, targets ...run.Target) *failove
 func mustFailoverUnder(t *testing.T, quotas tenancy.Quotas, req run.Request, targets ...run.Target) *failover {
 	t.Helper()
 	quotas.Runs.MaxConcurrentRuns = new(int64(1))
-	f := &failover{t: t, world: mustWorld(t, quotas, func(o *run.WiringOptions) { o.Placer = replacing(targets) })}
+	f := &failover{t: t, world: mustWorld(t, quotas, func(o *wiring.Options) { o.Placer = replacing(targets) })}
 	node := f.mustOpen(t, stackID, 2)
 	f.leases = node.Relays()
 	waitFor(t, func() bool { return node.ID() != "" })
@@ -66,7 +68,7 @@ func (f *failover) offer() {
 
 func (f *failover) relay(drafts ...event.Draft) error {
 	it := mustForward(f.t, f.runs, f.lease)
-	_, err := f.runs.Relay(f.t.Context(), run.Relay{Lease: f.lease, Attempt: 1, After: it.Last, Events: relayed(it, it.Last, drafts...)})
+	_, err := f.runs.Relay(f.t.Context(), outbound.Relay{Lease: f.lease, Attempt: 1, After: it.Last, Events: relayed(it, it.Last, drafts...)})
 	return err
 }
 

@@ -2,11 +2,15 @@ package run
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/queue"
@@ -308,3 +312,61 @@ func TightenPolicy(own tenancy.PolicyContext, asked *tenancy.PolicyContext) (ten
 	}
 	return own, err
 }
+
+// Meta is what accompanies the body of a create request.
+type Meta struct {
+	// Traceparent is a valid W3C Trace Context value. The API generates one if the request has none.
+	Traceparent string
+	// ParentSpan is the span that caused the run, or "" if its trace begins with it.
+	ParentSpan    string
+	CorrelationID string
+	// Selector restricts where the run may go.
+	Selector *Selector
+	Constraints
+
+	// The following are set only for a partner's run. ExplicitTooling says that its lists of tools
+	// weren't inherited, and UnknownTool is the error for an entry of require_approval that names no
+	// tool. NoResale keeps the run from the offers that the tenant has accepted.
+	ExplicitTooling, NoResale bool
+	UnknownTool               error
+
+	Chat *ChatKey // set by OpenChat
+}
+
+// Hash returns a hash that identifies equal requests: that of the decoded body with the platform's defaults filled in.
+func (r *Request) Hash() (string, error) {
+	body := *r
+	body.IdempotencyKey = ""
+	if p := body.PolicyContext; p != nil && p.DataClassification == "" && p.Region == "" && p.Purpose == "" && p.ConsentTags == nil {
+		body.PolicyContext = nil
+	}
+	body.Options = r.GivenOptions().Complete(r.Options, agent.RunDefaults{})
+	raw, err := json.Marshal(&body)
+	if err != nil {
+		return "", fmt.Errorf("run: hash request: %w", err)
+	}
+	sum := sha256.Sum256(raw)
+	return hex.EncodeToString(sum[:]), nil
+}
+
+// ChatKey replaces the id and the idempotency record of a new run.
+type ChatKey struct{ RunID, Key, Hash string }
+
+// HasLabel reports whether the run has a label. Composed and decomposed letters are the same (Unicode normalisation form C).
+func (c *Context) HasLabel(name, value string) bool {
+	if have, ok := c.Labels[name]; ok && have == value {
+		return true
+	}
+	if ascii(name) && ascii(value) { // they have no other spelling
+		return false
+	}
+	name, value = norm.NFC.String(name), norm.NFC.String(value)
+	for k, v := range c.Labels {
+		if norm.NFC.String(k) == name && norm.NFC.String(v) == value {
+			return true
+		}
+	}
+	return false
+}
+
+func ascii(s string) bool { return utf8.RuneCountInString(s) == len(s) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -29,7 +30,7 @@ func TestAppend_ReserveOutlivesWorker(t *testing.T) {
 			if work.Reserved == nil || work.Reserved.Tokens != 60 {
 				t.Fatalf("the next worker is told that %+v is held back", work.Reserved)
 			}
-			_, err := w.runs.Append(t.Context(), run.Append{
+			_, err := w.runs.Append(t.Context(), service.Append{
 				Lease: next, After: 3, Events: []event.Draft{draft(event.ModelCompleted, `{}`)},
 				Settle: []quota.Settlement{{ReservationID: work.Reserved.ID, Lost: true}},
 			})
@@ -47,7 +48,7 @@ func TestAppend_ReserveOutlivesWorker(t *testing.T) {
 			w := mustWorld(t, tenancy.Quotas{Models: tenancy.ModelQuotas{TokenBudget: &tenancy.TokenBudget{Window: "day", MaxTokens: &limit}}})
 			l := w.mustLease(t, text("hello"))
 			w.mustAppend(t, l, 1, draft(event.RunStarted, `{}`))
-			_, err := w.runs.Append(t.Context(), run.Append{
+			_, err := w.runs.Append(t.Context(), service.Append{
 				Lease: l, After: 2, Events: []event.Draft{draft(event.ModelRequested, `{}`)},
 				Reserve: &quota.Reservation{ID: id.New(id.Reservation), Tokens: 60, Expires: time.Now().Add(time.Hour)},
 			})
@@ -81,7 +82,7 @@ func TestAppend_ReserveOutlivesWorker(t *testing.T) {
 }
 
 // mustRelease leases l's run, which is queued, to a new session, and loads it there.
-func (w *world) mustRelease(tb testing.TB, l run.Lease) (run.Lease, *run.Work) {
+func (w *world) mustRelease(tb testing.TB, l run.Lease) (run.Lease, *service.Work) {
 	tb.Helper()
 	next := run.Lease{TenantID: l.TenantID, RunID: l.RunID, SessionID: w.mustSession(tb, "stk_two", 1), Epoch: l.Epoch + 1}
 	if err := w.runs.Release(tb.Context(), run.Lease{TenantID: l.TenantID, RunID: id.New(id.Run)}); err != nil { // which leases queued runs

@@ -13,6 +13,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -45,7 +47,7 @@ func (*limitedPeerings) Renew(_ storage.Reader, _ *run.Origin, _ string, auth te
 func TestReview_GrantWithdrawn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peerings := new(limitedPeerings)
-		w := newAccepting(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Peerings = peerings })
+		w := newAccepting(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Peerings = peerings })
 		touch := storage.Define(w.reg, "test.touch", func(tx storage.Tx, _ int) (int, error) {
 			tx.Set(peerings.Prefix()+"prg_a", nil)
 			return 0, nil
@@ -60,7 +62,7 @@ func TestReview_GrantWithdrawn(t *testing.T) {
 		if err != nil || !work.Waited {
 			t.Fatalf("loaded %+v: %v", work, err)
 		}
-		if _, err := w.runs.Reauthorize(t.Context(), &work.Assignment); !errors.Is(err, run.ErrGrantClosed) {
+		if _, err := w.runs.Reauthorize(t.Context(), &work.Assignment); !errors.Is(err, service.ErrGrantClosed) {
 			t.Fatalf("without a grant: %v", err)
 		}
 		if err := w.runs.Release(t.Context(), work.Lease); err != nil {
@@ -92,7 +94,7 @@ func (p *revokedKeys) Renew(_ context.Context, auth tenancy.Auth) (tenancy.Auth,
 func TestReview_Unsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keys := new(revokedKeys)
-		w := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) {
+		w := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) {
 			o.Placer, o.Principals, o.Peerings = forwarding{globex}, keys, new(limitedPeerings)
 		})
 		w.mustCreate(t, turnOf("a", run.Enqueue))
@@ -109,17 +111,17 @@ func TestReview_Unsent(t *testing.T) {
 func TestCalls_ManyApprovedBefore(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
 	l := w.mustLease(t, text("x"))
-	a := run.Append{Lease: l, After: 1, Events: []event.Draft{draft(event.RunStarted, `{}`)}}
+	a := service.Append{Lease: l, After: 1, Events: []event.Draft{draft(event.RunStarted, `{}`)}}
 	input := json.RawMessage(fmt.Sprintf("%q", strings.Repeat("x", 200_000)))
 	for range 6 {
-		c := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.pay", Needs: run.NeedsApproval, Input: input}
-		a.Open = []run.OpenCall{c}
+		c := service.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.pay", Needs: run.NeedsApproval, Input: input}
+		a.Open = []service.OpenCall{c}
 		last, err := w.runs.Append(t.Context(), a)
 		if err != nil {
 			t.Fatal(err)
 		}
 		w.mustResolve(t, l, c, run.Resolve{Decision: run.Approve})
-		a = run.Append{Lease: l, After: last + 1}
+		a = service.Append{Lease: l, After: last + 1}
 	}
 	a.Events = []event.Draft{draft(event.ModelRequested, `{}`)}
 	if _, err := w.runs.Append(t.Context(), a); err != nil {

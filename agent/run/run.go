@@ -1,10 +1,17 @@
 package run
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
+	"io"
 	"time"
 
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -197,4 +204,105 @@ type LateResult struct {
 	Status      Status    `json:"status"`
 	CompletedAt time.Time `json:"completed_at"`
 	RemoteRunID string    `json:"remote_run_id"`
+}
+
+// Outcome is the part of a final event's payload that says how the run ended.
+type Outcome struct {
+	Output *Output `json:"output"`
+	Error  *Error  `json:"error"`
+}
+
+// DecodeOutcome decodes the output or the error in the payload of a final event.
+func DecodeOutcome(payload []byte) (Outcome, error) {
+	var o Outcome
+	if err := json.Unmarshal(payload, &o); err != nil {
+		return Outcome{}, err
+	}
+	return o, nil
+}
+
+// WaitsFor is the kind of thing that a run waits for.
+type WaitsFor string
+
+const (
+	// ForWorker: all nodes that may execute the run are busy, or there is none.
+	ForWorker WaitsFor = "worker"
+	// ForQuota: the next step would exceed a tenant limit that frees up over time.
+	ForQuota WaitsFor = "quota"
+	// ForModel: the model's backend failed or is overloaded, and the call will be retried.
+	ForModel WaitsFor = "model"
+	// ForCall: tool calls get their outcomes from outside. The run has no worker meanwhile.
+	ForCall WaitsFor = "call"
+	// ForConversation: the run before in the same conversation has not ended.
+	ForConversation WaitsFor = "conversation"
+	// ForPeer: another organisation is to execute the run, but has not begun or does not answer.
+	ForPeer WaitsFor = "peer"
+)
+
+// Waiting says what an unfinished run waits for before it can continue. Waiting for a step in progress (a model's answer, a
+// tool's result) doesn't count; the journal shows that.
+type Waiting struct {
+	For WaitsFor `json:"for"`
+	// Limit is the name of the quota, such as tool_calls_per_minute.
+	Limit string `json:"limit,omitempty"`
+	// Region is the only region whose nodes may take the run, if it waits for a worker.
+	Region string `json:"region,omitempty"`
+	// Peer is the organisation. The run's Placement has the state of the forwarding.
+	Peer string `json:"peer,omitempty"`
+	// RunID is the unfinished run of the conversation.
+	RunID string `json:"run_id,omitempty"`
+	// Calls are those that have no outcome yet.
+	Calls []WaitingCall `json:"calls,omitempty"`
+	// Deadline is when a run that waits for calls ends at the latest, if that is known.
+	Deadline *time.Time `json:"deadline,omitempty"`
+	// Until is the time of the next attempt, if it is known and in the future.
+	Until *time.Time `json:"until,omitempty"`
+}
+
+// Conversation makes a run a turn of a conversation. Its model gets the messages of the runs before it.
+type Conversation struct {
+	ID     string `json:"id"`
+	IfBusy IfBusy `json:"if_busy,omitempty"`
+}
+
+// IfBusy says what happens to a new run whose conversation has an unfinished one.
+type IfBusy string
+
+const (
+	// Reject refuses the new run. It is the default.
+	Reject IfBusy = "reject"
+	// Enqueue lets the new run wait for its turn.
+	Enqueue IfBusy = "enqueue"
+	// CancelBusy cancels the unfinished run, after which it is the new run's turn.
+	CancelBusy IfBusy = "cancel"
+)
+
+func (c *Conversation) validate() error {
+	switch {
+	case c == nil:
+		return nil
+	case !id.Valid(c.ID):
+		return fault.Invalid("conversation.id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case c.IfBusy != Reject && c.IfBusy != Enqueue && c.IfBusy != CancelBusy:
+		return fault.Invalid("conversation.if_busy", "if_busy must be reject, enqueue or cancel.")
+	}
+	return nil
+}
+
+// KeyRange returns the range of a tenant's keys that holds its runs, and the indexes of them.
+func KeyRange(tenantID string) storage.Range {
+	return storage.Range{From: "tenant/" + tenantID + "/run-", To: storage.PrefixEnd("tenant/" + tenantID + "/runs/")}
+}
+
+// Hash hashes texts, each preceded by its length, so that different lists of texts never produce the same input.
+func Hash(texts ...string) string {
+	h := sha256.New()
+	for _, t := range texts {
+		var size [8]byte
+		binary.BigEndian.PutUint64(size[:], uint64(len(t)))
+		h.Write(size[:])
+		_, _ = io.WriteString(h, t)
+	}
+	var sum [sha256.Size]byte
+	return hex.EncodeToString(h.Sum(sum[:0]))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -26,7 +27,7 @@ func TestService_WholeRun(t *testing.T) {
 	if len(work.Journal) != 1 || work.Request.Input.Text != "hello" || work.Request.Options.MaxSteps != run.DefaultMaxSteps {
 		t.Fatalf("work = %+v", work)
 	}
-	last, err := w.runs.Append(t.Context(), run.Append{Lease: lease, After: 1, Events: []event.Draft{
+	last, err := w.runs.Append(t.Context(), service.Append{Lease: lease, After: 1, Events: []event.Draft{
 		draft(event.RunStarted, `{"status":"running","stack_id":"stk_one","attempt":1}`),
 		draft(event.StepStarted, `{"step_kind":"model","name":"m"}`),
 		draft(event.ModelRequested, `{"model_ref":"m"}`),

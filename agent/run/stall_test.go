@@ -12,6 +12,9 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -48,7 +51,7 @@ func mustTwoTenants(t *testing.T) *twoTenants {
 		t.Fatal(err)
 	}
 	w := &twoTenants{t: t, after: func(string) {}}
-	w.world = mustWorld(t, quotas, func(o *run.WiringOptions) { o.Store = observed{o.Store, w} })
+	w.world = mustWorld(t, quotas, func(o *wiring.Options) { o.Store = observed{o.Store, w} })
 	w.set = storage.Define(w.reg, "test.set", func(tx storage.Tx, kv [2]string) (string, error) {
 		former, err := tx.Get(kv[0])
 		tx.Set(kv[0], []byte(kv[1]))
@@ -86,12 +89,12 @@ func (w *twoTenants) lease(tenant string) run.Lease {
 }
 
 // park creates a run that waits for a call with this many bytes of input.
-func (w *twoTenants) park(tenant string, c run.OpenCall, size int) run.Lease {
+func (w *twoTenants) park(tenant string, c service.OpenCall, size int) run.Lease {
 	w.t.Helper()
 	l := w.lease(tenant)
 	c.ID, c.ToolID, c.Input = id.New(id.ToolCall), "tool.pay", json.RawMessage(`"`+strings.Repeat("x", size)+`"`)
 	waiting := draft(event.RunWaiting, `{"calls":[{"tool_call_id":"`+c.ID+`","tool_id":"tool.pay","needs":"`+string(c.Needs)+`"}]}`)
-	a := run.Append{Lease: l, After: 1, Open: []run.OpenCall{c}, Park: true, Events: []event.Draft{started(), waiting}}
+	a := service.Append{Lease: l, After: 1, Open: []service.OpenCall{c}, Park: true, Events: []event.Draft{started(), waiting}}
 	if _, err := w.runs.Append(w.t.Context(), a); err != nil {
 		w.t.Fatal(err)
 	}
@@ -99,9 +102,9 @@ func (w *twoTenants) park(tenant string, c run.OpenCall, size int) run.Lease {
 }
 
 // hot returns a run's state, or the zero value if it is deleted.
-func (w *twoTenants) hot(l run.Lease) (h run.Hot) {
+func (w *twoTenants) hot(l run.Lease) (h hotState) {
 	_ = w.store.View(context.Background(), storage.Read{}, func(r storage.Snapshot) (err error) {
-		h, err = run.HotOf(r, l.TenantID, l.RunID)
+		h, err = readHot(r, l.TenantID, l.RunID)
 		return err
 	})
 	return h
@@ -134,7 +137,7 @@ func TestReconciler_DeadlinesTogether(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := mustTwoTenants(t)
-				approval := run.OpenCall{Needs: run.NeedsApproval, Until: time.Now().Add(8 * time.Second)}
+				approval := service.OpenCall{Needs: run.NeedsApproval, Until: time.Now().Add(8 * time.Second)}
 				var all []run.Lease
 				for range c.large {
 					all = append(all, w.park(tenantID, approval, c.size))
@@ -143,7 +146,7 @@ func TestReconciler_DeadlinesTogether(t *testing.T) {
 				for range c.small {
 					all = append(all, w.park(tenantID, approval, 2))
 				}
-				all = append(all, w.park(neighbour, run.OpenCall{Needs: run.NeedsTimer, Until: approval.Until}, 2))
+				all = append(all, w.park(neighbour, service.OpenCall{Needs: run.NeedsTimer, Until: approval.Until}, 2))
 				w.store.Start()
 				elapse(8 * time.Second)
 				for i, l := range all {
@@ -162,9 +165,9 @@ func TestReconciler_DeadlinesFair(t *testing.T) {
 		w := mustTwoTenants(t)
 		var last run.Lease
 		for range 640 {
-			last = w.park(tenantID, run.OpenCall{Needs: run.NeedsTimer, Until: time.Now().Add(time.Second)}, 2)
+			last = w.park(tenantID, service.OpenCall{Needs: run.NeedsTimer, Until: time.Now().Add(time.Second)}, 2)
 		}
-		other := w.park(neighbour, run.OpenCall{Needs: run.NeedsTimer, Until: time.Now().Add(2 * time.Second)}, 2)
+		other := w.park(neighbour, service.OpenCall{Needs: run.NeedsTimer, Until: time.Now().Add(2 * time.Second)}, 2)
 		before := w.countWhile("run.overrun", func() bool { return w.hot(other).Parked })
 		elapse(2 * time.Second)
 		w.store.Start()
@@ -220,7 +223,7 @@ func TestReconciler_ToolWorkerFails(t *testing.T) {
 		w := mustTwoTenants(t)
 		bad, good := w.park(tenantID, work(false), 2), w.park(neighbour, work(false), 2)
 		for _, tenant := range []string{tenantID, neighbour} {
-			got, _, err := w.runs.FetchCalls(t.Context(), tenant, run.Fetch{WorkerID: "wrk_a", StartID: "a", Queue: "office"}, still)
+			got, _, err := w.runs.FetchCalls(t.Context(), tenant, toolqueue.Fetch{WorkerID: "wrk_a", StartID: "a", Queue: "office"}, still)
 			if err != nil || len(got.Calls) != 1 {
 				t.Fatalf("fetched %+v: %v", got, err)
 			}

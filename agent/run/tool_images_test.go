@@ -7,6 +7,8 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -15,7 +17,7 @@ import (
 // One command ends a run and deletes its images, so their number must not grow with its steps.
 func TestService_SaveToolImages_KeepsLatest(t *testing.T) {
 	var files struct{ run.Files }
-	w, ctx := mustWorld(t, tenancy.Quotas{}, func(o *run.WiringOptions) { o.Files = &files }), t.Context()
+	w, ctx := mustWorld(t, tenancy.Quotas{}, func(o *wiring.Options) { o.Files = &files }), t.Context()
 	files.Files = file.New(file.Options{Store: w.store, Commands: w.files})
 	l := w.mustLeaseOf(t, 1, text("browses"))
 	var saved []model.File
@@ -39,7 +41,7 @@ func TestService_SaveToolImages_KeepsLatest(t *testing.T) {
 		draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`),
 		draft(event.RunCompleted, `{"status":"completed"}`),
 	}
-	if _, err := w.runs.Append(ctx, run.Append{Lease: l, After: 1, Events: end}); err != nil {
+	if _, err := w.runs.Append(ctx, service.Append{Lease: l, After: 1, Events: end}); err != nil {
 		t.Fatal(err)
 	}
 	wantDeleted(80)

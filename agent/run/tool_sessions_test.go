@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
@@ -20,8 +21,8 @@ func TestService_SaveToolSession(t *testing.T) {
 	if err := w.runs.SaveToolSession(ctx, tenantID, l.RunID, "tool.s", json.RawMessage(`"s1"`)); err != nil {
 		t.Fatal(err)
 	}
-	c := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: run.NeedsAnswer, Input: json.RawMessage(`{"question":"Well?"}`)}
-	_, err := w.runs.Append(ctx, run.Append{Lease: l, After: 1, Open: []run.OpenCall{c}, Park: true, Events: []event.Draft{
+	c := service.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: run.NeedsAnswer, Input: json.RawMessage(`{"question":"Well?"}`)}
+	_, err := w.runs.Append(ctx, service.Append{Lease: l, After: 1, Open: []service.OpenCall{c}, Park: true, Events: []event.Draft{
 		draft(event.RunStarted, `{"status":"running","stack_id":"a","attempt":1}`),
 		draft(event.ToolCallRequested, `{}`),
 		draft(event.RunWaiting, `{"calls":[]}`),
@@ -36,7 +37,7 @@ func TestService_SaveToolSession(t *testing.T) {
 		t.Errorf("the session is %s, %v", got, err)
 	}
 	l.Epoch++
-	if _, err := w.runs.Append(ctx, run.Append{Lease: l, After: 5, Events: []event.Draft{draft(event.RunCompleted, `{"status":"completed"}`)}}); err != nil {
+	if _, err := w.runs.Append(ctx, service.Append{Lease: l, After: 5, Events: []event.Draft{draft(event.RunCompleted, `{"status":"completed"}`)}}); err != nil {
 		t.Fatalf("the run's former node can't end it: %v", err)
 	}
 	if got, err := w.runs.ToolSession(ctx, tenantID, l.RunID, "tool.s"); err != nil || got != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -19,7 +20,7 @@ func TestTurns(t *testing.T) {
 	for name, end := range map[string]func(*world, run.Lease, uint64){
 		"completed": func(w *world, l run.Lease, last uint64) {
 			events := []event.Draft{draft(event.ModelRequested, `{}`), draft(event.RunCompleted, `{"status":"completed","output":{"type":"text","text":"x"}}`)}
-			if _, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: last, Events: events}); err != nil {
+			if _, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: last, Events: events}); err != nil {
 				t.Error(err)
 			}
 		},
@@ -37,7 +38,7 @@ func TestTurns(t *testing.T) {
 			l := w.mustLease(t, text("x"))
 			answer := draft(event.ModelCompleted, `{}`)
 			events := []event.Draft{draft(event.RunStarted, `{}`), draft(event.ModelRequested, `{}`), answer}
-			last, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 1, Events: events, Turns: []run.Turn{{EventID: answer.ID, State: secret}}})
+			last, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 1, Events: events, Turns: []run.Turn{{EventID: answer.ID, State: secret}}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -74,7 +75,7 @@ func TestTurns_Bounded(t *testing.T) {
 	for name, turn := range map[string]run.Turn{
 		"too long": {EventID: start.ID, State: json.RawMessage(`"` + strings.Repeat("x", run.MaxTurn) + `"`)}, "a broken id": {EventID: "a/b"},
 	} {
-		_, err := w.runs.Append(t.Context(), run.Append{Lease: l, After: 1, Events: []event.Draft{start}, Turns: []run.Turn{turn}})
+		_, err := w.runs.Append(t.Context(), service.Append{Lease: l, After: 1, Events: []event.Draft{start}, Turns: []run.Turn{turn}})
 		if !fault.Is(err, fault.PayloadTooLarge) && !fault.Is(err, fault.InvalidRequest) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -8,6 +8,9 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -18,7 +21,7 @@ import (
 func (w *world) waits(t *testing.T, runID string) *run.Waiting {
 	t.Helper()
 	one := w.get(t.Context(), t, runID).Waiting
-	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "", 0)
+	list, _, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{}, "", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,23 +72,23 @@ func TestService_NoteWait(t *testing.T) {
 	w := mustWorld(t, tenancy.Quotas{})
 	lease := w.mustLease(t, text("hi"))
 	until := time.Now().Add(time.Minute).UTC().Truncate(time.Millisecond)
-	wait := run.Wait{Lease: lease, After: 1, For: run.ForQuota, Limit: "tool_calls_per_minute", Until: until}
-	note := func(change func(*run.Wait)) error {
+	wait := service.Wait{Lease: lease, After: 1, For: run.ForQuota, Limit: "tool_calls_per_minute", Until: until}
+	note := func(change func(*service.Wait)) error {
 		one := wait
 		if change != nil {
 			change(&one)
 		}
 		return w.runs.RecordWait(t.Context(), one)
 	}
-	for name, change := range map[string]func(*run.Wait){
-		"an older lease":  func(one *run.Wait) { one.Epoch-- },
-		"another session": func(one *run.Wait) { one.SessionID = "ses_other" },
+	for name, change := range map[string]func(*service.Wait){
+		"an older lease":  func(one *service.Wait) { one.Epoch-- },
+		"another session": func(one *service.Wait) { one.SessionID = "ses_other" },
 	} {
 		if err := note(change); !fault.Is(err, fault.Conflict) {
 			t.Errorf("the word of %s: %v", name, err)
 		}
 	}
-	if err := note(func(one *run.Wait) { one.After++ }); err != nil || w.waits(t, lease.RunID) != nil {
+	if err := note(func(one *service.Wait) { one.After++ }); err != nil || w.waits(t, lease.RunID) != nil {
 		t.Errorf("a word about another place of the journal: %v", err)
 	}
 	if err := note(nil); err != nil {
@@ -95,7 +98,7 @@ func TestService_NoteWait(t *testing.T) {
 	if got == nil || got.For != run.ForQuota || got.Limit != wait.Limit || got.Until == nil || !got.Until.Equal(until) {
 		t.Fatalf("waits for %+v", got)
 	}
-	if err := note(func(one *run.Wait) { one.Until = time.Now().Add(-time.Second) }); err != nil {
+	if err := note(func(one *service.Wait) { one.Until = time.Now().Add(-time.Second) }); err != nil {
 		t.Fatal(err)
 	}
 	if got := w.waits(t, lease.RunID); got == nil || got.Until != nil {
@@ -105,7 +108,7 @@ func TestService_NoteWait(t *testing.T) {
 	if got := w.waits(t, lease.RunID); got != nil {
 		t.Errorf("after the journal went on it waits for %+v", got)
 	}
-	if err := note(func(one *run.Wait) { one.After = 2 }); err != nil || w.waits(t, lease.RunID) == nil {
+	if err := note(func(one *service.Wait) { one.After = 2 }); err != nil || w.waits(t, lease.RunID) == nil {
 		t.Fatalf("a second wait: %v", err)
 	}
 	if err := w.runs.Release(t.Context(), lease); err != nil {
@@ -135,14 +138,14 @@ func TestRun_waitsForPeer(t *testing.T) {
 	}
 	f := mustForward(t, s, l)
 	events := relayed(f, f.Last, draft(event.RunStarted, `{"status":"running","stack_id":"stk_g1","attempt":1}`))
-	if _, err := s.Relay(t.Context(), run.Relay{Lease: l, Attempt: f.Attempt, After: f.Last, Events: events}); err != nil {
+	if _, err := s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: f.Attempt, After: f.Last, Events: events}); err != nil {
 		t.Fatal(err)
 	}
 	if got := w.waits(t, made.ID); got != nil {
 		t.Errorf("begun there it waits for %+v", got)
 	}
 	for _, what := range []run.WaitsFor{run.ForPeer, ""} {
-		if err := s.RecordWait(t.Context(), run.Wait{Lease: l, After: f.Last + 1, For: what}); err != nil {
+		if err := s.RecordWait(t.Context(), service.Wait{Lease: l, After: f.Last + 1, For: what}); err != nil {
 			t.Fatal(err)
 		}
 		if got := w.waits(t, made.ID); (what == "") != (got == nil) || got != nil && (got.For != run.ForPeer || got.Peer != "globex") {
@@ -160,12 +163,12 @@ func TestService_List_waiting(t *testing.T) {
 			w.mustRegister(t, run.NeedsAnswer) // it goes on meanwhile
 			continue
 		}
-		l, _ := w.mustPark(t, text("asks"), run.OpenCall{Needs: run.NeedsAnswer})
+		l, _ := w.mustPark(t, text("asks"), service.OpenCall{Needs: run.NeedsAnswer})
 		want = append([]string{l.RunID}, want...)
 	}
 	var got []string
 	for cursor, more := "", true; more; more = cursor != "" {
-		page, next, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, run.Filter{Status: run.StatusWaiting}, cursor, 2)
+		page, next, _, err := w.runs.List(t.Context(), storage.Read{}, tenantID, query.Filter{Status: run.StatusWaiting}, cursor, 2)
 		if err != nil || len(page) == 0 {
 			t.Fatalf("a page has %d runs: %v", len(page), err)
 		}

@@ -12,6 +12,16 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/reconcile"
+	"github.com/nexixai/agentos/agent/run/retention"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
@@ -34,7 +44,7 @@ type world struct {
 	runs     *services
 	hub      *event.Hub
 	queue    *queue.Commands
-	commands *run.WiringCommands
+	commands *wiring.Commands
 	session  *fakeSession
 	ahead    atomic.Int64 // the store clock's lead over the real time
 	// group executes many commands as one group, like an engine's writer.
@@ -44,7 +54,7 @@ type world struct {
 
 // services has the methods of all parts, since most tests follow a run through several of them.
 type services struct {
-	*run.Parts
+	*wiring.Parts
 	*changes
 	*queries
 	*histories
@@ -53,23 +63,23 @@ type services struct {
 	*arrivals
 	*deleter
 	*chats
-	*run.Reviewer
+	*reconcile.Reviewer
 	store storage.Store
 }
 
 type (
-	changes   = run.Service
-	queries   = run.QueryService
-	histories = run.HistoryService
-	toolQueue = run.ToolqueueService
-	relays    = run.OutboundService
-	arrivals  = run.InboundService
-	deleter   = run.RetentionService
-	chats     = run.ChatService
+	changes   = service.Service
+	queries   = query.Service
+	histories = history.Service
+	toolQueue = toolqueue.Service
+	relays    = outbound.Service
+	arrivals  = inbound.Service
+	deleter   = retention.Service
+	chats     = chat.Service
 )
 
-func newServices(o run.WiringOptions) *services {
-	p := run.NewWiring(o)
+func newServices(o wiring.Options) *services {
+	p := wiring.New(o)
 	return &services{p, p.Service, p.Query, p.History, p.ToolQueue, p.Outbound, p.Inbound, p.Retention, p.Chat, p.Reviewer, o.Store}
 }
 
@@ -110,14 +120,14 @@ func (f *fakeSession) Free() int  { return f.free }
 
 // mustWorld creates a world with one tenant (with the given quotas) and one agent. The store's leader tasks don't run until
 // Start.
-func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*run.WiringOptions)) *world {
+func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*wiring.Options)) *world {
 	tb.Helper()
 	w := &world{reg: storage.NewRegistry(), session: &fakeSession{}}
 	tenantCommands := tenancy.Define(w.reg)
 	agentCommands := agent.Define(w.reg)
 	w.queue = queue.Define(w.reg)
 	w.files = file.Define(w.reg)
-	w.commands = run.DefineWiring(w.reg, tenantCommands, agentCommands)
+	w.commands = wiring.Define(w.reg, tenantCommands, agentCommands)
 	w.group = storage.Define(w.reg, "test.group", func(tx storage.Tx, cmds []storage.Command) (none struct{}, err error) {
 		began := time.Now()
 		defer func() { w.writing += time.Since(began) }()
@@ -132,7 +142,7 @@ func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*run.WiringO
 	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands})
 	w.hub = event.New(event.Options{Store: w.store})
-	o := run.WiringOptions{
+	o := wiring.Options{
 		Store: w.store, Commands: w.commands, QueueCommands: w.queue,
 		StackID: stackID, Organization: "acme", Region: "usw2", Session: w.session,
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -47,7 +48,7 @@ func (r *troubled) Create(ctx context.Context, by tenancy.Actor, _ string, _ run
 	return &run.Run{ID: "run_a"}, false, 0, nil
 }
 
-func (*troubled) DryRun(context.Context, tenancy.Actor, string, run.Request) (*run.DryRun, error) {
+func (*troubled) DryRun(context.Context, tenancy.Actor, string, run.Request) (*service.DryRun, error) {
 	return nil, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -52,7 +53,7 @@ func (r *runs) Create(_ context.Context, _ tenancy.Actor, _ string, req run.Requ
 	return &run.Run{ID: id}, false, 0, nil
 }
 
-func (*runs) DryRun(context.Context, tenancy.Actor, string, run.Request) (*run.DryRun, error) {
+func (*runs) DryRun(context.Context, tenancy.Actor, string, run.Request) (*service.DryRun, error) {
 	return nil, nil
 }
 

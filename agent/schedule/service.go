@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -16,14 +17,14 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// Runs creates runs. A *run.Service is one.
+// Runs creates runs. A *service.Service is one.
 type Runs interface {
 	Create(ctx context.Context, by tenancy.Actor, agentID string, req run.Request, meta run.Meta) (*run.Run, bool, uint64, error)
-	DryRun(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) (*run.DryRun, error)
+	DryRun(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) (*service.DryRun, error)
 	Cancel(ctx context.Context, by tenancy.Actor, runID string) (*run.Run, bool, uint64, error)
 }
 
-// Queries reads runs. A *run.QueryService is one.
+// Queries reads runs. A *query.Service is one.
 type Queries interface {
 	Get(ctx context.Context, r storage.Read, tenantID, runID string) (*run.Run, uint64, error)
 }

@@ -20,7 +20,7 @@ const (
 	sweepInterval = time.Second
 )
 
-// ServerRuns keeps what calls of MCP servers leave with their runs. Its methods are those of run.Service.
+// ServerRuns keeps what calls of MCP servers leave with their runs. Its methods are those of service.Service.
 type ServerRuns interface {
 	ToolSession(ctx context.Context, tenantID, runID, toolID string) (json.RawMessage, error)
 	SaveToolSession(ctx context.Context, tenantID, runID, toolID string, session json.RawMessage) error

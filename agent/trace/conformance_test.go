@@ -11,7 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/feed/feedtest"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trace"
 	"github.com/nexixai/agentos/tests/collector"
 )
@@ -70,7 +70,7 @@ func TestExporter_retryAfter(t *testing.T) {
 // sampling has the journals of the suite, but the caller of run_unsampled wants no trace.
 type sampling struct{ feedtest.Journals }
 
-func (s sampling) Journal(ctx context.Context, tenantID, runID string, last uint64) (*run.Journal, error) {
+func (s sampling) Journal(ctx context.Context, tenantID, runID string, last uint64) (*query.Journal, error) {
 	j, err := s.Journals.Journal(ctx, tenantID, runID, last)
 	if runID == "run_unsampled" {
 		j.Traceparent = strings.TrimSuffix(j.Traceparent, "01") + "00"

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/nexixai/agentos/agent/feed"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/secret"
@@ -39,9 +39,9 @@ const (
 	protobuf = "application/x-protobuf"
 )
 
-// Journals reads journals of runs. A run.QueryService is one.
+// Journals reads journals of runs. A query.Service is one.
 type Journals interface {
-	Journal(ctx context.Context, tenantID, runID string, last uint64) (*run.Journal, error)
+	Journal(ctx context.Context, tenantID, runID string, last uint64) (*query.Journal, error)
 }
 
 // Options configure an Exporter. Endpoint and Runs are required.

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/agent/feed"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trace"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tests/collector"
@@ -22,9 +22,9 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // journals has one run, and "gone", which has been deleted.
-type journals struct{ j *run.Journal }
+type journals struct{ j *query.Journal }
 
-func (f journals) Journal(_ context.Context, _, runID string, _ uint64) (*run.Journal, error) {
+func (f journals) Journal(_ context.Context, _, runID string, _ uint64) (*query.Journal, error) {
 	if runID == "gone" {
 		return nil, fault.New(fault.NotFound, "There is no such run.")
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/payload"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 )
 
 // builder computes the spans of a run from its journal. The same journal always has the same spans, whoever computes them.
@@ -22,7 +22,7 @@ import (
 // Viewers show a span only once it has ended, and call the parents of others missing until then. So a run that waits for long, perhaps for a person,
 // is cut: what it has done so far becomes a span that ends, and what it does afterwards another one below. Only the last part is in spans.
 type builder struct {
-	journal *run.Journal
+	journal *query.Journal
 	content bool
 	traceID []byte
 	own     string // the run's span
@@ -37,7 +37,7 @@ type builder struct {
 
 // spansOf returns the spans of the last part of a run's journal, which ends with the event named by the feed. It returns none if that part isn't over:
 // the run waited only for a moment. j has the event after that one, if there is one.
-func spansOf(j *run.Journal, last uint64, content bool) ([]*tracepb.Span, error) {
+func spansOf(j *query.Journal, last uint64, content bool) ([]*tracepb.Span, error) {
 	traceID, sampled := parseTrace(j.Traceparent)
 	if !sampled {
 		return nil, nil

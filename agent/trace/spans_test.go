@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trace"
 )
 
@@ -25,9 +26,9 @@ const (
 var began = time.Date(2026, 12, 24, 8, 0, 0, 0, time.UTC)
 
 // journal returns a journal from lines with a second, a type without "agentos." and a payload.
-func journal(t *testing.T, lines string) *run.Journal {
+func journal(t *testing.T, lines string) *query.Journal {
 	t.Helper()
-	j := &run.Journal{Run: &run.Run{TenantID: "tnt_a", AgentID: "agt_a", ID: "run_a", Status: run.Completed}, Traceparent: traceparent, ParentSpan: parent}
+	j := &query.Journal{Run: &run.Run{TenantID: "tnt_a", AgentID: "agt_a", ID: "run_a", Status: run.Completed}, Traceparent: traceparent, ParentSpan: parent}
 	head := event.Head{TenantID: "tnt_a", AgentID: "agt_a", RunID: "run_a", Traceparent: traceparent}
 	for i, line := range strings.Split(strings.TrimSpace(lines), "\n") {
 		part := append(strings.SplitN(strings.TrimSpace(line), " ", 3), "{}")

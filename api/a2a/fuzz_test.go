@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/a2a"
 )
@@ -56,8 +56,10 @@ func FuzzProtocol(f *testing.F) {
 		}
 		answer := a2a.Protocol{}.Answer(t.Context(), &api.A2ARequest{
 			RPCRequest: api.RPCRequest{JSONRPC: "2.0", ID: json.RawMessage(strings.TrimSpace(id)), Method: method, Params: json.RawMessage(params)},
-			Briefs:     func(context.Context, run.Filter, int) ([]run.Brief, error) { return []run.Brief{{ID: "run_a"}}, nil },
-			Version:    version, AgentID: "agt_a", TenantID: "tnt_a", PrincipalID: "usr_a", API: &node{}, Release: func() {},
+			Briefs: func(context.Context, query.Filter, int) ([]query.Brief, error) {
+				return []query.Brief{{ID: "run_a"}}, nil
+			},
+			Version: version, AgentID: "agt_a", TenantID: "tnt_a", PrincipalID: "usr_a", API: &node{}, Release: func() {},
 		})
 		check := func(raw []byte) error {
 			var out struct {

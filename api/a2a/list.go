@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -114,7 +115,7 @@ func (q *request) list(ctx context.Context) (*taskList, error) {
 }
 
 // position is the place of a task in a list, which is in descending order.
-func position(b run.Brief) string { return b.Changed.UTC().Format(timestampLayout) + b.ID }
+func position(b query.Brief) string { return b.Changed.UTC().Format(timestampLayout) + b.ID }
 
 // listed returns a task as a list shows it, or nil if it was deleted or has left the state since.
 func (q *request) listed(ctx context.Context, l *listing, taskID string) (json.RawMessage, error) {
@@ -132,12 +133,12 @@ func (q *request) listed(ctx context.Context, l *listing, taskID string) (json.R
 }
 
 // matching returns the tasks that the filters select, in the order of the list.
-func (q *request) matching(ctx context.Context, l *listing) ([]run.Brief, error) {
+func (q *request) matching(ctx context.Context, l *listing) ([]query.Brief, error) {
 	// This call checks the credential's rights, and has a refusal audited.
 	if _, err := q.api.Runs(client.RunFilter{AgentID: q.AgentID}).Page(ctx, "", 1); err != nil {
 		return nil, err
 	}
-	f := run.Filter{AgentID: q.AgentID, Status: runStatuses[l.Status], ConversationID: l.ContextID}
+	f := query.Filter{AgentID: q.AgentID, Status: runStatuses[l.Status], ConversationID: l.ContextID}
 	if l.Status != "" && f.Status == "" || l.ContextID != "" && !id.Valid(l.ContextID) {
 		return nil, nil
 	}
@@ -146,9 +147,9 @@ func (q *request) matching(ctx context.Context, l *listing) ([]run.Brief, error)
 		return nil, err
 	}
 	if alone, err := q.run(ctx, l.ContextID); err == nil && alone.ConversationID == "" { // it is its own context
-		briefs = append(briefs, run.Brief{ID: alone.ID, Status: run.Status(alone.Status), Changed: changedAt(alone)})
+		briefs = append(briefs, query.Brief{ID: alone.ID, Status: run.Status(alone.Status), Changed: changedAt(alone)})
 	}
-	briefs = slices.DeleteFunc(briefs, func(b run.Brief) bool {
+	briefs = slices.DeleteFunc(briefs, func(b query.Brief) bool {
 		return b.Changed.Before(l.after) || f.Status != "" && b.Status != f.Status
 	})
 	if f.Status == run.Running {
@@ -156,12 +157,12 @@ func (q *request) matching(ctx context.Context, l *listing) ([]run.Brief, error)
 			return nil, err
 		}
 	}
-	slices.SortFunc(briefs, func(a, b run.Brief) int { return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(b.ID, a.ID)) })
+	slices.SortFunc(briefs, func(a, b query.Brief) int { return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(b.ID, a.ID)) })
 	return briefs, nil
 }
 
 // inState returns those of the running tasks that are working, or those that need input.
-func (q *request) inState(ctx context.Context, running []run.Brief, want state) (kept []run.Brief, err error) {
+func (q *request) inState(ctx context.Context, running []query.Brief, want state) (kept []query.Brief, err error) {
 	for _, b := range running {
 		r, err := q.run(ctx, b.ID)
 		if fault.Is(err, fault.NotFound) {

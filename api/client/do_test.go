@@ -19,7 +19,11 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/memory"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
@@ -118,8 +122,8 @@ func (r refusing) Authenticate(context.Context, string, tenancy.Source) (*tenanc
 // refuseAll returns the options of an API that rejects everybody with err, so that the services behind it are never called.
 func refuseAll(store storage.Store, err error) api.Options {
 	return api.Options{
-		Store: store, Tenants: refusing{err: err}, Runs: new(run.Service), Events: new(event.Hub), Catalog: new(agent.Catalog),
-		RunQueries: new(run.QueryService), History: new(run.HistoryService), ToolQueue: new(run.ToolqueueService), Chats: new(run.ChatService),
+		Store: store, Tenants: refusing{err: err}, Runs: new(service.Service), Events: new(event.Hub), Catalog: new(agent.Catalog),
+		RunQueries: new(query.Service), History: new(history.Service), ToolQueue: new(toolqueue.Service), Chats: new(chat.Service),
 		Memory: new(memory.Store), Models: new(model.Gateway), Backends: new(backend.Backends), Rulesets: new(policy.Rulesets), Prices: new(meter.Prices), AuditRetention: new(audit.Retention),
 		Checks: struct{ api.Checks }{}, MCP: struct{ api.MCP }{}, Anthropic: struct{ api.Anthropic }{}, Responses: struct{ api.Responses }{},
 		Cluster: struct{ api.Cluster }{}, Peers: struct{ api.Peers }{}, Peerings: struct{ api.Peerings }{}, Routes: new(placement.Routes), Placement: new(placement.Placer), OpenAI: struct{ api.OpenAI }{}, A2A: struct{ api.A2A }{},

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/meter"
@@ -30,7 +31,7 @@ import (
 func TestNouns(t *testing.T) {
 	for _, pair := range [][2]any{
 		{client.Run{}, run.Run{}},
-		{client.DryRun{}, run.DryRun{}},
+		{client.DryRun{}, service.DryRun{}},
 		{client.RunContext{}, run.Context{}},
 		{client.Tooling{}, run.Tooling{}},
 		{client.RunOptions{}, run.RunOptions{}},

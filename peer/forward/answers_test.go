@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/storage"
 )
@@ -60,7 +61,7 @@ func loseAnswers(t *testing.T, a toGlobex) {
 			t.Errorf("the journals of %s differ:\n%s\n%s", r.ID, strings.Join(ours, "\n"), strings.Join(theirs, "\n"))
 		}
 	}
-	list, _, _, err := p.globex.runs.Query.List(t.Context(), storage.Read{}, tenantID, run.Filter{}, "", 500)
+	list, _, _, err := p.globex.runs.Query.List(t.Context(), storage.Read{}, tenantID, query.Filter{}, "", 500)
 	if err != nil || len(list) != len(runs) {
 		t.Errorf("%d runs there, of %d keys here; %v", len(list), len(runs), err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -117,7 +118,7 @@ func clip(s string) string {
 
 // call makes one call on behalf of a run's principal and returns the body of the answer. An error response from the peer is
 // returned as a *refusal.
-func (f *Forwarder) call(ctx context.Context, it *run.Forward, peer *registry.Peer, method, path string, body []byte) ([]byte, error) {
+func (f *Forwarder) call(ctx context.Context, it *outbound.Forward, peer *registry.Peer, method, path string, body []byte) ([]byte, error) {
 	return f.exchange(ctx, f.to(it, peer, method, path, body))
 }
 
@@ -145,7 +146,7 @@ func readAnswer(response *http.Response) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 }
 
-func (f *Forwarder) to(it *run.Forward, peer *registry.Peer, method, path string, body []byte) Call {
+func (f *Forwarder) to(it *outbound.Forward, peer *registry.Peer, method, path string, body []byte) Call {
 	claims := f.claims(it)
 	return Call{
 		PeeringID: peer.PeeringID, StackID: peer.StackID, Address: peer.Address, Method: method, Path: path, Body: body, Claims: &claims,
@@ -160,7 +161,7 @@ var (
 )
 
 // claims returns the token claims for a run's calls.
-func (f *Forwarder) claims(it *run.Forward) trust.ForwardClaims {
+func (f *Forwarder) claims(it *outbound.Forward) trust.ForwardClaims {
 	target := it.Target()
 	scopes := slices.Clone(seeing[:])
 	for _, s := range doing {

@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -18,22 +21,22 @@ import (
 // Commands are the executor's store commands. Each uses up a token, and must therefore be called with a command id: if the store
 // retries the command, the second evaluation must not fail because of the token used by the first.
 type Commands struct {
-	runs     *run.Commands
-	outbound *run.OutboundCommands
-	inbound  *run.InboundCommands
+	runs     *service.Commands
+	outbound *outbound.Commands
+	inbound  *inbound.Commands
 	ledger   LedgerCheck // may be nil
-	accept   storage.Call[acceptArgs, run.InboundResult]
-	refuse   storage.Call[refuseArgs, run.InboundResult]
+	accept   storage.Call[acceptArgs, inbound.Result]
+	refuse   storage.Call[refuseArgs, inbound.Result]
 	cancel   storage.Call[cancelArgs, struct{}]
 	// conclude records how a run ended at its origin.
 	conclude storage.Call[concludeArgs, concluded]
-	ingest   storage.Call[ingestArgs, []run.Verdict]
+	ingest   storage.Call[ingestArgs, []outbound.Verdict]
 	notify   storage.Call[notifyArgs, int]
 	resolve  storage.Call[resolveArgs, run.Call]
 }
 
 // Define adds the commands to reg. The other arguments must belong to the same registry.
-func Define(reg *storage.Registry, runs *run.Commands, out *run.OutboundCommands, in *run.InboundCommands) *Commands {
+func Define(reg *storage.Registry, runs *service.Commands, out *outbound.Commands, in *inbound.Commands) *Commands {
 	c := &Commands{runs: runs, outbound: out, inbound: in}
 	c.accept = storage.Define(reg, "forward.take", c.evalAccept)
 	c.refuse = storage.Define(reg, "forward.refuse", c.evalRefuse)
@@ -106,19 +109,19 @@ func admit(tx storage.Tx, peeringID string, t *token) (registry.Peering, error) 
 }
 
 type acceptArgs struct {
-	Token token       `json:"token"`
-	Run   run.Inbound `json:"run"`
+	Token token           `json:"token"`
+	Run   inbound.Inbound `json:"run"`
 }
 
 // evalAccept accepts a run, after repeating all checks whose result may have changed since the listener made them.
-func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, error) {
+func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (inbound.Result, error) {
 	in := &a.Run
 	p, err := admit(tx, in.Origin.PeeringID, &a.Token)
 	if err != nil {
-		return run.InboundResult{}, err
+		return inbound.Result{}, err
 	}
 	if p.Replaced(in.Origin.ClusterID) {
-		return run.InboundResult{}, fault.New(fault.Unauthorized, "The peering is with another cluster.")
+		return inbound.Result{}, fault.New(fault.Unauthorized, "The peering is with another cluster.")
 	}
 	grant, ok := p.Export(in.Origin.TenantID)
 	if ok && grant.LocalTenantID != in.Create.TenantID {
@@ -135,7 +138,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (run.InboundResult, e
 		err = c.checkLedger(tx, in)
 	}
 	if fault.Is(err, fault.Internal) {
-		return run.InboundResult{}, err
+		return inbound.Result{}, err
 	} else if err != nil {
 		return c.inbound.Refuse(tx, &in.Origin, in.Create.RunID, in.Attempt, err)
 	}
@@ -179,10 +182,10 @@ type refuseArgs struct {
 }
 
 // evalRefuse records that a run can't be accepted in its current form, unless it has already been accepted.
-func (c *Commands) evalRefuse(tx storage.Tx, a refuseArgs) (run.InboundResult, error) {
+func (c *Commands) evalRefuse(tx storage.Tx, a refuseArgs) (inbound.Result, error) {
 	p, err := admit(tx, a.Origin.PeeringID, &a.Token)
 	if err != nil {
-		return run.InboundResult{}, err
+		return inbound.Result{}, err
 	}
 	// The reason may describe the agent, such as its input schema or its route.
 	if grant, ok := p.Export(a.Origin.TenantID); ok && a.AgentID != "" && !covers(&grant, a.AgentID) {
@@ -209,15 +212,15 @@ func (c *Commands) evalCancel(tx storage.Tx, a cancelArgs) (none struct{}, err e
 }
 
 type concludeArgs struct {
-	Token token            `json:"token"`
-	End   run.Conclusion   `json:"end"`
-	Also  []run.Conclusion `json:"also,omitempty"`
+	Token token                `json:"token"`
+	End   inbound.Conclusion   `json:"end"`
+	Also  []inbound.Conclusion `json:"also,omitempty"`
 }
 
 // concluded contains the result for the first run, and for those of the others that belong to the caller.
 type concluded struct {
-	run.Concluded
-	Also []run.Concluded `json:"also,omitempty"`
+	inbound.Concluded
+	Also []inbound.Concluded `json:"also,omitempty"`
 }
 
 func (c *Commands) evalConclude(tx storage.Tx, a concludeArgs) (done concluded, err error) {

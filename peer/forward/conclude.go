@@ -13,6 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -89,7 +91,7 @@ func (r *relay) unbilled(neverArrived bool) error {
 }
 
 // late returns the final result of a peer that had been given up as lost, or nil if it has none.
-func late(it *run.Forward, c *run.Concluded) *run.LateResult {
+func late(it *outbound.Forward, c *inbound.Concluded) *run.LateResult {
 	if !it.Lost || !c.Superseded || c.Status == nil || !c.Status.Final() || c.CompletedAt == nil {
 		return nil
 	}
@@ -98,10 +100,10 @@ func late(it *run.Forward, c *run.Concluded) *run.LateResult {
 
 // endReport is the pending report of a run's end, and its answer.
 type endReport struct {
-	it    *run.Forward
+	it    *outbound.Forward
 	peer  *registry.Peer
 	done  chan struct{} // closed when there and err are set
-	there *run.Concluded
+	there *inbound.Concluded
 	err   error
 }
 
@@ -111,7 +113,7 @@ var errUnanswered = errors.New("forward: the answer leaves the run out")
 // report tells a node how a run has ended here, and returns the run's state there. For all runs whose calls carry the same rights,
 // there is one call at a time. Reports that come up in the meantime are sent together in the next call, so none is delayed just
 // to collect more.
-func (f *Forwarder) report(ctx context.Context, peer *registry.Peer, it *run.Forward) (*run.Concluded, error) {
+func (f *Forwarder) report(ctx context.Context, peer *registry.Peer, it *outbound.Forward) (*inbound.Concluded, error) {
 	w := &endReport{it: it, peer: peer, done: make(chan struct{})}
 	line := fmt.Sprintf("%s %s %+v", peer.PeeringID, peer.StackID, f.claims(it))
 	f.mu.Lock()
@@ -147,7 +149,7 @@ func (f *Forwarder) sendReports(line string) {
 }
 
 // reportAlone is like report, but makes a separate call.
-func (f *Forwarder) reportAlone(ctx context.Context, peer *registry.Peer, it *run.Forward) (*run.Concluded, error) {
+func (f *Forwarder) reportAlone(ctx context.Context, peer *registry.Peer, it *outbound.Forward) (*inbound.Concluded, error) {
 	w := &endReport{it: it, peer: peer, done: make(chan struct{})}
 	f.reportTogether(ctx, []*endReport{w})
 	return w.there, w.err
@@ -172,13 +174,13 @@ func (f *Forwarder) reportTogether(ctx context.Context, reports []*endReport) {
 		err = fmt.Errorf("%w: %s", errUnanswered, err.Error()) // another run may be the cause
 	}
 	var answer struct {
-		Concluded run.Concluded   `json:"concluded"`
-		Also      []run.Concluded `json:"also"`
+		Concluded inbound.Concluded   `json:"concluded"`
+		Also      []inbound.Concluded `json:"also"`
 	}
 	_ = json.Unmarshal(body, &answer) // the first report has arrived, whatever else the answer says
 	first.there = &answer.Concluded
 	for _, w := range reports {
-		if i := slices.IndexFunc(answer.Also, func(c run.Concluded) bool { return c.RunID == w.it.RunID }); i >= 0 && w != first {
+		if i := slices.IndexFunc(answer.Also, func(c inbound.Concluded) bool { return c.RunID == w.it.RunID }); i >= 0 && w != first {
 			w.there = &answer.Also[i]
 		}
 		if w.err = err; err == nil && w.there == nil {

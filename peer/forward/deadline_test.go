@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/forward"
 )
@@ -25,7 +26,7 @@ func TestForwarder_CompletedTooLate(t *testing.T) {
 		const within = 200 * time.Millisecond
 		p.wire.before = func(c forward.Call) error {
 			if isForward(c) {
-				<-time.After(within + run.CompletedWithin + 100*time.Millisecond)
+				<-time.After(within + outbound.CompletedWithin + 100*time.Millisecond)
 			}
 			return nil
 		}
@@ -51,7 +52,7 @@ func TestForwarder_CompletedInTime(t *testing.T) {
 		const within = 300 * time.Millisecond
 		p.wire.before = func(c forward.Call) error {
 			if !isForward(c) {
-				<-time.After(within + run.CompletedWithin + 100*time.Millisecond)
+				<-time.After(within + outbound.CompletedWithin + 100*time.Millisecond)
 			}
 			return nil
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sse"
 )
@@ -23,8 +23,8 @@ var errLate = errors.New("forward: completed after the run's deadline")
 
 // group collects checked events for one append.
 type group struct {
-	run.Relay
-	it     *run.Forward
+	outbound.Relay
+	it     *outbound.Forward
 	check  func(schema json.RawMessage, payload []byte) error // may be nil
 	theirs event.Head                                         // as the executor names the run
 	last   uint64
@@ -56,7 +56,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 	if g.final != "" {
 		return &event.Rejection{Reason: event.AfterFinal, Detail: "an event came after the final one"}
 	}
-	if at, err := time.Parse(time.RFC3339, string(v.Time)); err == nil && event.Type(v.Type) == event.RunCompleted && run.CompletedLate(g.it.Deadline, at, time.Now()) {
+	if at, err := time.Parse(time.RFC3339, string(v.Time)); err == nil && event.Type(v.Type) == event.RunCompleted && outbound.CompletedLate(g.it.Deadline, at, time.Now()) {
 		return errLate
 	}
 	if event.Type(v.Type) == event.RunCompleted && g.check != nil {
@@ -78,7 +78,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 // appendFrames appends first and all frames that are queued behind it. It returns errDone after the run's final event.
 func (r *relay) appendFrames(first frame, frames <-chan frame) error {
 	it := r.it
-	g := group{Relay: run.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
+	g := group{Relay: outbound.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
 	g.theirs.TenantID, g.check, g.Input = it.Target().TenantID, r.f.o.CheckOutput, r.input
 	end := g.add(&first, r.f.o.Deltas)
 	for more := true; more && end == nil && len(g.Events) < groupEvents && g.size < groupBytes; {
@@ -110,7 +110,7 @@ func (r *relay) appendFrames(first frame, frames <-chan frame) error {
 }
 
 // append adds events to the origin's journal. If the events themselves are refused, the error is an *event.Rejection.
-func (r *relay) append(a run.Relay) error {
+func (r *relay) append(a outbound.Relay) error {
 	err := r.store(func() error {
 		if err := r.valid(); err != nil {
 			return err

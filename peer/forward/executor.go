@@ -8,6 +8,10 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
@@ -39,10 +43,10 @@ func (by *Caller) origin() run.Origin {
 type ExecutorOptions struct {
 	Store    storage.Store
 	Commands *Commands
-	Runs     *run.Service
-	Queries  *run.QueryService
-	Inbound  *run.InboundService
-	Outbound *run.OutboundService
+	Runs     *service.Service
+	Queries  *query.Service
+	Inbound  *inbound.Service
+	Outbound *outbound.Service
 	// ClusterID is the id of this cluster.
 	ClusterID string
 }
@@ -74,7 +78,7 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 	}
 	in, err := e.o.Inbound.PrepareInbound(ctx, a)
 	why := err // its cause is for this side only, and not recorded
-	var taken run.InboundResult
+	var taken inbound.Result
 	switch {
 	case err == nil:
 		taken, index, err = e.o.Commands.accept.Do(ctx, e.o.Store, id.New(id.Command), acceptArgs{Token: tokenOf(by), Run: *in})
@@ -117,7 +121,7 @@ func decides(code fault.Code) bool {
 	return true
 }
 
-func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.Request, meta run.Meta) (*run.Arrival, error) {
+func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.Request, meta run.Meta) (*inbound.Arrival, error) {
 	o := req.Origin
 	switch {
 	case o == nil:
@@ -141,8 +145,8 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	for _, actor := range by.Claims.Actors {
 		meta.Via = append(meta.Via, run.Hop{Node: actor.Node, ClusterID: actor.ClusterID})
 	}
-	return &run.Arrival{
-		Inbound: run.Inbound{
+	return &inbound.Arrival{
+		Inbound: inbound.Inbound{
 			Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting,
 			Terms: o.Terms, Settlement: o.Settlement && len(o.ReceiptSalt) > 0,
 		},
@@ -170,8 +174,8 @@ func (e *Executor) Cancel(ctx context.Context, by *Caller, runID, correlationID 
 // Conclude records how runs ended at the peer that forwarded them, and returns their state here. If a run is still in progress
 // here, it is canceled, provided that the caller has the right to do so. A run that has not arrived yet will be refused. The
 // first run must belong to the caller, otherwise the error is fault.NotFound; others that don't are left out of the answer.
-func (e *Executor) Conclude(ctx context.Context, by *Caller, ends []Final, correlationID string) ([]run.Concluded, uint64, error) {
-	all := make([]run.Conclusion, len(ends))
+func (e *Executor) Conclude(ctx context.Context, by *Caller, ends []Final, correlationID string) ([]inbound.Concluded, uint64, error) {
+	all := make([]inbound.Conclusion, len(ends))
 	for i, end := range ends {
 		field := "final"
 		if i > 0 {
@@ -183,20 +187,20 @@ func (e *Executor) Conclude(ctx context.Context, by *Caller, ends []Final, corre
 		case end.Sequence == 0 || !id.Valid(end.EventID):
 			return nil, 0, fault.Invalid(field, "The event that ended the run is identified by its sequence and its event_id.")
 		}
-		all[i] = run.Conclusion{
+		all[i] = inbound.Conclusion{
 			Origin: by.origin(), TenantID: by.Auth.TenantID, RunID: end.RunID, Sequence: end.Sequence, FinalID: end.EventID,
 			Stop: by.Auth.Has(tenancy.RunsCancel), By: by.Auth.Principal.ID, EventID: id.New(id.Event), CorrelationID: correlationID,
 		}
 	}
 	done, index, err := e.o.Commands.conclude.Do(ctx, e.o.Store, id.New(id.Command), concludeArgs{Token: tokenOf(by), End: all[0], Also: all[1:]})
-	return append([]run.Concluded{done.Concluded}, done.Also...), index, err
+	return append([]inbound.Concluded{done.Concluded}, done.Also...), index, err
 }
 
 // Sender returns the peer's tenant for which the run was forwarded, or "" if no such run has come to tenantID from that peering.
 func (e *Executor) Sender(ctx context.Context, peeringID, tenantID, runID string) (string, error) {
 	var origin run.Origin
 	err := storage.Find(ctx, e.o.Store, storage.Read{}, func(v storage.Snapshot) (err error) {
-		origin, _, err = run.OriginOf(v, tenantID, runID)
+		origin, _, err = inbound.OriginOf(v, tenantID, runID)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) || err == nil && origin.PeeringID != peeringID {
@@ -216,7 +220,7 @@ type Position struct {
 func (e *Executor) Owns(ctx context.Context, r storage.Read, by *Caller, runID string, at *Position) error {
 	lacking := false
 	err := storage.Find(ctx, e.o.Store, r, func(v storage.Snapshot) error {
-		o, foreign, err := run.OriginOf(v, by.Auth.TenantID, runID)
+		o, foreign, err := inbound.OriginOf(v, by.Auth.TenantID, runID)
 		if err == nil && (!foreign || !o.Owns(by.origin())) {
 			err = errNoRun()
 		}

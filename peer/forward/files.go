@@ -11,17 +11,18 @@ import (
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
 // Files provides the files that go with forwarded runs.
 type Files interface {
-	OutgoingFiles(ctx context.Context, fwd *run.Forward, sent *run.Input) ([]run.OutgoingFile, error)
-	ReadPiece(ctx context.Context, tenantID string, f *run.OutgoingFile, offset int64) ([]byte, error)
+	OutgoingFiles(ctx context.Context, fwd *outbound.Forward, sent *run.Input) ([]outbound.OutgoingFile, error)
+	ReadPiece(ctx context.Context, tenantID string, f *outbound.OutgoingFile, offset int64) ([]byte, error)
 }
 
-var _ Files = (*run.OutboundService)(nil)
+var _ Files = (*outbound.Service)(nil)
 
 // filesMissing is the reason with which an executor asks for the bytes of a run's files.
 const filesMissing = "files_missing"
@@ -99,7 +100,7 @@ func (r *relay) sendPieces(peer *registry.Peer, received []int64) error {
 	return nil
 }
 
-func (r *relay) sendPiece(peer *registry.Peer, f *run.OutgoingFile, offset int64) error {
+func (r *relay) sendPiece(peer *registry.Peer, f *outbound.OutgoingFile, offset int64) error {
 	select {
 	case <-r.wake:
 		return errInterrupted

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/forward"
 )
@@ -18,11 +19,11 @@ import (
 // oneFile gives every run a file of one byte.
 type oneFile struct{}
 
-func (oneFile) OutgoingFiles(context.Context, *run.Forward, *run.Input) ([]run.OutgoingFile, error) {
-	return []run.OutgoingFile{{Description: file.Description{ID: "file_1", Bytes: 1}}}, nil
+func (oneFile) OutgoingFiles(context.Context, *outbound.Forward, *run.Input) ([]outbound.OutgoingFile, error) {
+	return []outbound.OutgoingFile{{Description: file.Description{ID: "file_1", Bytes: 1}}}, nil
 }
 
-func (oneFile) ReadPiece(context.Context, string, *run.OutgoingFile, int64) ([]byte, error) {
+func (oneFile) ReadPiece(context.Context, string, *outbound.OutgoingFile, int64) ([]byte, error) {
 	return []byte("x"), nil
 }
 

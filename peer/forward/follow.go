@@ -17,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sse"
 	"github.com/nexixai/agentos/peer/registry"
@@ -122,7 +123,7 @@ func (r *relay) back() {
 }
 
 func (r *relay) recordWait(what run.WaitsFor) bool {
-	err := r.f.o.Holder.RecordWait(r.ctx, run.Wait{Lease: r.lease, After: r.it.Last, For: what})
+	err := r.f.o.Holder.RecordWait(r.ctx, service.Wait{Lease: r.lease, After: r.it.Last, For: what})
 	if err != nil && r.ctx.Err() == nil {
 		r.log().Info("the reason why a run waits could not be recorded", zap.Error(err))
 	}

@@ -12,17 +12,19 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
 // Runs is the store of runs, as used by a relay.
 type Runs interface {
-	LoadForward(ctx context.Context, l run.Lease) (*run.Forward, error)
+	LoadForward(ctx context.Context, l run.Lease) (*outbound.Forward, error)
 	Screen(ctx context.Context, l run.Lease) (failed bool, err error)
 	Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string) error
 	Withdraw(ctx context.Context, l run.Lease, attempt uint64, why run.Refusal) error
-	Relay(ctx context.Context, r run.Relay) (last uint64, err error)
+	Relay(ctx context.Context, r outbound.Relay) (last uint64, err error)
 	GiveUp(ctx context.Context, l run.Lease, attempt uint64, failure *fault.Error) error
 	RecordAck(ctx context.Context, l run.Lease, late *run.LateResult) error
 	RecordNoLine(ctx context.Context, l run.Lease, neverArrived bool) error
@@ -31,11 +33,11 @@ type Runs interface {
 	ReopenCall(ctx context.Context, l run.Lease, callID string, why *run.CallError) error
 }
 
-var _ Runs = (*run.OutboundService)(nil)
+var _ Runs = (*outbound.Service)(nil)
 
-// Holder is what a relay does like any other holder of a lease. A *run.Service is one.
+// Holder is what a relay does like any other holder of a lease. A *service.Service is one.
 type Holder interface {
-	RecordWait(ctx context.Context, w run.Wait) error
+	RecordWait(ctx context.Context, w service.Wait) error
 	Release(ctx context.Context, leases ...run.Lease) error
 }
 
@@ -227,7 +229,7 @@ func (f *Forwarder) observe(organization, outcome string, since time.Time) {
 }
 
 // ended reports a run whose end was relayed to the Observer.
-func (f *Forwarder) ended(it *run.Forward, final event.Type) {
+func (f *Forwarder) ended(it *outbound.Forward, final event.Type) {
 	f.observe(it.Target().Organization, "ended", it.CreatedAt)
 	if f.o.Observer != nil {
 		status := map[event.Type]run.Status{event.RunCompleted: run.Completed, event.RunFailed: run.Failed, event.RunCanceled: run.Canceled}[final]

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -41,7 +41,7 @@ type Rejection struct {
 	ExpectedSequence uint64       `json:"expected_sequence,omitempty"`
 }
 
-func (i *Ingested) add(eventID string, v run.Verdict) {
+func (i *Ingested) add(eventID string, v outbound.Verdict) {
 	if v.Reason == "" {
 		i.Accepted++
 		return
@@ -77,15 +77,15 @@ type ingestArgs struct {
 	TenantID    string `json:"tenant_id"`
 	TheirTenant string `json:"their_tenant"`
 	// Only restricts the events to runs that TheirTenant executes.
-	Only   bool         `json:"only,omitempty"`
-	Events []run.Pushed `json:"events"`
+	Only   bool              `json:"only,omitempty"`
+	Events []outbound.Pushed `json:"events"`
 }
 
-func (c *Commands) evalIngest(tx storage.Tx, a ingestArgs) ([]run.Verdict, error) {
+func (c *Commands) evalIngest(tx storage.Tx, a ingestArgs) ([]outbound.Verdict, error) {
 	if _, err := admit(tx, a.PeeringID, a.Token); err != nil {
 		return nil, err
 	}
-	return c.outbound.Ingest(tx, run.Pusher{PeeringID: a.PeeringID, TenantID: a.TenantID, TheirTenant: a.TheirTenant, Only: a.Only}, a.Events)
+	return c.outbound.Ingest(tx, outbound.Pusher{PeeringID: a.PeeringID, TenantID: a.TenantID, TheirTenant: a.TheirTenant, Only: a.Only}, a.Events)
 }
 
 // part limits the events that go into one command, in bytes.
@@ -104,7 +104,7 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 	case by != nil && in.SourceStackID != by.StackID:
 		return nil, 0, fault.New(fault.Forbidden, "The source is not who sends.").With("field", "ingest.source_stack_id")
 	}
-	pushed := make([]run.Pushed, len(events))
+	pushed := make([]outbound.Pushed, len(events))
 	ids := make([]string, len(events))
 	for i, raw := range events {
 		v, err := event.Scan(raw)
@@ -114,7 +114,7 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 		if _, err := time.Parse(time.RFC3339, string(v.Time)); err != nil {
 			return nil, 0, unread(i, raw, err)
 		}
-		pushed[i], ids[i] = run.Pushed{RunID: string(v.RunID), Raw: raw}, string(v.ID)
+		pushed[i], ids[i] = outbound.Pushed{RunID: string(v.RunID), Raw: raw}, string(v.ID)
 		if by != nil && event.Type(v.Type) == event.RunCompleted && id.Valid(pushed[i].RunID) {
 			fits, err := e.o.Outbound.OutputFits(ctx, tenantID, pushed[i].RunID, v.Payload)
 			if err != nil {
@@ -125,7 +125,7 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 	}
 	if by == nil {
 		for i := range ids {
-			out.add(ids[i], run.Verdict{Reason: event.NotOwner})
+			out.add(ids[i], outbound.Verdict{Reason: event.NotOwner})
 		}
 		return out, 0, nil
 	}

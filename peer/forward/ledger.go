@@ -3,7 +3,7 @@ package forward
 import (
 	"time"
 
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -25,7 +25,7 @@ func (c *Commands) CheckLedgerWith(check LedgerCheck) { c.ledger = check }
 
 // checkLedger refuses a priced run that asks for no receipt, or whose buyer doesn't confirm them.
 // An error of the store is fault.Internal.
-func (c *Commands) checkLedger(tx storage.Tx, in *run.Inbound) error {
+func (c *Commands) checkLedger(tx storage.Tx, in *inbound.Inbound) error {
 	if c.ledger == nil || !in.Terms.Priced() {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -36,8 +37,8 @@ func (c *Commands) evalNotify(tx storage.Tx, a notifyArgs) (found int, err error
 // Notify lets this organisation look at runs that it has forwarded over a peering and that have gone on after they had waited. It returns how many
 // of them the other side executes. A call that names others changes nothing, and neither does a repeated one.
 func (e *Executor) Notify(ctx context.Context, peeringID string, runs []run.News) (found int, index uint64, err error) {
-	if len(runs) == 0 || len(runs) > run.MaxNews {
-		return 0, 0, fault.Invalid("runs", "One call tells of 1 to %d runs.", run.MaxNews)
+	if len(runs) == 0 || len(runs) > inbound.MaxNews {
+		return 0, 0, fault.Invalid("runs", "One call tells of 1 to %d runs.", inbound.MaxNews)
 	}
 	for i := range runs {
 		if n := &runs[i]; !id.Valid(n.TenantID) || !id.Valid(n.RunID) {
@@ -55,7 +56,7 @@ type News interface {
 	DropNews(ctx context.Context, peeringID string, told []run.News) error
 }
 
-var _ News = (*run.InboundService)(nil)
+var _ News = (*inbound.Service)(nil)
 
 // NotifierOptions configure a Notifier.
 type NotifierOptions struct {

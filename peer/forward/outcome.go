@@ -11,6 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -19,9 +21,9 @@ import (
 )
 
 type resolveArgs struct {
-	Token     token         `json:"token"`
-	PeeringID string        `json:"peering_id"`
-	Outcome   run.Resolving `json:"outcome"`
+	Token     token             `json:"token"`
+	PeeringID string            `json:"peering_id"`
+	Outcome   service.Resolving `json:"outcome"`
 }
 
 func (c *Commands) evalResolve(tx storage.Tx, a resolveArgs) (run.Call, error) {
@@ -34,7 +36,7 @@ func (c *Commands) evalResolve(tx storage.Tx, a resolveArgs) (run.Call, error) {
 // Resolve gives a call of a run its outcome, at the request of the peer that forwarded the run. by must own the run (Owns).
 func (e *Executor) Resolve(ctx context.Context, by *Caller, runID, callID string, r run.Resolve, correlationID string) (*run.Call, uint64, error) {
 	call, index, err := e.resolve(ctx, by, runID, callID, r, correlationID)
-	if err != nil && fault.Of(err).Details["reason"] == run.SeparateApprover {
+	if err != nil && fault.Of(err).Details["reason"] == service.SeparateApprover {
 		// Without a scope, origins take 403 for a withdrawn grant and send the approval again and again.
 		err = fault.Of(err).With("scope", string(tenancy.CallsApprove))
 	}
@@ -65,7 +67,7 @@ func (e *Executor) resolve(ctx context.Context, by *Caller, runID, callID string
 }
 
 // sendOutcomes sends the outcomes that people here have given to calls at the executor.
-func (r *relay) sendOutcomes(it *run.Forward) {
+func (r *relay) sendOutcomes(it *outbound.Forward) {
 	for i := range it.Outcomes {
 		c := &it.Outcomes[i]
 		if r.sending[c.ID] {
@@ -80,7 +82,7 @@ func (r *relay) sendOutcomes(it *run.Forward) {
 }
 
 // sendOutcome sends one outcome until the executor has answered, or the relay ends.
-func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
+func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 	o, target, tries := c.Resolved, it.Target(), 0
 	body, err := storage.Encode(map[string]run.Resolve{"resolve": {Decision: o.Decision, Reason: o.Reason, Output: o.Output, Error: o.Error, Input: o.Input}})
 	if err != nil {
@@ -93,7 +95,7 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 				retry.Signal(r.wake)
 				return err
 			} else if now.GrantClosed {
-				return run.ErrGrantClosed
+				return service.ErrGrantClosed
 			}
 		}
 		peer, ok := r.f.node(target, tries)
@@ -128,7 +130,7 @@ func (r *relay) sendOutcome(it *run.Forward, c *run.Call) {
 // watchDecision reopens a call that needs an approval again at the peer, although the peer has taken a
 // decision for it: the organisation to which it has passed the run on has refused that, and no event
 // says so. It returns once the journal has a decision, or the relay ends.
-func (r *relay) watchDecision(it *run.Forward, callID string) {
+func (r *relay) watchDecision(it *outbound.Forward, callID string) {
 	for tries, pause := 0, longPause; ; tries, pause = tries+1, min(2*pause, refusedPause) {
 		select {
 		case <-time.After(pause):
@@ -151,7 +153,7 @@ func (r *relay) watchDecision(it *run.Forward, callID string) {
 }
 
 // needsApproval reports whether the peer says that a call of the run waits for an approval.
-func (r *relay) needsApproval(it *run.Forward, callID string, tries int) bool {
+func (r *relay) needsApproval(it *outbound.Forward, callID string, tries int) bool {
 	peer, ok := r.f.node(it.Target(), tries)
 	if !ok || r.valid() != nil {
 		return false

@@ -15,6 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/forward"
@@ -26,7 +27,7 @@ import (
 
 // fakeLedger has the commands by which a ledger acts on runs.
 type fakeLedger struct {
-	clear   storage.Call[run.Marker, bool]
+	clear   storage.Call[facts.Marker, bool]
 	correct storage.Call[correction, struct{}]
 	refusal atomic.Pointer[string]
 }
@@ -37,9 +38,9 @@ type correction struct {
 }
 
 func newFakeLedger(reg *storage.Registry, commands *forward.Commands) *fakeLedger {
-	l := &fakeLedger{clear: storage.Define(reg, "test.clear", run.ClearMarker)}
+	l := &fakeLedger{clear: storage.Define(reg, "test.clear", facts.ClearMarker)}
 	l.correct = storage.Define(reg, "test.correct", func(tx storage.Tx, c correction) (struct{}, error) {
-		return struct{}{}, run.CorrectCharge(tx, c.Estimate, c.Amount)
+		return struct{}{}, facts.CorrectCharge(tx, c.Estimate, c.Amount)
 	})
 	commands.CheckLedgerWith(func(storage.Reader, string, time.Time) (string, error) {
 		return *cmp.Or(l.refusal.Load(), new("")), nil
@@ -59,18 +60,18 @@ func view[T any](t *testing.T, c *cell, read func(storage.Reader) (T, error)) (v
 	return v
 }
 
-func (c *cell) pending(t *testing.T) []run.Facts {
+func (c *cell) pending(t *testing.T) []facts.Facts {
 	t.Helper()
-	return view(t, c, func(r storage.Reader) ([]run.Facts, error) {
-		facts, _, err := run.PendingFacts(r, "", 100)
+	return view(t, c, func(r storage.Reader) ([]facts.Facts, error) {
+		facts, _, err := facts.Pending(r, "", 100)
 		return facts, err
 	})
 }
 
 // facts waits for the cell's only marker, which at an executor has to be concluded.
-func (c *cell) facts(t *testing.T) run.Facts {
+func (c *cell) facts(t *testing.T) facts.Facts {
 	t.Helper()
-	var all []run.Facts
+	var all []facts.Facts
 	until(t, func() bool {
 		all = c.pending(t)
 		return len(all) > 0 && (all[0].Side == run.AsOrigin || all[0].Concluded)
@@ -81,7 +82,7 @@ func (c *cell) facts(t *testing.T) run.Facts {
 	return all[0]
 }
 
-func (c *cell) clear(t *testing.T, m run.Marker) bool {
+func (c *cell) clear(t *testing.T, m facts.Marker) bool {
 	t.Helper()
 	cleared, _, err := c.ledger.clear.Do(t.Context(), c.store, "", m)
 	if err != nil {
@@ -91,8 +92,8 @@ func (c *cell) clear(t *testing.T, m run.Marker) bool {
 }
 
 // shared returns the facts that both sides must agree on.
-func shared(f run.Facts) run.Facts {
-	f.Marker, f.PeeringID, f.Estimate = run.Marker{RunID: f.RunID}, "", nil
+func shared(f facts.Facts) facts.Facts {
+	f.Marker, f.PeeringID, f.Estimate = facts.Marker{RunID: f.RunID}, "", nil
 	return f
 }
 
@@ -205,8 +206,8 @@ func TestReceipts_SameFacts(t *testing.T) {
 					if got := at.get(t, runID).ReceiptID; got != ours.ReceiptID {
 						t.Errorf("the run at %s has the receipt %q, want %q", at.name, got, ours.ReceiptID)
 					}
-					checkContent(t, view(t, at, func(r storage.Reader) (*run.Content, error) {
-						return run.ReadContent(r, tenantID, runID, side)
+					checkContent(t, view(t, at, func(r storage.Reader) (*facts.Content, error) {
+						return facts.ReadContent(r, tenantID, runID, side)
 					}), &ours)
 				}
 			})
@@ -214,7 +215,7 @@ func TestReceipts_SameFacts(t *testing.T) {
 	}
 }
 
-func checkContent(t *testing.T, c *run.Content, f *run.Facts) {
+func checkContent(t *testing.T, c *facts.Content, f *facts.Facts) {
 	t.Helper()
 	hash := func(label string, content []byte) string {
 		return fmt.Sprintf("%x", sha256.Sum256(slices.Concat(c.Salt, []byte(label+"\x00"), content)))
@@ -341,7 +342,7 @@ func TestReceipts_None(t *testing.T) {
 			if refusal == "" && got.Error != nil || refusal != "" && (got.Error == nil || got.Error.Details["reason"] != refusal) {
 				t.Errorf("want the refusal %q; the run has ended with %+v", refusal, got.Error)
 			}
-			why := view(t, p.acme, func(r storage.Reader) (error, error) { return run.NoReceipt(r, tenantID, got.ID), nil })
+			why := view(t, p.acme, func(r storage.Reader) (error, error) { return facts.NoReceipt(r, tenantID, got.ID), nil })
 			if why == nil || fault.Of(why).Details["reason"] != reason || got.ReceiptID != "" || len(p.acme.pending(t))+len(p.globex.pending(t)) > 0 {
 				t.Errorf("refusal %q: the run has the receipt %q or a marker: %v", refusal, got.ReceiptID, why)
 			}
@@ -364,12 +365,12 @@ func TestReceipts_TenantsTakeTurns(t *testing.T) {
 		var after string
 		var batches []string
 		for range 8 {
-			facts := view(t, c, func(r storage.Reader) (facts []run.Facts, err error) {
-				facts, after, err = run.PendingFacts(r, after, 2)
-				return facts, err
+			page := view(t, c, func(r storage.Reader) (page []facts.Facts, err error) {
+				page, after, err = facts.Pending(r, after, 2)
+				return page, err
 			})
 			batch := ""
-			for _, f := range facts {
+			for _, f := range page {
 				if batch += f.TenantID[len(f.TenantID)-1:]; !f.Damaged || !c.clear(t, f.Marker) {
 					t.Errorf("the marker of a missing run is %+v", f)
 				}

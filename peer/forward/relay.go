@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -31,7 +32,7 @@ type relay struct {
 	end   context.CancelFunc
 	wake  chan struct{} // capacity 1: check the run
 
-	it *run.Forward // as last loaded, and with what this relay has appended since
+	it *outbound.Forward // as last loaded, and with what this relay has appended since
 	// outstanding counts the requests in the current attempt that may have been accepted, as far as this node can know.
 	outstanding int
 	lastSeen    time.Time // when the peer last gave a sign of life, by Options.Now
@@ -45,7 +46,7 @@ type relay struct {
 	waits   bool
 	letGoAt time.Time
 	// files go with the run. uploadedFor is the latest attempt in which all of them were sent.
-	files       []run.OutgoingFile
+	files       []outbound.OutgoingFile
 	uploadedFor uint64
 	// input is the digest of the latest request's input, until it has been stored with the first events.
 	input *run.InputDigest

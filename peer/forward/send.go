@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/carrier"
@@ -170,7 +171,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 
 // sendCancel sends a cancel to the executor until that confirms it, or the relay ends. If the executor doesn't serve the run's origin any more, the
 // run ends here: nobody waits for its result, and the executor is told as soon as it listens again.
-func (r *relay) sendCancel(it *run.Forward) {
+func (r *relay) sendCancel(it *outbound.Forward) {
 	target, tries := it.Target(), 0
 	_ = retry.Do(r.ctx, func() error {
 		peer, ok := r.f.node(target, tries)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/registry"
@@ -19,7 +20,7 @@ const (
 
 // applyOffer replaces the terms that the origin has accepted by those of the agent's offer, or
 // returns the reason to refuse the run. An error of the store is fault.Internal.
-func applyOffer(tx storage.Tx, grant *registry.Grant, in *run.Inbound) error {
+func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error {
 	agentID, accepted := in.Create.AgentID, in.Terms
 	offer, err := registry.GetOffer(tx, in.Origin.PeeringID, grant, agentID)
 	switch {
@@ -55,7 +56,7 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *run.Inbound) error {
 
 // checkResale keeps a run from the offers that the hosting tenant uses, unless the grant names its
 // agent or that is offered.
-func (e *Executor) checkResale(ctx context.Context, p *registry.Peering, a *run.Arrival) error {
+func (e *Executor) checkResale(ctx context.Context, p *registry.Peering, a *inbound.Arrival) error {
 	grant, ok := p.Export(a.Origin.TenantID)
 	if !ok || grant.Agents != nil {
 		return nil
@@ -69,7 +70,7 @@ func (e *Executor) checkResale(ctx context.Context, p *registry.Peering, a *run.
 
 // resells reports whether the run would go on to an offer that the hosting tenant uses. A grant for
 // all of the tenant's agents doesn't include what the tenant buys from others.
-func resells(in *run.Inbound) bool {
+func resells(in *inbound.Inbound) bool {
 	f := in.Create.Forwarding
 	return f != nil && slices.ContainsFunc(f.Targets, func(t run.Target) bool { return t.Terms != nil })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/forward"
@@ -29,8 +30,8 @@ func (w *worker) leave(needs run.Needs) {
 		return
 	}
 	w.add(event.RunStarted, `{"status":"running","stack_id":"stk_globex_1","attempt":1}`)
-	call := run.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: needs, Input: json.RawMessage(`{}`)}
-	_, err := w.c.runs.Service.Append(w.t.Context(), run.Append{Lease: w.lease, After: w.last, Open: []run.OpenCall{call}, Park: true, Events: []event.Draft{{
+	call := service.OpenCall{ID: id.New(id.ToolCall), ToolID: "tool.ask", Needs: needs, Input: json.RawMessage(`{}`)}
+	_, err := w.c.runs.Service.Append(w.t.Context(), service.Append{Lease: w.lease, After: w.last, Open: []service.OpenCall{call}, Park: true, Events: []event.Draft{{
 		ID: id.New(id.Event), Type: event.RunWaiting, Payload: json.RawMessage(`{"calls":[{"tool_call_id":"` + call.ID + `","tool_id":"tool.ask","needs":"` + string(needs) + `"}]}`),
 	}}})
 	if err != nil {

@@ -86,7 +86,7 @@ type Forwarded struct {
 const MaxFinals = 256
 
 // Final identifies the event that ended a run at its origin. The body of runs/{run_id}:conclude contains that of the run in the
-// path in "final", and those of other runs, with their run ids, in "also". The answer contains a run.Concluded for each, in
+// path in "final", and those of other runs, with their run ids, in "also". The answer contains a inbound.Concluded for each, in
 // "concluded" and "also".
 type Final struct {
 	RunID    string `json:"run_id,omitempty"`

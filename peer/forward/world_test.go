@@ -14,6 +14,8 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -35,7 +37,7 @@ type cell struct {
 	store    *mem.Store
 	tenants  *tenancy.Directory
 	catalog  *agent.Catalog
-	runs     *run.Parts
+	runs     *wiring.Parts
 	hub      *event.Hub
 	queue    *queue.Commands
 	commands *forward.Commands
@@ -135,7 +137,7 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	c := &cell{name: name}
 	tenantCommands, agentCommands := tenancy.Define(reg), agent.Define(reg)
 	c.queue = queue.Define(reg)
-	runCommands := run.DefineWiring(reg, tenantCommands, agentCommands)
+	runCommands := wiring.Define(reg, tenantCommands, agentCommands)
 	c.commands = forward.Define(reg, runCommands.Runs, runCommands.Outbound, runCommands.Inbound)
 	c.put = storage.Define(reg, "test.put", func(tx storage.Tx, kv [2]string) (struct{}, error) {
 		tx.Set(kv[0], []byte(kv[1]))
@@ -150,7 +152,7 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	if a, ok := placer.(toGlobex); ok && a.grace != 0 {
 		grace = a.grace
 	}
-	c.runs = run.NewWiring(run.WiringOptions{
+	c.runs = wiring.New(wiring.Options{
 		Store: c.store, Commands: runCommands, QueueCommands: c.queue, StackID: "stk_" + name + "_1", Organization: name, Region: "r1",
 		Session: &c.asked, Placer: placer, Grace: grace, CheckValue: checkValue, ClusterID: "clu_" + name,
 		Peerings: forward.Grants{},
@@ -293,7 +295,7 @@ func (w *worker) add(kind event.Type, payload string) bool {
 		}
 		w.last = uint64(len(work.Journal))
 	}
-	a := run.Append{Lease: w.lease, After: w.last, Events: []event.Draft{{ID: id.New(id.Event), Type: kind, Payload: json.RawMessage(payload)}}}
+	a := service.Append{Lease: w.lease, After: w.last, Events: []event.Draft{{ID: id.New(id.Event), Type: kind, Payload: json.RawMessage(payload)}}}
 	last, err := w.c.runs.Service.Append(context.Background(), a)
 	var f *fault.Error
 	if errors.As(err, &f) && f.Details["last_sequence"] != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
@@ -170,7 +171,7 @@ func (c *comparison) compareLines(r storage.Reader, runs Runs, l *Ledger, lines 
 		own, reason, err := findOwn(r, runs, l, line, seen)
 		if errors.Is(err, errEarly) {
 			ref, ended := l.ref(line), false
-			if ended, err = run.HasMarker(r, ref.TenantID, ref.RunID, Origin); !ended {
+			if ended, err = facts.HasMarker(r, ref.TenantID, ref.RunID, Origin); !ended {
 				c.open = append(c.open, ref)
 			}
 			early = errEarly

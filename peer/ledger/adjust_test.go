@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
@@ -31,7 +32,7 @@ func settlingPair(t *testing.T) *pair {
 }
 
 // dispute ends n runs for which the seller asks too much, on one page.
-func (p *pair) dispute(n int) []run.Facts {
+func (p *pair) dispute(n int) []facts.Facts {
 	ours := p.facts(n)
 	theirs := slices.Clone(ours)
 	for i := range theirs {

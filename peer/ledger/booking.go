@@ -1,7 +1,7 @@
 package ledger
 
 import (
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -63,7 +63,7 @@ func (l *Ledger) bookRecovered(tx storage.Tx, own *entry, line *receipt.Line, st
 	held := receipt.Line{}
 	if own != nil {
 		held = *own.Line
-		_ = storage.Attempt(tx, func() error { return run.ReleasePurchase(tx, own.Purchase) }) // or else it expires
+		_ = storage.Attempt(tx, func() error { return facts.ReleasePurchase(tx, own.Purchase) }) // or else it expires
 	}
 	amount := line.Amount
 	switch {

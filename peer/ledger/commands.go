@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
@@ -11,8 +12,8 @@ import (
 
 // Runs is where lines come from. Its methods are the functions of the same name in package run.
 type Runs interface {
-	PendingFacts(r storage.Reader, afterTenant string, limit int) (facts []run.Facts, next string, err error)
-	ClearMarker(tx storage.Tx, m run.Marker) (cleared bool, err error)
+	PendingFacts(r storage.Reader, afterTenant string, limit int) (facts []facts.Facts, next string, err error)
+	ClearMarker(tx storage.Tx, m facts.Marker) (cleared bool, err error)
 	OpenAtOrigin(r storage.Reader, tenantID, runID string) (bool, error)
 	CorrectCharge(tx storage.Tx, e *run.Estimate, amount negotiation.Amount) error
 }
@@ -21,23 +22,23 @@ type Runs interface {
 type StoredRuns struct{}
 
 // PendingFacts implements Runs.
-func (StoredRuns) PendingFacts(r storage.Reader, afterTenant string, limit int) ([]run.Facts, string, error) {
-	return run.PendingFacts(r, afterTenant, limit)
+func (StoredRuns) PendingFacts(r storage.Reader, afterTenant string, limit int) ([]facts.Facts, string, error) {
+	return facts.Pending(r, afterTenant, limit)
 }
 
 // ClearMarker implements Runs.
-func (StoredRuns) ClearMarker(tx storage.Tx, m run.Marker) (bool, error) {
-	return run.ClearMarker(tx, m)
+func (StoredRuns) ClearMarker(tx storage.Tx, m facts.Marker) (bool, error) {
+	return facts.ClearMarker(tx, m)
 }
 
 // OpenAtOrigin implements Runs.
 func (StoredRuns) OpenAtOrigin(r storage.Reader, tenantID, runID string) (bool, error) {
-	return run.OpenAtOrigin(r, tenantID, runID)
+	return facts.OpenAtOrigin(r, tenantID, runID)
 }
 
 // CorrectCharge implements Runs.
 func (StoredRuns) CorrectCharge(tx storage.Tx, e *run.Estimate, amount negotiation.Amount) error {
-	return run.CorrectCharge(tx, e, amount)
+	return facts.CorrectCharge(tx, e, amount)
 }
 
 // Commands are the package's store commands. None needs a command id: each has no effect, or fails

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/bill"
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
@@ -83,9 +83,9 @@ func (c *Commands) correctUsage(tx storage.Tx, e *entry, to correction) {
 		case e.Estimate != nil:
 			return c.runs.CorrectCharge(tx, e.Estimate, to.Amount)
 		case to.Owed != nil:
-			return run.SettlePurchase(tx, e.Purchase, *to.Owed)
+			return facts.SettlePurchase(tx, e.Purchase, *to.Owed)
 		}
-		return run.ReleasePurchase(tx, e.Purchase)
+		return facts.ReleasePurchase(tx, e.Purchase)
 	})
 }
 
@@ -110,7 +110,7 @@ func (s *Service) expectEnds(ctx context.Context, l *Ledger, open []runRef) erro
 
 func evalExpect(tx storage.Tx, a expectArgs) (none struct{}, err error) {
 	for _, ref := range a.Runs {
-		if err := run.ExpectEnd(tx, a.PeeringID, ref.TenantID, ref.RunID); err != nil {
+		if err := facts.ExpectEnd(tx, a.PeeringID, ref.TenantID, ref.RunID); err != nil {
 			return none, err
 		}
 	}

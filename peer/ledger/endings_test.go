@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
@@ -21,24 +22,24 @@ import (
 func TestEndedByBuyer(t *testing.T) {
 	t.Parallel()
 	terms := negotiation.Terms{Fee: 100, Output: 1e6, Cap: 1000}
-	bills := func(f *run.Facts, output int64, c bill.Charge) {
+	bills := func(f *facts.Facts, output int64, c bill.Charge) {
 		f.OutputTokens, f.Amount, f.Charge = output, c.Amount, &c
 	}
 	for name, c := range map[string]struct {
-		change func(ours, theirs *run.Facts)
+		change func(ours, theirs *facts.Facts)
 		reason string
 	}{
-		"it went on":     {func(_, f *run.Facts) { bills(f, 50, bill.Charge{Amount: 150, FeeDue: true}) }, ""},
-		"to the slice":   {func(_, f *run.Facts) { bills(f, 900, bill.Charge{Amount: 500, FeeDue: true, Capped: true}) }, ""},
-		"without a fee":  {func(_, f *run.Facts) { bills(f, 2, bill.Charge{Amount: 2}) }, ""},
-		"past the slice": {func(_, f *run.Facts) { bills(f, 900, bill.Charge{Amount: 1000, FeeDue: true}) }, "amount"},
-		"too much":       {func(_, f *run.Facts) { bills(f, 2, bill.Charge{Amount: 103, FeeDue: true}) }, "amount"},
-		"another past":   {func(_, f *run.Facts) { bills(f, 1, bill.Charge{Amount: 101, FeeDue: true}) }, "output_tokens"},
-		"unseen start":   {func(f, _ *run.Facts) { f.StartedMS, f.Terms = 0, nil }, ""},
-		"higher terms": {func(ours, theirs *run.Facts) {
+		"it went on":     {func(_, f *facts.Facts) { bills(f, 50, bill.Charge{Amount: 150, FeeDue: true}) }, ""},
+		"to the slice":   {func(_, f *facts.Facts) { bills(f, 900, bill.Charge{Amount: 500, FeeDue: true, Capped: true}) }, ""},
+		"without a fee":  {func(_, f *facts.Facts) { bills(f, 2, bill.Charge{Amount: 2}) }, ""},
+		"past the slice": {func(_, f *facts.Facts) { bills(f, 900, bill.Charge{Amount: 1000, FeeDue: true}) }, "amount"},
+		"too much":       {func(_, f *facts.Facts) { bills(f, 2, bill.Charge{Amount: 103, FeeDue: true}) }, "amount"},
+		"another past":   {func(_, f *facts.Facts) { bills(f, 1, bill.Charge{Amount: 101, FeeDue: true}) }, "output_tokens"},
+		"unseen start":   {func(f, _ *facts.Facts) { f.StartedMS, f.Terms = 0, nil }, ""},
+		"higher terms": {func(ours, theirs *facts.Facts) {
 			ours.StartedMS, ours.Terms, theirs.Terms = 0, nil, &negotiation.Terms{Fee: 101, Cap: 1000}
 		}, "terms"},
-		"a free run": {func(f, _ *run.Facts) { f.StartedMS, f.Terms, f.Purchase = 0, nil, nil }, "terms"},
+		"a free run": {func(f, _ *facts.Facts) { f.StartedMS, f.Terms, f.Purchase = 0, nil, nil }, "terms"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair(t)

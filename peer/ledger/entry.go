@@ -24,7 +24,7 @@ type entry struct {
 	OpenMS int64 `json:"open_ms,omitempty"`
 	// MissingIn is the month of the statement that lists the line as missing.
 	MissingIn receipt.Month `json:"missing_in,omitempty"`
-	// These are the origin's run.Facts. Corrected says that the Estimate or the Purchase is settled.
+	// These are the origin's facts.Facts. Corrected says that the Estimate or the Purchase is settled.
 	Ending      run.Ending    `json:"ending,omitempty"`
 	Purchase    *run.Purchase `json:"purchase,omitempty"`
 	Unstarted   bool          `json:"unstarted,omitempty"`

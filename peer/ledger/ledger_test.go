@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
@@ -192,7 +193,7 @@ func TestUnconcludedRuns(t *testing.T) {
 		runs[0].Concluded, runs[1].Concluded = false, false
 		p.end(runs)
 		p.wantRows(p.seller, january, "unsettled 2000-01 2")
-		conclude := func(f run.Facts) {
+		conclude := func(f facts.Facts) {
 			f.Concluded, f.Repeated = true, true
 			p.seller.mark(run.AsExecutor, f)
 			pass(10 * time.Minute)
@@ -342,7 +343,7 @@ func TestPageRate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
-		var runs []run.Facts
+		var runs []facts.Facts
 		for i, f := range p.facts(150) {
 			peering := p.seller.peering(p.id)
 			peering.ID = fmt.Sprint("prg_", i)

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -26,7 +27,7 @@ const (
 
 // ownLine is the line of a marker. Line is nil if the marker only has to be cleared.
 type ownLine struct {
-	Marker *run.Marker `json:"marker,omitempty"`
+	Marker *facts.Marker `json:"marker,omitempty"`
 	entry
 }
 
@@ -47,7 +48,7 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 		return wait, nil
 	}
 	began := time.Now()
-	var facts []run.Facts
+	var facts []facts.Facts
 	var batches map[Name]*batch
 	err := s.view(ctx, func(r storage.Snapshot) (err error) {
 		if facts, s.afterTenant, err = s.o.Commands.runs.PendingFacts(r, s.afterTenant, maxMarkers); err == nil {
@@ -69,7 +70,7 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 }
 
 // sortFacts groups lines by their ledger. Markers without a line are under the zero Name.
-func (s *Service) sortFacts(r storage.Reader, facts []run.Facts) map[Name]*batch {
+func (s *Service) sortFacts(r storage.Reader, facts []facts.Facts) map[Name]*batch {
 	batches := map[Name]*batch{}
 	for i := range facts {
 		f := &facts[i]
@@ -107,7 +108,7 @@ func (s *Service) newBatch(r storage.Reader, name Name, role Role) *batch {
 
 // add decides what becomes of a line. The origin holds all of its lines until their page comes, and
 // the executor those of runs that the origin has not concluded.
-func (b *batch) add(r storage.Reader, f *run.Facts, line *receipt.Line) error {
+func (b *batch) add(r storage.Reader, f *facts.Facts, line *receipt.Line) error {
 	own := ownLine{Marker: &f.Marker, entry: entry{Line: line}}
 	if f.Side == Origin {
 		own.Superseded, own.Unconfirmed, own.Estimate = f.Superseded, f.Unconfirmed, f.Estimate
@@ -137,7 +138,7 @@ func (b *batch) add(r storage.Reader, f *run.Facts, line *receipt.Line) error {
 }
 
 // lineOf returns the line of a run's facts.
-func lineOf(f *run.Facts) (*receipt.Line, error) {
+func lineOf(f *facts.Facts) (*receipt.Line, error) {
 	if f.Damaged {
 		return nil, errors.New("it can't be read")
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/receipt"
@@ -269,7 +269,7 @@ func evalRecover(tx storage.Tx, l *Ledger, a recoverArgs) error {
 			continue
 		}
 		ref := l.ref(line)
-		if marked, err := run.HasMarker(tx, ref.TenantID, ref.RunID, l.Role); marked || err != nil {
+		if marked, err := facts.HasMarker(tx, ref.TenantID, ref.RunID, l.Role); marked || err != nil {
 			return cmp.Or(err, errStale())
 		}
 	}

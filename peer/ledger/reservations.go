@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -42,7 +43,7 @@ func (s *Service) releaseReservations(ctx context.Context, l *Ledger) error {
 func evalRelease(tx storage.Tx, purchases []*run.Purchase) (none struct{}, err error) {
 	for _, p := range purchases {
 		// One tenant's damaged records must not stop the ledger of all.
-		_ = storage.Attempt(tx, func() error { return run.ReleasePurchase(tx, p) })
+		_ = storage.Attempt(tx, func() error { return facts.ReleasePurchase(tx, p) })
 	}
 	return none, nil
 }

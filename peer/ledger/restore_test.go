@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
@@ -122,7 +123,7 @@ func TestRestore_LostPages(t *testing.T) {
 				}
 				p.use(network{})
 				passUntil(time.February, 3)
-				var last []run.Facts
+				var last []facts.Facts
 				for range 20 { // more pages than one call takes
 					last = p.end(p.facts(1))
 				}
@@ -132,7 +133,7 @@ func TestRestore_LostPages(t *testing.T) {
 				p.wantStatement(january, "agreed 2000-01 9")
 				for _, at := range []*org{p.buyer, p.seller} {
 					p.wantRows(at, february, "agreed 2000-02 20")
-					for _, f := range []run.Facts{marked[0], last[0]} {
+					for _, f := range []facts.Facts{marked[0], last[0]} {
 						if r := p.record(at, f); r.State != receipt.Agreed {
 							t.Errorf("%s has %s as %s", at.name, f.RunID, r.State)
 						}

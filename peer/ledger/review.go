@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 )
@@ -113,7 +114,7 @@ func (l *Ledger) listMissing(tx storage.Tx, old []ownLine, now time.Time) error 
 		l.noteLate(tx, ref, now)
 		own.OpenMS = 0
 		sums.removeUnsettled(own.Line)
-		_ = storage.Attempt(tx, func() error { return run.ReleasePurchase(tx, own.Purchase) }) // or else it expires
+		_ = storage.Attempt(tx, func() error { return facts.ReleasePurchase(tx, own.Purchase) }) // or else it expires
 		if !own.Unconfirmed && own.Ending != run.EndedVoid {
 			own.MissingIn = after(l.Asked, receipt.MonthOf(own.Line.CompletedAt))
 			sums.note(own.MissingIn, false, own.Line, receipt.Missing)

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
@@ -72,20 +73,20 @@ func skipToLateJanuary(dayOfMonth int) {
 // markers stands in for package run: a marker is a key whose value is the facts.
 type markers struct{}
 
-func markerKey(m run.Marker) string { return run.MarkerKeys + m.TenantID + "/" + m.RunID }
+func markerKey(m facts.Marker) string { return run.MarkerKeys + m.TenantID + "/" + m.RunID }
 
-func (markers) PendingFacts(r storage.Reader, _ string, limit int) (facts []run.Facts, _ string, err error) {
+func (markers) PendingFacts(r storage.Reader, _ string, limit int) (pending []facts.Facts, _ string, err error) {
 	err = r.Scan(storage.Prefix(run.MarkerKeys), func(key string, raw []byte) bool {
-		var f run.Facts
+		var f facts.Facts
 		_ = jsonkv.Decode(key, raw, &f)
-		facts = append(facts, f)
-		return len(facts) < limit
+		pending = append(pending, f)
+		return len(pending) < limit
 	})
-	return facts, "", err
+	return pending, "", err
 }
 
-func (markers) ClearMarker(tx storage.Tx, m run.Marker) (bool, error) {
-	f, err := jsonkv.Find[run.Facts](tx, markerKey(m))
+func (markers) ClearMarker(tx storage.Tx, m facts.Marker) (bool, error) {
+	f, err := jsonkv.Find[facts.Facts](tx, markerKey(m))
 	if f == nil || f.Concluded != m.Concluded {
 		return false, err
 	}
@@ -95,7 +96,7 @@ func (markers) ClearMarker(tx storage.Tx, m run.Marker) (bool, error) {
 
 func (markers) OpenAtOrigin(r storage.Reader, tenantID, runID string) (bool, error) {
 	open, _ := r.Get("test/open/" + runID)
-	marker, err := r.Get(markerKey(run.Marker{TenantID: tenantID, RunID: runID}))
+	marker, err := r.Get(markerKey(facts.Marker{TenantID: tenantID, RunID: runID}))
 	return open != nil || marker != nil, err
 }
 
@@ -199,8 +200,8 @@ func (o *org) peering(id string) (p registry.Peering) {
 }
 
 // mark leaves the markers of runs that have ended.
-func (o *org) mark(side run.Side, facts ...run.Facts) {
-	for part := range slices.Chunk(facts, 500) {
+func (o *org) mark(side run.Side, list ...facts.Facts) {
+	for part := range slices.Chunk(list, 500) {
 		o.do(func(tx storage.Tx) (err error) {
 			for _, f := range part {
 				if f.Side, f.TenantID = side, f.OriginTenantID; side == run.AsExecutor {
@@ -299,12 +300,12 @@ func (o *org) Do(ctx context.Context, to link.Target, r link.Request) (*http.Res
 }
 
 // facts returns those of n new runs that complete now.
-func (p *pair) facts(n int) (all []run.Facts) {
+func (p *pair) facts(n int) (all []facts.Facts) {
 	hash := strings.Repeat("ab", 32)
 	for range n {
 		p.runs++
-		all = append(all, run.Facts{
-			Marker:    run.Marker{RunID: fmt.Sprintf("run_%s_%06d", p.seller.name, p.runs), Concluded: true},
+		all = append(all, facts.Facts{
+			Marker:    facts.Marker{RunID: fmt.Sprintf("run_%s_%06d", p.seller.name, p.runs), Concluded: true},
 			PeeringID: p.id, OriginClusterID: "clu_" + p.buyer.name, ExecutorClusterID: "clu_" + p.seller.name,
 			OriginTenantID: "tnt_buyer", ExecutorTenantID: "tnt_seller", AgentID: "agt_sold", Attempt: 1, Status: run.Completed,
 			StartedMS: time.Now().UnixMilli(), CompletedMS: time.Now().UnixMilli(), InputTokens: 17, OutputTokens: 2,
@@ -316,7 +317,7 @@ func (p *pair) facts(n int) (all []run.Facts) {
 }
 
 // end ends runs at both sides, and lets the ledgers settle.
-func (p *pair) end(facts []run.Facts) []run.Facts {
+func (p *pair) end(facts []facts.Facts) []facts.Facts {
 	p.buyer.mark(run.AsOrigin, facts...)
 	p.seller.mark(run.AsExecutor, facts...)
 	pass(10 * time.Second)
@@ -369,7 +370,7 @@ func (p *pair) wantProblems(at *org, want ...string) {
 }
 
 // record returns the only line of a run at one side.
-func (p *pair) record(at *org, f run.Facts) ledger.Record {
+func (p *pair) record(at *org, f facts.Facts) ledger.Record {
 	p.t.Helper()
 	tenantID := f.OriginTenantID
 	if at == p.seller {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 
-	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 )
@@ -20,10 +20,10 @@ const (
 // is ever signed, so a new leader can't make a second page with the same number.
 type writeArgs struct {
 	target
-	Page    packedPage   `json:"page"`
-	Markers []run.Marker `json:"markers,omitempty"`
-	Placed  []placement  `json:"placed,omitempty"`
-	Sums    []change     `json:"sums,omitempty"`
+	Page    packedPage     `json:"page"`
+	Markers []facts.Marker `json:"markers,omitempty"`
+	Placed  []placement    `json:"placed,omitempty"`
+	Sums    []change       `json:"sums,omitempty"`
 	// Month is that of a statement.
 	Month receipt.Month `json:"month,omitempty"`
 }

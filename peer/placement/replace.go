@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -18,7 +19,7 @@ func (p *Placer) onlyRepeatable(a *run.Placing, placed *run.Placed) (*run.Placed
 		})
 	}
 	if unrepeatable(*a.Lost) {
-		return nil, run.ErrNotRepeatable
+		return nil, outbound.ErrNotRepeatable
 	}
 	placed.Targets = slices.DeleteFunc(placed.Targets, unrepeatable)
 	return placed, nil

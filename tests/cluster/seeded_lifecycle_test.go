@@ -17,7 +17,7 @@ var lifecycleBugs = []struct {
 	edits    []edit
 }{
 	{"deadlines that come together share one command", "deadline|progress|leader task|log no errors", []edit{{
-		"agent/run/deadline.go", "answer.Outcome = leader.Batch(tx, ",
+		"agent/run/reconcile/deadline.go", "answer.Outcome = leader.Batch(tx, ",
 		`answer.Outcome = func(n int, do func(int) error) leader.Outcome {
 			for i := range n {
 				_ = do(i)
@@ -25,22 +25,22 @@ var lifecycleBugs = []struct {
 			return leader.Outcome{Tried: n}
 		}(`,
 	}, {
-		"agent/run/reconciler.go", "const deadlinesPerTenant = 8", "const deadlinesPerTenant = batch",
+		"agent/run/reconcile/reconciler.go", "const deadlinesPerTenant = 8", "const deadlinesPerTenant = state.BatchSize",
 	}}},
 	{"a turn is not bound like its history", "data class|region", []edit{
-		{"agent/run/create.go", "req.conversationID(), &meta.Constraints)", "req.conversationID(), new(Constraints))"},
-		{"agent/run/conversation.go", "c.Policy != nil && !a.PolicyContext.Covers(*c.Policy)", "false"},
-		{"agent/run/history.go", " || !policy.Covers(t.policy)", ""},
+		{"agent/run/service/create.go", "req.ConversationID(), &meta.Constraints)", "req.ConversationID(), new(run.Constraints))"},
+		{"agent/run/service/conversation.go", "c.Policy != nil && !a.PolicyContext.Covers(*c.Policy)", "false"},
+		{"agent/run/history/history.go", " || !policy.Covers(t.policy)", ""},
 	}},
 	{"a denial counts only while the tool needs approvals", "denial", []edit{
 		{"agent/loop/outside.go", "needsApproval := c.decided != nil || ", "needsApproval := "},
 	}},
 	{"rights are not looked up after the wait for a turn", "revocation", []edit{
-		{"agent/run/rights.go", "return st.HasWaited || st.HasCalls", "return st.HasCalls"},
-		{"agent/run/rights.go", "st.StartedMS == 0 && now.Sub(", "false && now.Sub("},
+		{"agent/run/service/rights.go", "return st.HasWaited || st.HasCalls", "return st.HasCalls"},
+		{"agent/run/service/rights.go", "st.StartedMS == 0 && now.Sub(", "false && now.Sub("},
 	}},
 	{"the origin does not look up rights after a wait", "revocation", []edit{
-		{"agent/run/forwarding_service.go", "err == nil && f.Waited && !f.Ended", "false && !f.Ended"},
+		{"agent/run/outbound/service.go", "err == nil && f.Waited && !f.Ended", "false && !f.Ended"},
 	}},
 	{"a run of a revoked peering goes on", "revocation|revoked peering", []edit{
 		{"node/agents.go", "forward.Grants{},", "nil,"},
@@ -50,7 +50,7 @@ var lifecycleBugs = []struct {
 		{"agent/webhook/commands.go", "storage.Encode(d)", "json.Marshal(d)"},
 	}},
 	{"a grant does not count children", "grant limits", []edit{
-		{"agent/run/inbound_grant.go", "return int64(len(children)) < free, err", "return free > 0 || len(children) > 0, err"},
+		{"agent/run/internal/state/grant.go", "return int64(len(children)) < free, err", "return free > 0 || len(children) > 0, err"},
 	}},
 	{"guessed tokens are billed", "received tokens", []edit{
 		{"agent/loop/turn.go", "if s.plan.ForPartner {", "if false {"},
@@ -59,10 +59,10 @@ var lifecycleBugs = []struct {
 		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
 	}},
 	{"a lost run stays in the buyer's usage", "usage, sales and the statement", []edit{
-		{"agent/run/limit_slice.go", "case f.Target().Settlement:", "case f.Target().Settlement && !f.Lost:"},
+		{"agent/run/internal/state/slice.go", "case f.Target().Settlement:", "case f.Target().Settlement && !f.Lost:"},
 	}},
 	{"a run that its buyer ends is disputed", "never dispute", []edit{
-		{"agent/run/limit_purchase.go", "f.Ending = EndedByBuyer", `f.Ending = ""`},
+		{"agent/run/outbound/journal.go", "f.Ending = run.EndedByBuyer", `f.Ending = ""`},
 	}},
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -36,13 +37,13 @@ type Journals struct{}
 const events = 4
 
 // Journal returns the journal of a run.
-func (Journals) Journal(_ context.Context, tenantID, runID string, _ uint64) (*run.Journal, error) {
+func (Journals) Journal(_ context.Context, tenantID, runID string, _ uint64) (*query.Journal, error) {
 	if strings.HasPrefix(runID, "run_gone") {
 		return nil, fault.New(fault.NotFound, "There is no such run.")
 	}
 	const odd = `{"nul":"a\u0000b","half":"\ud83d","low":"\ude00","pair":"\ud83d\ude00","slash":"\\u0000"}`
 	began := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	j := &run.Journal{
+	j := &query.Journal{
 		Run: &run.Run{
 			TenantID: tenantID, ID: runID, AgentID: "agt_a", Status: run.Completed, CreatedAt: began,
 			ConversationID: "cnv_\x00", Input: &run.Input{Type: "text", Text: "a\x00b" + strings.Repeat("<", 70_000)},

@@ -1,0 +1,150 @@
+package facts
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+)
+
+// rebuildInput returns the hashed form of the input that a run was sent with, as far as the store
+// still has its parts.
+func rebuildInput(r storage.Reader, st *state.State, fwd *run.Forwarding) (_ []byte, err error) {
+	f := &outbound.Forward{Forwarding: *fwd}
+	if f.Assignment, err = service.ReadAssignment(r, st); err != nil {
+		return nil, err
+	}
+	before, err := history.Dialogue(r, st, f.Auth.PolicyContext, run.MaxMessageBytes)
+	if err != nil {
+		return nil, err
+	}
+	if f.Input, err = f.InputAfter(r, before.Messages); err != nil {
+		return nil, err
+	}
+	out, err := f.Outbound()
+	if err != nil {
+		return nil, state.ErrDamaged("redaction", st.Keys, err)
+	}
+	if digest := fwd.Sent.Input; digest != nil {
+		return outbound.HashedInput(out.Input, digest.Files)
+	}
+	var files []string
+	for _, fileID := range out.Input.FileIDs() {
+		if stored, err := file.Find(r, st.TenantID, fileID); err != nil {
+			return nil, err
+		} else if stored != nil {
+			files = append(files, stored.SHA256)
+		}
+	}
+	return outbound.HashedInput(out.Input, files)
+}
+
+// hashedOutput returns the bytes of a final event's output that are hashed; none if it has no output.
+// They are encoded again, as they are for an origin from which the rest is withheld.
+func hashedOutput(final *event.View) []byte {
+	output := state.JSONMember(final.Payload, "output")
+	if event.Type(final.Type) != event.RunCompleted || output == nil {
+		return nil
+	}
+	raw, err := payload.Encode(json.RawMessage(output))
+	if err != nil {
+		return slices.Clone(output)
+	}
+	return raw
+}
+
+// hashJournal returns the hashes of the events and of the output of a run that has ended. The first
+// covers one line for each event, with its sequence, id, type and time. Payloads are left out: a grant
+// can begin to withhold them at any event, and the executor doesn't record how each was sent.
+func hashJournal(r storage.Reader, st *state.State, salt []byte) (events, output string, err error) {
+	h := outbound.NewSaltedHash(salt, outbound.EventsLabel)
+	var line []byte
+	err = st.ReadEvents(r, 1, st.Sequence, func(v *event.View) error {
+		line = strconv.AppendUint(line[:0], v.Sequence, 10)
+		for _, part := range [...][]byte{v.ID, v.Type, v.Time} {
+			line = append(append(line, ' '), part...)
+		}
+		line = append(line, '\n')
+		h.Write(line)
+		if v.Sequence == st.Sequence {
+			output = outbound.SaltedHash(salt, outbound.OutputLabel, hashedOutput(v))
+		}
+		return nil
+	})
+	return hex.EncodeToString(h.Sum(nil)), output, err
+}
+
+// Content is what a receipt's hashes of input and output were made from. Each is the SHA-256 of Salt,
+// the word "input" or "output", a zero byte, and the content.
+type Content struct {
+	Salt []byte
+	// Input is nil if parts of it have been deleted. Output is empty unless the run has completed.
+	Input, Output []byte
+}
+
+// ReadContent returns the content of the receipt of one side of a run. The error is fault.NotFound if
+// the run has been deleted, hasn't ended, or has no such receipt.
+func ReadContent(r storage.Reader, tenantID, runID string, side run.Side) (*Content, error) {
+	if !id.Valid(runID) {
+		return nil, state.ErrNoRun()
+	}
+	st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
+	if err != nil {
+		return nil, err
+	}
+	if !st.Status.Final() || !slices.Contains(st.ReceiptSides(), side) {
+		return nil, fault.New(fault.NotFound, "The run has no such receipt.")
+	}
+	final, err := st.LastEvent(r)
+	if err != nil {
+		return nil, err
+	}
+	c := &Content{Output: hashedOutput(&final)}
+	if side == run.AsOrigin {
+		return c, readSentInput(r, st, c)
+	}
+	return c, readReceivedInput(r, st, c)
+}
+
+func readSentInput(r storage.Reader, st *state.State, c *Content) error {
+	f, err := readSent(r, st.Keys)
+	if err != nil {
+		return err
+	}
+	c.Salt = f.Salt
+	c.Input, err = rebuildInput(r, st, f)
+	if digest := f.Sent.Input; digest != nil && digest.SHA256 != outbound.SaltedHash(c.Salt, outbound.InputLabel, c.Input) {
+		c.Input = nil
+	}
+	return err
+}
+
+func readReceivedInput(r storage.Reader, st *state.State, c *Content) error {
+	in, err := readReceived(r, st.Keys)
+	if err != nil {
+		return err
+	}
+	rec, err := state.ReadRecord(r, st.Keys)
+	if err != nil {
+		return err
+	}
+	req, err := rec.DecodeRequest()
+	if err != nil {
+		return err
+	}
+	c.Salt = in.Receipt.Salt
+	c.Input, err = outbound.HashedInput(req.Input, in.Receipt.Input.Files)
+	return err
+}

@@ -1,0 +1,129 @@
+package inbound
+
+import (
+	"github.com/nexixai/agentos/agent/bill"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// admission is what binds a peer's run that is about to be accepted.
+type admission struct {
+	state.Account
+	counter state.Counter
+	spend   *quota.GrantSpend // nil if the grant has no budget
+}
+
+// admitLimits determines the limits of a peer's run: the smallest of its slice, the grant's and the
+// agent's. It sets them in options, and refuses the run if the grant's budget has no room for it. The
+// result is nil for a run without limits. It writes nothing.
+func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *run.RunOptions) (*admission, error) {
+	asked, host := state.LimitOf(&in.Create.Options), state.LimitOf(options)
+	if asked != state.NoLimit() { // it has hidden the agent's defaults
+		var err error
+		if host, err = c.runs.AgentLimit(tx, in.Create); err != nil {
+			return nil, err
+		}
+	}
+	ad := &admission{counter: state.Counter{Limit: asked, Inbound: true}}
+	if granted := in.grantedCost(); granted < asked[state.Cost] {
+		ad.counter.Limit[state.Cost], ad.counter.Source[state.Cost] = granted, state.ByGrant
+	}
+	if in.Terms.Priced() {
+		ad.Sale = &state.Sale{Terms: *in.Terms, LimitNUSD: int64(in.Terms.Cap), Source: state.ByOffer, Buyer: in.Origin.TrustDomain}
+		if limit := ad.counter.Limit[state.Cost]; limit < ad.Sale.LimitNUSD {
+			ad.Sale.LimitNUSD, ad.Sale.Source = limit, ad.counter.Source[state.Cost]
+		}
+		if fee := int64(in.Terms.Fee); ad.Sale.LimitNUSD < fee {
+			return nil, ad.Sale.Counter(0).Exceeded(state.Cost, "the price of "+state.Cost.Format(fee)+" per run")
+		}
+		ad.counter.Limit[state.Cost] = state.Unlimited
+	}
+	ad.counter.Lower(host, state.ByHost)
+	limit := ad.counter.Limit
+	var err error
+	if ad.Sale != nil {
+		limit[state.Cost], ad.Sale.Settlement = ad.Sale.LimitNUSD, in.Settlement
+		if ad.Sale.Causes, err = c.buyersLimits(tx, in, options, ad); err != nil {
+			return nil, err
+		}
+	}
+	if limit == state.NoLimit() {
+		return nil, nil
+	}
+	options.MaxTokens, options.MaxCostUSD = limit.Options()
+	if in.Budget == nil {
+		return ad, nil
+	}
+	ad.Grant = &state.GrantHold{PeeringID: in.Origin.PeeringID, TenantID: in.Origin.TenantID, CostNUSD: limit[state.Cost]}
+	if ad.spend, err = quota.ReadGrantSpend(tx, in.Create.TenantID, ad.Grant.PeeringID, ad.Grant.TenantID, tx.Now()); err != nil {
+		return nil, err
+	}
+	return ad, ad.spend.Check(*in.Budget, limit[state.Cost])
+}
+
+// grantedCost returns what the grant lets the run cost.
+func (in *Inbound) grantedCost() int64 {
+	granted := int64(state.Unlimited)
+	if in.MaxRunCostUSD != nil {
+		granted = quota.NUSD(*in.MaxRunCostUSD)
+	}
+	if in.Budget == nil {
+		return granted
+	}
+	budget := quota.NUSD(in.Budget.MaxCostUSD)
+	if in.MaxRunCostUSD == nil && !in.Terms.Priced() {
+		return budget / quota.RunsPerBudget
+	}
+	if in.Terms.Priced() { // a budget below the fee is for the budget to refuse
+		budget = max(budget, int64(in.Terms.Fee))
+	}
+	return min(granted, budget)
+}
+
+// terms returns the terms that the run's origin is told. If the grant allows less than the offer's
+// cap, that is their cap: the origin could not compute the same charge otherwise.
+func (ad *admission) terms(offered *negotiation.Terms) *negotiation.Terms {
+	if ad == nil || ad.Sale == nil || ad.Sale.Source != state.ByGrant {
+		return offered
+	}
+	limited := *offered
+	limited.Cap = negotiation.Amount(ad.Sale.LimitNUSD)
+	return &limited
+}
+
+// open stores the account of the admitted run, and reserves its limit in the grant's budget.
+func (ad *admission) open(tx storage.Tx, st *state.State) error {
+	if ad == nil {
+		return nil
+	}
+	if ad.spend != nil {
+		ad.Grant.Made = ad.spend.Reserve(tx, ad.Grant.CostNUSD)
+	}
+	if ad.counter.Limit == state.NoLimit() {
+		return st.SaveAccount(tx, &ad.Account)
+	}
+	return st.AddCounter(tx, &ad.Account, &ad.counter)
+}
+
+// buyersLimits returns which limits of an admitted run are the buyer's. options are the run's.
+func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *run.RunOptions, ad *admission) (bill.Buyer, error) {
+	asked, unasked := &in.Create, in.Create
+	unasked.Given = 0
+	own, err := c.runs.Admit(r, &unasked)
+	binds := func(option run.GivenOptions, value, buyers, sellers int64) bool { // a supplier says if its own limit was lower
+		return asked.Given&option != 0 && value >= buyers && (asked.Forwarding != nil || value < sellers)
+	}
+	// The origin's deadline binds too. If both sides have the same default, it is always a little earlier.
+	deadline := options.TimeoutMS >= in.RemainingMS && options.TimeoutMS < own.TimeoutMS/10*9
+	return bill.Buyer{
+		Steps:  binds(run.GivenSteps, int64(options.MaxSteps), int64(asked.Options.MaxSteps), int64(own.MaxSteps)),
+		Time:   deadline || binds(run.GivenTimeout, options.TimeoutMS, min(asked.Options.TimeoutMS, in.RemainingMS), own.TimeoutMS),
+		Wait:   binds(run.GivenWait, options.MaxWaitMS, asked.Options.MaxWaitMS, own.MaxWaitMS),
+		Tokens: ad.counter.Limit[state.Tokens] != state.Unlimited && ad.counter.Source[state.Tokens] == state.ByRequest,
+		Cost:   ad.Sale.Source == state.ByRequest,
+		Schema: state.JSONMember(state.JSONMember(asked.Record, "request"), "output_schema") != nil, Approvals: in.MayApprove,
+	}, err
+}

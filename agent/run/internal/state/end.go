@@ -1,0 +1,151 @@
+package state
+
+import (
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// end appends a final event and finishes the run.
+func (st *State) end(tx storage.Tx, d *event.Draft) error {
+	if err := st.SettleCharges(tx, nil); err != nil {
+		return err
+	}
+	if err := st.AbandonAccount(tx); err != nil {
+		return err
+	}
+	if err := st.closeCalls(tx, d.ID); err != nil {
+		return err
+	}
+	if err := st.Append(tx, d); err != nil {
+		return err
+	}
+	st.endedHere = true
+	return st.Finish(tx)
+}
+
+// closeCalls journals that the calls which others were to give an outcome have none, because the run ends with the event that has this id. A worker
+// that ends a run does it itself.
+func (st *State) closeCalls(tx storage.Tx, finalID string) error {
+	calls, err := st.OpenCalls(tx)
+	if err != nil {
+		return err
+	}
+	for i, c := range calls {
+		if c.StepID == "" { // a call that needs an approval has not begun
+			continue
+		}
+		took := tx.Now().Sub(c.RequestedAt).Milliseconds()
+		for j, one := range []struct {
+			t    event.Type
+			body any
+		}{
+			{event.ToolCallCompleted, &payload.ToolCallCompleted{
+				CallID: c.ID, ToolID: c.ToolID, Status: "error", DurationMS: took, Error: c.endedFirst(),
+			}},
+			{event.StepCompleted, &payload.StepCompleted{Status: "error", DurationMS: took}},
+		} {
+			raw, err := payload.Encode(one.body)
+			if err != nil {
+				return err
+			}
+			if err := st.Append(tx, &event.Draft{ID: id.Derive(id.Event, finalID, 2*i+j), Type: one.t, StepID: c.StepID, SpanID: c.SpanID, Payload: raw}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// EndCanceled ends the run with run.canceled.
+func (st *State) EndCanceled(tx storage.Tx, eventID string) error {
+	return st.end(tx, &event.Draft{ID: eventID, Type: event.RunCanceled, Payload: event.Canceled(st.CancelBy)})
+}
+
+// EndFailed ends the run with run.failed.
+func (st *State) EndFailed(tx storage.Tx, eventID string, why *fault.Error) error {
+	return st.end(tx, &event.Draft{ID: eventID, Type: event.RunFailed, Payload: event.Failed(why)})
+}
+
+// Finish does everything that goes with a run's final event, which has just been appended. It removes the run's quota slot, its place in
+// the queue, its lease, its deadline and its reservation.
+func (st *State) Finish(tx storage.Tx) error {
+	if err := st.ForfeitReservation(tx); err != nil {
+		return err
+	}
+	if err := st.SettleCharges(tx, nil); err != nil {
+		return err
+	}
+	if err := st.closeAccount(tx); err != nil {
+		return err
+	}
+	if err := st.releaseSlot(tx); err != nil {
+		return err
+	}
+	if err := st.endCall(tx); err != nil {
+		return err
+	}
+	if err := st.forgetCalls(tx); err != nil {
+		return err
+	}
+	if err := st.forgetTurns(tx); err != nil {
+		return err
+	}
+	if err := st.forgetToolSessions(tx); err != nil {
+		return err
+	}
+	if st.HasFiles {
+		if err := file.Release(tx, st.TenantID, st.RunID); err != nil {
+			return err
+		}
+	}
+	if st.MemoryOfRun != "" {
+		if err := memory.Clear(tx, st.TenantID, st.MemoryOfRun); err != nil {
+			return err
+		}
+	}
+	st.markLines(tx)
+	st.SetCheckTime(tx, 0)
+	if st.Remote.ReportPending() { // until its origin has reported how it ended there
+		st.SetCheckTime(tx, max(st.DeadlineMS, st.CompletedMS))
+	}
+	endLease := st.freeWorker
+	if st.Remote.ToPeer() {
+		endLease = st.endRelay
+	}
+	if err := endLease(tx); err != nil {
+		return err
+	}
+	return st.leaveConversation(tx)
+}
+
+// ForfeitReservation settles the reservation of a model call that will no longer be answered, as lost.
+func (st *State) ForfeitReservation(tx storage.Tx) error {
+	if st.Reserved == "" {
+		return nil
+	}
+	lost := quota.Settlement{ReservationID: st.Reserved, Lost: true}
+	if err := st.SettleCall(tx, lost); err != nil {
+		return err
+	}
+	st.Reserved = ""
+	return quota.Settle(tx, st.TenantID, lost)
+}
+
+// ReplacedBy returns the id of the run that has replaced st, or "".
+func (st *State) ReplacedBy(r storage.Reader) (string, error) {
+	if st.Status != run.Failed || !st.Remote.ToPeer() {
+		return "", nil
+	}
+	f, err := ReadForwarding(r, st.Keys)
+	if err != nil || f.Failover == nil {
+		return "", err
+	}
+	return f.Failover.ReplacedBy, nil
+}

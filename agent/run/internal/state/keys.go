@@ -1,0 +1,191 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// The prefixes of keys outside the tenants' own. DeclareKeys lists the keys of runs.
+const (
+	deadlineKeys  = "deadline/"
+	RelayWaitKeys = "relay-wait/"
+	inboundKeys   = "inbound/"
+	inboundCount  = "inbound-count/"
+	inboundOrder  = "inbound-due/" // inbound-due/{Unix ms}/…: notes to delete after NoteLifetime
+)
+
+// Keys identifies one run.
+type Keys struct{ TenantID, RunID string }
+
+// KeysOf returns the keys of a run.
+func KeysOf(tenantID, runID string) Keys { return Keys{tenantID, runID} }
+
+// RecordKey returns the key of the run's Record.
+func (k Keys) RecordKey() string { return k.join("/runs/", "") }
+
+// StateKey returns the key of the run's State.
+func (k Keys) StateKey() string { return k.join("/runs/", "/state") }
+
+// WaitingKey returns the key that says what the run's worker waits for.
+func (k Keys) WaitingKey() string { return k.join("/runs/", "/waiting") }
+
+// ForwardKey returns the key of the run's Forwarding.
+func (k Keys) ForwardKey() string { return k.join("/runs/", "/forward") }
+
+// OriginKey returns the key of the run's InboundRecord.
+func (k Keys) OriginKey() string { return k.join("/runs/", "/origin") }
+
+func (k Keys) hiddenKey() string { return k.join("/runs/", "/veil") }
+
+// RelayWaitKey returns the key that is set while the run's relay waits for a session.
+func (k Keys) RelayWaitKey() string { return RelayWaitKeys + k.TenantID + "/" + k.RunID }
+
+func (k Keys) turnKey(eventID string) string { return k.join("/runs/", "/turns/"+eventID) }
+
+func (k Keys) join(part, tail string) string {
+	return "tenant/" + k.TenantID + part + k.RunID + tail
+}
+
+// ListPrefix returns the prefix of the index of all of a tenant's runs.
+func ListPrefix(tenantID string) string { return "tenant/" + tenantID + "/run-list/" }
+
+// AgentPrefix returns the prefix of the index of an agent's runs.
+func AgentPrefix(tenantID, agentID string) string {
+	return "tenant/" + tenantID + "/run-agent/" + agentID + "/"
+}
+
+// StatusPrefix returns the prefix of the index of the runs with a status.
+func StatusPrefix(tenantID string, s run.Status) string {
+	return "tenant/" + tenantID + "/run-status/" + string(s) + "/"
+}
+
+// ParentPrefix returns the prefix of the index of a run's children.
+func ParentPrefix(tenantID, runID string) string {
+	return "tenant/" + tenantID + "/run-parent/" + runID + "/"
+}
+
+// LabelPrefix returns the prefix of the index of the runs with a label.
+func LabelPrefix(tenantID, key, value string) string {
+	return "tenant/" + tenantID + "/run-label/" + run.Hash(key, value)[:32] + "/"
+}
+
+// UserPrefix returns the prefix of the index of a user's runs.
+func UserPrefix(tenantID, user string) string {
+	return "tenant/" + tenantID + "/run-user/" + run.Hash(user)[:32] + "/"
+}
+
+// IdempotencyKey returns the store key of a create request's idempotency record.
+func IdempotencyKey(tenantID, principal, agentID, key string) string {
+	return "tenant/" + tenantID + "/run-key/" + run.Hash(principal, agentID, key)
+}
+
+// The time indexes of this package.
+var (
+	Deadlines        = leader.Index{Prefix: deadlineKeys}
+	ToolWorkerChecks = leader.Index{Prefix: toolWorkerDue}
+	noteExpiries     = leader.Index{Prefix: inboundOrder}
+)
+
+// DeadlineKey returns a run's entry in the deadline index at ms.
+func DeadlineKey(ms int64, tenantID, runID string) string { return Deadlines.Key(ms, tenantID, runID) }
+
+// SortableMS formats Unix milliseconds as a time index does, so that keys sort by time.
+func SortableMS(ms int64) string { return leader.Index{}.Key(ms) }
+
+// readCount reads a counter, which is 0 if there is none.
+func readCount(r storage.Reader, key string) (n int64, err error) {
+	raw, err := r.Get(key)
+	if err == nil && raw != nil {
+		_, err = fmt.Sscan(string(raw), &n)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("run: read %s: %w", key, err)
+	}
+	return n, nil
+}
+
+// DeclareKeys declares the keys of runs that are not exported. Lists are ordered by {ms}, a Unix
+// time in milliseconds.
+func DeclareKeys(reg *storage.Registry) {
+	const t = "tenant/{tenant}/"
+	tenancy.Derived.Declare(reg,
+		t+"runs/{run}/state",
+		t+"runs/{run}/waiting",       // what the run waits for, if its worker has to wait long
+		t+"runs/{run}/turns/{event}", // what a model's vendor wants back after an answer, until the run ends
+		t+"runs/{run}/forward",       // where the run goes, if another organisation executes it
+		t+"runs/{run}/origin",        // where the run came from, if it is another organisation's
+		t+"runs/{run}/veil",          // written by nodes of the first release; see package inbound
+		t+"runs/{run}/limit",         // the counter of a run with limits
+		t+"runs/{run}/account",       // what the run has reserved in the counters above it, and its price
+		t+"runs/{run}/tool-sessions", // its sessions with MCP servers, until the run ends
+		t+"runs/{run}/caller",        // the call of a model API that waits for its answer
+		t+"runs/{run}/charges",       // the prices that it holds for calls of outside agents
+		t+"runs/{run}/ended-calls/{call}",
+		t+"run-chat/{dialogue}/{number}", // by which retries of such calls find their runs
+		t+"run-list/{ms}/{run}",
+		t+"run-agent/{agent}/{ms}/{run}",
+		t+"run-status/{status}/{ms}/{run}",
+		t+"run-label/{hash}/{ms}/{run}",
+		t+"run-user/{hash}/{ms}/{run}",
+		t+"run-conversation/{first run}/{ms}/{run}",
+		t+"run-parent/{parent}/{ms}/{run}",
+		t+"run-call/{ms}/{run}/{call}",
+		t+"run-key/{hash}", // idempotency keys
+		t+"quota/grant/{peering}/{origin tenant}",
+		t+"grant-run/{peering}/{origin tenant}/{child or held or upload}/{ms}/{run}",
+		t+"tool-offers/{queue}",
+		deadlineKeys+"{ms}/{tenant}/{run}",           // when to check a run
+		RelayWaitKeys+"{tenant}/{run}",               // a forwarded run that no node relays at the moment
+		inboundKeys+"{trust domain}/{cluster}/{run}", // a InboundNote
+		run.MarkerKeys+"{tenant}/{run}/{side}",
+		run.NewsKeys+"{peering}/{origin tenant}/{tenant}/{run}",
+		ToolCallKeys+"{tenant}/queue/{queue}/{ms}/{run}/{call}",
+		ToolCallKeys+"{tenant}/worker/{worker}/{call}",
+		ToolCallKeys+"{tenant}/reserved/{worker}/{ms}/{run}/{call}",
+		ToolWorkerKeys+"{tenant}/{worker}",
+		toolWorkerDue+"{ms}/{tenant}/{worker}",
+		taskPollKeys+"{ms}/{tenant}/{run}/{call}",
+		taskPollKeys+"{ms}/{tenant}/{run}/{call}/cancel",
+	)
+	tenancy.Platform.Declare(reg,
+		inboundCount+"{trust domain}/{cluster}",
+		inboundOrder+"{ms}/{trust domain}/{cluster}/{run}",
+	)
+}
+
+// LabelKeys returns the key prefixes of the indexes that a run with this label is added to: that of the composed spelling, and that
+// of the label as it was given, where older nodes look.
+func LabelKeys(tenantID, key, value string) []string {
+	given, composed := LabelPrefix(tenantID, key, value), LabelPrefix(tenantID, norm.NFC.String(key), norm.NFC.String(value))
+	if given == composed {
+		return []string{given}
+	}
+	return []string{composed, given}
+}
+
+// MaxScanned is how many entries of an index one read examines at most.
+const MaxScanned = 20_000
+
+// OpenRuns returns the ids of a tenant's unfinished runs, and at most limit with each status.
+func OpenRuns(r storage.Reader, tenantID string, limit int) (open []string, err error) {
+	for _, status := range []run.Status{run.Queued, run.Running} {
+		prefix, n := StatusPrefix(tenantID, status), 0
+		err := r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+			_, runID, _ := strings.Cut(key[len(prefix):], "/")
+			open = append(open, strings.Clone(runID))
+			n++
+			return n < limit
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return open, nil
+}

@@ -1,0 +1,74 @@
+package state
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Record is the immutable part of a run. The caller encodes it, and the writer puts the times and the options in front.
+type Record struct {
+	CreatedMS     int64           `json:"created_ms,omitempty"`
+	DeadlineMS    int64           `json:"deadline_ms,omitempty"`
+	Options       *run.RunOptions `json:"options,omitempty"`
+	AgentID       string          `json:"agent_id"`
+	Request       json.RawMessage `json:"request"`
+	Auth          tenancy.Auth    `json:"auth"`
+	HomeTenantID  string          `json:"home_tenant_id,omitempty"`
+	Traceparent   string          `json:"traceparent"` // its span is the run's
+	ParentSpan    string          `json:"parent_span,omitempty"`
+	CorrelationID string          `json:"correlation_id"`
+	StackID       string          `json:"stack_id"` // of the node that received the request
+	Organization  string          `json:"organization"`
+	Key           string          `json:"key,omitempty"` // of the idempotency record
+	// Origin is Constraints.Origin. Releases up to 7bed3b09 store it only for children.
+	Origin string `json:"origin,omitempty"`
+	// Author is Constraints.Author.
+	Author string `json:"author,omitempty"`
+	// Chain is nil unless a max_hops from above binds the run.
+	Chain *run.HopChain `json:"chain,omitempty"`
+	// Replaces is the lost run that this one replaces. Keyed says that an idempotency key leads there.
+	Replaces string `json:"replaces,omitempty"`
+	Keyed    bool   `json:"keyed,omitempty"`
+}
+
+// EncodeRecord completes an encoded record with the times and the options, which it puts in front.
+func EncodeRecord(st *State, o *run.RunOptions, rest json.RawMessage) ([]byte, error) {
+	head, err := json.Marshal(struct {
+		CreatedMS  int64           `json:"created_ms"`
+		DeadlineMS int64           `json:"deadline_ms"`
+		Options    *run.RunOptions `json:"options"`
+	}{st.CreatedMS, st.DeadlineMS, o})
+	if err != nil {
+		return nil, fmt.Errorf("run: encode record: %w", err)
+	}
+	head[len(head)-1] = ','
+	return append(head, rest[1:]...), nil
+}
+
+// ReadRecord reads a run's record. The error is fault.NotFound if there is no such run.
+func ReadRecord(r storage.Reader, k Keys) (*Record, error) {
+	switch rec, err := FindRecord[Record](r, k.RecordKey()); {
+	case err != nil:
+		return nil, err
+	case rec == nil:
+		return nil, ErrNoRun()
+	case rec.Options == nil:
+		return nil, ErrDamaged("record", k, nil)
+	default:
+		return rec, nil
+	}
+}
+
+// DecodeRequest returns the request that the run was created with, with defaults filled in.
+func (rec *Record) DecodeRequest() (run.Request, error) {
+	var req run.Request
+	if err := json.Unmarshal(rec.Request, &req); err != nil {
+		return req, fmt.Errorf("run: decode request: %w", err)
+	}
+	req.Options, req.Given = *rec.Options, 0
+	return req, nil
+}

@@ -1,0 +1,186 @@
+package state
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent/bill"
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// Sale is the price of a peer's run. The limit on cost that the peer and the grant set applies to
+// it, not to the host's own cost.
+type Sale struct {
+	Terms     negotiation.Terms `json:"terms"`
+	LimitNUSD int64             `json:"limit_nusd"`
+	Source    Source            `json:"source,omitempty"`
+	// Buyer is the peer's trust domain.
+	Buyer string `json:"buyer"`
+	// Causes says which of the run's limits are the buyer's.
+	Causes bill.Buyer `json:"causes,omitzero"`
+	// Estimated is bill.Journal.Estimated.
+	Estimated bill.Tokens `json:"estimated,omitzero"`
+	// Settlement says that the run is billed under that feature. FeeDue is then set when it ends.
+	Settlement bool `json:"settlement,omitempty"`
+	FeeDue     bool `json:"fee_due,omitempty"`
+}
+
+// Counter returns the sale's limit as a counter, for a run with this charge so far.
+func (s *Sale) Counter(charge int64) *Counter {
+	return &Counter{Limit: Amount{Unlimited, s.LimitNUSD}, Spent: Amount{0, charge}, Source: [2]Source{Cost: s.Source}}
+}
+
+// GrantHold is the reservation of a peer's run in its grant's budget.
+type GrantHold struct {
+	PeeringID string    `json:"peering_id"`
+	TenantID  string    `json:"tenant_id"` // the peer's
+	Made      time.Time `json:"made"`
+	CostNUSD  int64     `json:"cost_nusd"`
+}
+
+// settle releases an amount in the grant's budget, and adds one that may be negative to its spending.
+// h may be nil.
+func (h *GrantHold) settle(tx storage.Tx, tenantID string, released, spent int64) error {
+	if h == nil {
+		return nil
+	}
+	spend, err := quota.ReadGrantSpend(tx, tenantID, h.PeeringID, h.TenantID, tx.Now())
+	if err == nil {
+		spend.Settle(tx, h.Made, released, spent)
+	}
+	return err
+}
+
+// settleGrant settles the sale and the reservation of a peer's run that has ended. own is its counter, or nil.
+// What runs below it still have reserved counts as spent until they settle.
+func (st *State) settleGrant(tx storage.Tx, a *Account, own *Counter) error {
+	var charge int64
+	var err error
+	if a.Sale != nil {
+		charge, err = st.bookSale(tx, a)
+	}
+	switch {
+	case err != nil || a.Grant == nil:
+		return err
+	case a.Sale != nil:
+	case own != nil:
+		charge, own.Grant = own.Spent[Cost]+own.Reserved[Cost], a.Grant
+	default:
+		charge = a.Grant.CostNUSD
+	}
+	return a.Grant.settle(tx, st.TenantID, a.Grant.CostNUSD, charge)
+}
+
+// unsettledUsage is the member of a final event that says how much more than its usage a peer's run
+// counts against its slice: calls and peers that were lost, and what runs below it still have reserved.
+const unsettledUsage = "unsettled_usage"
+
+// withUnsettledUsage returns the final event of a peer's run with that member, if there is any.
+func (st *State) withUnsettledUsage(r storage.Reader, d *event.Draft) (*event.Draft, error) {
+	c, err := FindRecord[Counter](r, st.counter())
+	if err != nil || c == nil {
+		return d, err
+	}
+	a, err := st.ReadAccount(r)
+	if err != nil {
+		return nil, err
+	}
+	var more Amount
+	for u, reported := range AmountOf(st.TotalSpend()) {
+		if c.Limit[u] != Unlimited && (Unit(u) == Tokens || a.Sale == nil) {
+			more[u] = max(c.Spent[u]+c.Reserved[u]-reported, 0)
+		}
+	}
+	if more == (Amount{}) {
+		return d, nil
+	}
+	usage, err := payload.Encode(&payload.Usage{
+		OutputTokens: more[Tokens], TotalTokens: more[Tokens], CostUSD: payload.USD(quota.USD(more[Cost])),
+	})
+	final := *d
+	final.Payload = slices.Concat(d.Payload[:len(d.Payload)-1], []byte(`,"`+unsettledUsage+`":`), usage, []byte("}"))
+	return &final, err
+}
+
+// FeeDueMember is the member of run.failed and run.canceled by which the origin of a priced run
+// learns whether it owes the fee. Only the executor knows whose limit has ended the run.
+const FeeDueMember = "fee_due"
+
+func (s *Sale) price() bill.Price {
+	return bill.Price{Terms: s.Terms, Limit: negotiation.Amount(s.LimitNUSD)}
+}
+
+// computeBill returns the bill of a priced run that has ended. A damaged journal owes no fee.
+func (st *State) computeBill(r storage.Reader, s *Sale) (bill.Bill, error) {
+	j, from := bill.Journal{InputTokens: st.InputTokens, OutputTokens: st.OutputTokens, Estimated: s.Estimated}, uint64(1)
+	if st.Status == run.Completed {
+		from = st.Sequence
+	}
+	err := st.ReadEvents(r, from, st.Sequence, func(v *event.View) error {
+		j.Add(event.Type(v.Type), v.Payload)
+		return nil
+	})
+	if Unreadable(err) {
+		err = nil
+	}
+	buyer := s.Causes
+	buyer.Cancel = st.canceledBy(s)
+	buyer.Cost = buyer.Cost && !st.Remote.ToPeer() // a supplier's limits on cost are about the seller's money
+	return bill.Compute(&j, s.price(), buyer), err
+}
+
+func (st *State) canceledBy(s *Sale) bool { return strings.HasSuffix(st.CancelBy, "@"+s.Buyer) }
+
+// SaleCharge returns the charge of a priced run whose sale has been booked.
+func (st *State) SaleCharge(r storage.Reader, s *Sale) (bill.Charge, error) {
+	fee := s.FeeDue
+	if !s.Settlement {
+		last, err := st.LastEvent(r)
+		if err != nil {
+			return bill.Charge{}, err
+		}
+		fee = st.feeDue(event.Type(last.Type), last.Payload, st.canceledBy(s))
+	}
+	return s.price().Charge(st.InputTokens, st.OutputTokens, fee), nil
+}
+
+// bookSale adds the charge of a priced run that has ended to the tenant's sales, and returns what the
+// run counts in its grant's budget. It saves a.
+func (st *State) bookSale(tx storage.Tx, a *Account) (counted int64, err error) {
+	b, err := st.computeBill(tx, a.Sale)
+	if err == nil && a.Sale.Settlement {
+		a.Sale.FeeDue = b.FeeDue
+		err = st.SaveAccount(tx, a)
+	}
+	if err != nil {
+		return 0, err
+	}
+	charge, err := st.SaleCharge(tx, a.Sale)
+	if err != nil {
+		return 0, err
+	}
+	counted = int64(max(charge.Amount, b.Counted))
+	in, err := ReadInbound(tx, st.Keys)
+	if err != nil || charge.Amount == 0 {
+		return counted, err
+	}
+	return counted, quota.BookSale(tx, st.TenantID, TimeOf(st.CompletedMS), quota.Sale{
+		Organization: in.Organization, PartnerTenantID: in.TenantID, AgentID: st.AgentID,
+		Runs: 1, ChargedNUSD: int64(charge.Amount),
+	})
+}
+
+// StatedFee returns the value of FeeDueMember for the origin of a run that has ended, or nil.
+func (k Keys) StatedFee(r storage.Reader) (*bool, error) {
+	a, err := FindRecord[Account](r, k.accountKey())
+	if err != nil || a == nil || a.Sale == nil || !a.Sale.Settlement {
+		return nil, err
+	}
+	return &a.Sale.FeeDue, nil
+}

@@ -1,0 +1,47 @@
+package run
+
+import (
+	"slices"
+	"strings"
+)
+
+// Origin says where another organisation's run came from.
+type Origin struct {
+	PeeringID    string `json:"peering_id"`
+	Organization string `json:"organization"`
+	TrustDomain  string `json:"trust_domain"`
+	ClusterID    string `json:"cluster_id"`
+	StackID      string `json:"stack_id"` // the node that sent the request
+	// TenantID is the tenant's id at the origin.
+	TenantID string `json:"tenant_id"`
+}
+
+// Owns reports whether a run with the origin o belongs to the caller by. Its TenantID is "" if the caller hasn't named its tenant.
+func (o *Origin) Owns(by Origin) bool {
+	return o.PeeringID == by.PeeringID && (by.TenantID == "" || o.TenantID == by.TenantID)
+}
+
+// HasPrincipal reports whether a principal is one of the origin's. Each further organisation that an
+// outcome passes through appends another trust domain.
+func (o *Origin) HasPrincipal(principal string) bool {
+	return slices.Contains(strings.Split(principal, "@")[1:], o.TrustDomain)
+}
+
+// NewsKeys has an entry for each run from another organisation whose journal has gone on while the run waited: the peering, the tenant there,
+// the tenant here and the run, with the last sequence number as the value.
+const NewsKeys = "origin-news/"
+
+// News says how far the journal of a run has gone on at its executor.
+type News struct {
+	TenantID string `json:"tenant_id"` // the tenant at the origin
+	RunID    string `json:"run_id"`
+	Sequence uint64 `json:"sequence"`
+
+	// LocalTenantID is the run's tenant here.
+	LocalTenantID string `json:"-"`
+}
+
+// Key returns the store key of the notification for a peering.
+func (n *News) Key(peeringID string) string {
+	return NewsKeys + peeringID + "/" + n.TenantID + "/" + n.LocalTenantID + "/" + n.RunID
+}

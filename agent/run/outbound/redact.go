@@ -1,0 +1,197 @@
+package outbound
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// pseudonymKey returns the key of a tenant's pseudonyms. It never changes, and includes the
+// nanosecond of the tenant's creation, which other organisations are not told.
+func pseudonymKey(t *tenancy.Tenant) string {
+	return run.Hash(t.ID, strconv.FormatInt(t.CreatedAt.UnixNano(), 10))
+}
+
+// checkSchema returns fault.PolicyBlocked if redaction would change which answers fit an output
+// schema. The executor's answer would be paid for, and then be rejected here.
+func checkSchema(rules *policy.Rules, schema json.RawMessage) error {
+	if rules == nil || len(schema) == 0 {
+		return nil
+	}
+	if asserted := withoutAnnotations(schema, false); approval.SameInput(rules.RedactJSON(asserted), asserted) {
+		return nil
+	}
+	return fault.New(fault.PolicyBlocked, "Nothing was sent to the other organisation, because the route would redact names or "+
+		"values in the output schema, so that no answer could fit. Remove them from the schema, or change the redaction.").
+		With("field", "output_schema")
+}
+
+// withoutAnnotations returns a JSON Schema without the keywords that don't affect validation. With
+// named, the members of schema are schemas themselves.
+func withoutAnnotations(schema json.RawMessage, named bool) json.RawMessage {
+	var list []json.RawMessage
+	if json.Unmarshal(schema, &list) == nil && list != nil {
+		for i := range list {
+			list[i] = withoutAnnotations(list[i], false)
+		}
+		stripped, _ := json.Marshal(list) // all of it was decoded
+		return stripped
+	}
+	var members map[string]json.RawMessage
+	if json.Unmarshal(schema, &members) != nil {
+		return schema
+	}
+	for name, value := range members {
+		if named {
+			members[name] = withoutAnnotations(value, false)
+			continue
+		}
+		switch name {
+		case "title", "description", "$comment", "examples", "default":
+			delete(members, name)
+		case "properties", "patternProperties", "$defs", "definitions":
+			members[name] = withoutAnnotations(value, true)
+		case "items", "prefixItems", "additionalProperties", "allOf", "anyOf", "oneOf":
+			members[name] = withoutAnnotations(value, false)
+		}
+	}
+	stripped, _ := json.Marshal(members)
+	return stripped
+}
+
+// forTarget returns an event of the journal as it is sent to the current target, which must not learn
+// who else was asked. The id of a route that uses offers names the first seller.
+func forTarget(f *run.Forwarding, raw []byte) ([]byte, error) {
+	v, err := event.ScanOwn(raw)
+	if err != nil || event.Type(v.Type) != event.RunForwarded {
+		return slices.Clone(raw), err
+	}
+	t, p := f.Target(), history.DecodePayload[payload.RunForwarded](&v)
+	switch {
+	case p.Organization != t.Organization && max(p.Hop, 1) == hopNumber(f):
+		p.Organization, p.StackID, p.RouteID = query.WithheldName, query.WithheldName, ""
+	case p.Organization == t.Organization && t.Terms != nil && !strings.Contains(p.RouteID, t.Organization):
+		p.RouteID = ""
+	default:
+		return slices.Clone(raw), nil
+	}
+	body, err := payload.Encode(&p)
+	return bytes.Replace(raw, v.Payload, body, 1), err
+}
+
+// Outbound is the content of a run as it is sent to its executor.
+type Outbound struct {
+	Input        run.Input
+	Context      run.Context
+	OutputSchema json.RawMessage
+}
+
+// Outbound returns the content to send, redacted if the run's route says so.
+func (f *Forward) Outbound() (*Outbound, error) {
+	out := &Outbound{Input: f.Input, Context: f.ForwardedContext(), OutputSchema: f.Request.OutputSchema}
+	if f.Redaction == nil {
+		return out, nil
+	}
+	rules, err := policy.Compile(f.Redaction.Ruleset)
+	if err != nil {
+		return nil, fmt.Errorf("run: compile the route's ruleset: %w", err)
+	}
+	out.Input.Redact(rules, f.earlierMessages())
+	out.OutputSchema = rules.RedactJSON(out.OutputSchema)
+	return out, redactContext(&out.Context, rules, f.Redaction.PseudonymKey)
+}
+
+// earlierMessages returns how many messages of f.Input come from earlier turns of the conversation.
+func (f *Forward) earlierMessages() int {
+	return max(len(f.Input.Messages)-max(len(f.Request.Input.Messages), 1), 0)
+}
+
+// RedactFile returns a file as it is sent: with its name and, unless it is an image or a PDF, its
+// Data redacted if the run's route says so.
+func (f *Forward) RedactFile(file model.File) (model.File, error) {
+	if f.Redaction == nil {
+		return file, nil
+	}
+	rules, err := policy.Compile(f.Redaction.Ruleset)
+	if err != nil {
+		return model.File{}, fmt.Errorf("run: compile the route's ruleset: %w", err)
+	}
+	if file.Name = rules.Redact(file.Name); file.Input() == "" {
+		file.Data = []byte(rules.Redact(string(file.Data)))
+		file.Bytes = int64(len(file.Data))
+	}
+	return file, nil
+}
+
+// redactContext replaces the context's texts, without modifying the maps that it shares. Identifiers get
+// a pseudonym instead of a placeholder: the executor keeps users' memories apart by them.
+func redactContext(c *run.Context, rules *policy.Rules, key string) error {
+	pseudonym := func(text string) string {
+		if rules.Redact(text) == text {
+			return text
+		}
+		mac := hmac.New(sha256.New, []byte(key))
+		mac.Write([]byte(text))
+		return fmt.Sprintf("redacted-%x", mac.Sum(nil)[:16])
+	}
+	for _, field := range []*string{&c.Locale, &c.Timezone, &c.Channel, &c.UserID, &c.SessionID} {
+		*field = pseudonym(*field)
+	}
+	labels := make(map[string]string, len(c.Labels))
+	for name, value := range c.Labels {
+		labels[pseudonym(name)] = pseudonym(value)
+	}
+	c.Labels = labels
+	metadata, err := json.Marshal(c.Metadata)
+	if err != nil {
+		return fmt.Errorf("run: encode metadata: %w", err)
+	}
+	c.Metadata = nil
+	decoder := json.NewDecoder(bytes.NewReader(rules.RedactJSON(metadata)))
+	decoder.UseNumber()
+	return decoder.Decode(&c.Metadata)
+}
+
+// redactResolve replaces the texts of a call's outcome.
+func redactResolve(r *run.Resolve, rules *policy.Rules) {
+	r.Reason, r.Output = rules.Redact(r.Reason), rules.RedactJSON(r.Output)
+	if r.Error == nil {
+		return
+	}
+	redacted := *r.Error
+	if redacted.Message = rules.Redact(redacted.Message); rules.Redact(redacted.Code) != redacted.Code {
+		redacted.Code = "redacted"
+	}
+	r.Error = &redacted
+}
+
+// outboundHistory returns the earlier turns of a conversation as they may leave for f's current target.
+func outboundHistory(f *run.Forwarding, history []model.Message) []model.Message {
+	if f.RulesetFor(f.Target()) == "" {
+		return history
+	}
+	history = slices.Clone(history)
+	for i := range history {
+		if m := &history[i]; len(m.Restored) > 0 {
+			m.Content = service.WithPlaceholders(m.Content, m.Restored)
+		}
+	}
+	return history
+}

@@ -1,0 +1,323 @@
+package outbound
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// ScreenerOptions configure the Screener.
+type ScreenerOptions struct {
+	Store     storage.Store
+	Tenants   *tenancy.Commands
+	Agents    *agent.Commands
+	ClusterID string
+	// Rulesets, if set, are applied to everything that is sent to another organisation.
+	Rulesets *policy.Engine
+	Files    run.Files
+}
+
+// Screener checks everything that leaves for another organisation against the tenant's deny rules:
+// a run before each offer, while no peer can have it, and the outcome of a call when it is given.
+type Screener struct {
+	store     storage.Store
+	tenants   *tenancy.Commands
+	agents    *agent.Commands
+	clusterID string
+	rulesets  *policy.Engine
+	files     run.Files
+}
+
+// NewScreener returns the Screener.
+func NewScreener(o ScreenerOptions) *Screener {
+	return &Screener{
+		store: o.Store, tenants: o.Tenants, agents: o.Agents, clusterID: o.ClusterID, rulesets: o.Rulesets, files: o.Files,
+	}
+}
+
+// PlanForwarding returns the forwarding of a new run that has been placed at other organisations.
+func (s *Screener) PlanForwarding(ctx context.Context, c *run.Constraints, asked *run.Placing, placed *run.Placed) (*run.Forwarding, error) {
+	f := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
+	prepareReceipts(f, s.clusterID)
+	if placed.Replace {
+		f.Failover = &run.Failover{Restrictions: &run.Restrictions{Selector: asked.Selector, Features: asked.Features, StepsAt: asked.StepsAt}}
+	}
+	forwardHops(f, c, asked, placed)
+	return f, s.agreeToWait(ctx, f, c.MultiHopWaiting)
+}
+
+// outboundRules are the rulesets that apply to what a run sends to another organisation.
+type outboundRules struct {
+	blocking []*policy.Rules
+	// redacting is the route's ruleset, or nil. pseudonymKey is set with it.
+	redacting    *policy.Rules
+	pseudonymKey string
+}
+
+func (o *outboundRules) empty() bool { return len(o.blocking) == 0 && o.redacting == nil }
+
+// outboundRules returns the tenant's default ruleset, that of the local agent with this id if there
+// is one, and the ruleset named redact. The error is fault.NotFound if one of them doesn't exist.
+func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact string) (*outboundRules, error) {
+	o := new(outboundRules)
+	if s.rulesets == nil {
+		return o, nil
+	}
+	ids := []string{redact}
+	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
+		tenant, err := s.tenants.Tenant(r, tenantID)
+		if err != nil {
+			return err
+		}
+		if ids = append(ids, tenant.DefaultPolicyID); redact != "" {
+			o.pseudonymKey = pseudonymKey(tenant)
+		}
+		local, err := s.agents.Agent(r, tenantID, agentID)
+		if err == nil {
+			ids = append(ids, local.PolicyID)
+		} else if !fault.Is(err, fault.NotFound) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(ids)
+	for _, policyID := range slices.Compact(ids) {
+		if policyID == "" {
+			continue
+		}
+		rules, err := s.rulesets.Compiled(ctx, tenantID, policyID)
+		if fault.Is(err, fault.NotFound) {
+			err = fault.New(fault.NotFound, "There is no policy %q; without its rules nothing is sent to another organisation.", policyID).
+				With("policy_id", policyID)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if rules.Blocks() {
+			o.blocking = append(o.blocking, rules)
+		}
+		if policyID == redact {
+			o.redacting = rules
+		}
+	}
+	return o, nil
+}
+
+// check returns fault.PolicyBlocked if a deny rule matches. what names the content, for the message.
+func (o *outboundRules) check(what string, texts []string, documents ...json.RawMessage) error {
+	for _, rules := range o.blocking {
+		if err := rules.CheckOutbound(texts, documents...); err != nil {
+			err.Message = "Nothing was sent to the other organisation, because of " + what + ". " + err.Message
+			return err
+		}
+	}
+	return nil
+}
+
+// screenRun returns fault.PolicyBlocked if the rules deny any part of the request for f.
+func (s *Screener) screenRun(ctx context.Context, o *outboundRules, f *Forward) error {
+	if err := checkSchema(o.redacting, f.Request.OutputSchema); err != nil && !f.Target().Local {
+		return err
+	}
+	if len(o.blocking) == 0 {
+		return nil
+	}
+	c, p := &f.Request.Context, &f.Auth.PolicyContext
+	metadata, err := json.Marshal(c.Metadata)
+	if err != nil {
+		return err
+	}
+	described := slices.Concat(
+		[]string{c.Locale, c.Timezone, c.Channel, c.UserID, c.SessionID, p.Purpose}, p.ConsentTags,
+		slices.Sorted(maps.Keys(c.Labels)), slices.Sorted(maps.Values(c.Labels)),
+	)
+	var earlier []string // all that may be sent: how much of it fits depends on the target
+	for i := range f.history {
+		if f.history[i].Role != "tool" {
+			earlier = append(earlier, f.history[i].Content)
+		}
+	}
+	err = cmp.Or(
+		o.check("the input", f.Request.Input.Texts(), f.Request.Input.Documents()...),
+		o.check("an earlier turn of the conversation", earlier),
+		o.check("the run's context", described, metadata),
+		o.check("the output schema", nil, f.Request.OutputSchema),
+	)
+	if err != nil {
+		return err
+	}
+	for _, fileID := range f.Input.FileIDs() {
+		// A deleted file isn't sent, so there is nothing to check.
+		if err := s.screenFile(ctx, o, f.TenantID, fileID); err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+// screenFile checks a file's name and text. Rules can't read images and PDFs, so a ruleset says
+// whether those may pass at all.
+func (s *Screener) screenFile(ctx context.Context, o *outboundRules, tenantID, fileID string) error {
+	f, err := s.files.Describe(ctx, tenantID, fileID)
+	if err != nil {
+		return err
+	}
+	if f.Input() == "" {
+		if f.Data, err = s.files.Load(ctx, tenantID, fileID); err != nil {
+			return err
+		}
+	} else {
+		for _, rules := range o.blocking {
+			if _, err := rules.Files(); err != nil {
+				return err
+			}
+		}
+	}
+	return o.check("the file "+fileID, []string{f.Name, string(f.Data)})
+}
+
+// MayOfferAtOnce reports whether no rule applies to a new run, so that it can be offered by the
+// command that creates it. Otherwise its relay screens it first.
+func (s *Screener) MayOfferAtOnce(ctx context.Context, a *service.CreateArgs) bool {
+	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, a.Forwarding.Redact)
+	return err == nil && o.empty()
+}
+
+// Screen fails a held run if the tenant's policy doesn't let it leave, and reports whether it has.
+// Offer does the same; Screen is for a run that can't be offered yet.
+func (s *Service) Screen(ctx context.Context, l run.Lease) (failed bool, err error) {
+	_, failed, err = s.screenHeld(ctx, l, -1)
+	return failed, err
+}
+
+// screenHeld is Screen for the target with an index, or the current one if that is negative. It also
+// returns the redaction to record with the offer, or nil.
+func (s *Service) screenHeld(ctx context.Context, l run.Lease, target int) (_ *run.Redaction, failed bool, err error) {
+	if s.rulesets == nil {
+		return nil, false, nil
+	}
+	f, err := s.LoadForward(ctx, l)
+	if err != nil {
+		return nil, false, err
+	}
+	if target >= 0 {
+		f.Next = target
+	}
+	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.RulesetFor(f.Target()))
+	if err == nil {
+		err = s.screenRun(ctx, o, f)
+	}
+	switch {
+	case fault.Is(err, fault.PolicyBlocked), fault.Is(err, fault.NotFound):
+		return nil, true, s.GiveUp(ctx, l, f.Attempt, fault.Of(err))
+	case err != nil || o.redacting == nil:
+		return nil, false, err
+	}
+	return &run.Redaction{Ruleset: *o.redacting.Ruleset(), PseudonymKey: o.pseudonymKey}, false, nil
+}
+
+// ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
+func (s *Screener) ScreenOutcome(ctx context.Context, k state.Keys, needs run.Needs, r *run.Resolve) error {
+	var st *state.State
+	var f *run.Forwarding
+	err := storage.Find(ctx, s.store, storage.Read{}, func(v storage.Snapshot) (err error) {
+		if st, err = state.ReadState(v, k); err == nil && st.Remote.ToPeer() {
+			f, err = state.ReadForwarding(v, k)
+		}
+		return err
+	})
+	if err != nil || f == nil {
+		return err
+	}
+	o, err := s.outboundRules(ctx, k.TenantID, st.AgentID, f.RulesetFor(f.Target()))
+	if err != nil {
+		return err
+	}
+	texts := []string{r.Reason}
+	if r.Error != nil {
+		texts = append(texts, r.Error.Code, r.Error.Message)
+	}
+	if r.Input != nil {
+		if err := o.check("the edited input", nil, r.Input); err != nil {
+			return err
+		}
+	}
+	if err := o.check("the call's outcome", texts, r.Output); err != nil || o.redacting == nil {
+		return err
+	}
+	if r.Input != nil && !approval.SameInput(o.redacting.RedactJSON(r.Input), r.Input) { // the tool would get the marks
+		return fault.New(fault.PolicyBlocked, "The run's route would redact the edited input; remove what it redacts, or deny the call.").
+			With("field", "resolve.input")
+	}
+	redactResolve(r, o.redacting)
+	return service.ValidateResolve(r, needs) // replacements can be longer than the originals
+}
+
+// ScreenMessage returns fault.PolicyBlocked if the rules deny a message that a run of the agent is
+// about to send to an outside agent.
+func (s *Screener) ScreenMessage(ctx context.Context, tenantID, agentID, text string) error {
+	o, err := s.outboundRules(ctx, tenantID, agentID, "")
+	if err != nil {
+		return err
+	}
+	return o.check("the message", []string{text})
+}
+
+// DryRun returns what the policy would do to a run that goes to another organisation.
+func (s *Screener) DryRun(ctx context.Context, a *service.CreateArgs, req *run.Request, placed *run.Placed) (*model.PolicyOutcome, error) {
+	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, placed.Redact)
+	if err != nil {
+		return nil, err
+	}
+	f := &Forward{Forwarding: run.Forwarding{Phase: run.Held, Targets: placed.Targets}}
+	f.TenantID, f.Request, f.Input, f.Auth.PolicyContext = a.TenantID, *req, req.Input, a.PolicyContext
+	if a.Conversation != nil {
+		err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error { return f.loadNextTurn(r, a.Conversation.ID) })
+		if err != nil {
+			return nil, err
+		}
+	}
+	outcome := model.PolicyOutcome{Decision: model.Allowed, Reasons: []string{}, Redactions: []model.Redaction{}}
+	switch err = s.screenRun(ctx, o, f); {
+	case fault.Is(err, fault.PolicyBlocked):
+		outcome.Reasons, _ = fault.Of(err).Details["reasons"].([]string)
+		outcome.Decision, err = model.Blocked, nil
+	case err == nil && o.redacting != nil:
+		_, outcome, err = o.redacting.Texts([]string{req.Input.Text}, "content.text")
+	}
+	return &outcome, err
+}
+
+// loadNextTurn completes f with the history that the next turn of a conversation would have.
+func (f *Forward) loadNextTurn(r storage.Reader, conversationID string) error {
+	c, err := state.ReadConversation(r, f.TenantID, conversationID)
+	if err != nil || c == nil {
+		return err
+	}
+	next := state.State{Keys: state.Keys{TenantID: f.TenantID}}
+	next.Previous = c.LastRunID
+	before, err := history.Dialogue(r, &next, f.Auth.PolicyContext, run.MaxMessageBytes)
+	if err != nil {
+		return err
+	}
+	f.history = before.Messages
+	f.Input, err = f.InputAfter(r, f.history)
+	return err
+}

@@ -1,0 +1,154 @@
+package outbound
+
+import (
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// reserveSlice reserves what the run may spend at t. The error is fault.RateLimited if other runs'
+// reservations are in the way, and fault.QuotaExceeded if there isn't enough; nothing is written then.
+func reserveSlice(tx storage.Tx, st *state.State, t *run.Target, offerID string) error {
+	if !st.HasAccount && !t.Terms.Priced() {
+		return nil
+	}
+	a, err := st.ReadAccount(tx)
+	if err != nil {
+		return err
+	}
+	counters, err := st.ReadCounters(tx, a)
+	if err != nil {
+		return err
+	}
+	if a.Slice, err = newSlice(a.Shares, counters, t.Terms); err != nil {
+		return err
+	}
+	var held state.Amount
+	for u, limit := range a.Slice.Limit {
+		if limit != state.Unlimited {
+			held[u] = limit
+		}
+	}
+	if err := state.CheckFree(counters, held); err != nil {
+		return err
+	}
+	if a.Slice.Terms != nil {
+		if err := storage.Attempt(tx, func() error { return reservePrice(tx, st, a.Slice, t.Organization, offerID) }); err != nil {
+			return err
+		}
+		st.Charged = true
+	}
+	return st.Reserve(tx, a, counters, held)
+}
+
+// newSlice returns the slice of a run: the offer's cap, or else an equal share, and never more than
+// is left. It may be more than is free.
+func newSlice(shares []state.Share, counters []*state.Counter, terms *negotiation.Terms) (*state.Slice, error) {
+	s := &state.Slice{Limit: state.NoLimit()}
+	if terms.Priced() {
+		s.Terms, s.Limit[state.Cost] = terms, int64(terms.Cap)
+	}
+	for i, c := range counters {
+		for u := range state.Cost + 1 {
+			switch left, equal := c.Left(u), c.Left(u)/shares[i].Ways; {
+			case c.Limit[u] == state.Unlimited:
+			case u == state.Cost && s.Terms != nil && left < int64(terms.Fee):
+				return nil, c.Exceeded(u, "the price of "+state.Cost.Format(int64(terms.Fee))+" per run")
+			case u == state.Cost && s.Terms != nil:
+				s.Limit[u] = min(s.Limit[u], left)
+			default: // half a share now is better than waiting for a sibling, which may take days
+				s.Limit[u] = min(s.Limit[u], equal, max(c.Free(u), equal/2))
+			}
+		}
+	}
+	return s, nil
+}
+
+// reservePrice reserves the slice of a priced run in the tenant's budget.
+func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, organization, offerID string) error {
+	tenant, err := tenancy.GetTenant(tx, st.TenantID)
+	if err != nil {
+		return err
+	}
+	rec, err := state.ReadRecord(tx, st.Keys)
+	if err != nil {
+		return err
+	}
+	s.Reservation = &quota.Reservation{
+		ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[state.Cost], Expires: state.TimeOf(st.HardDeadline()).Add(service.ReservationGrace),
+		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: quota.PeerModels + organization,
+	}
+	return quota.Reserve(tx, tenant, *s.Reservation)
+}
+
+// sliceRefused reports whether err, returned by reserveSlice, is a decision rather than a failure.
+func sliceRefused(err error) bool {
+	return fault.Is(err, fault.RateLimited) || fault.Is(err, fault.QuotaExceeded)
+}
+
+// skipTarget moves on from a target that the run can't afford, or ends the run if it was the last.
+func (c *Commands) skipTarget(tx storage.Tx, st *state.State, f *run.Forwarding, why *fault.Error, eventID string) error {
+	t := f.Target()
+	f.OfferID = eventID // so that a retry of the command is recognised
+	if recordRefusal(f, run.Refusal{Organization: t.Organization, StackID: t.StackID, Code: why.Code, Message: why.Message, Permanent: true}) {
+		return c.proceed(tx, st, f, eventID)
+	}
+	if err := st.SaveForwarding(tx, f); err != nil {
+		return err
+	}
+	return st.EndFailed(tx, eventID, why)
+}
+
+// releaseSlice returns the slice of a run that its target has definitely not taken.
+func releaseSlice(tx storage.Tx, st *state.State) error {
+	a, err := st.ReadAccount(tx)
+	if err != nil || a.Slice == nil {
+		return err
+	}
+	if r := a.Slice.Reservation; r != nil {
+		if err := quota.Settle(tx, st.TenantID, quota.Settlement{ReservationID: r.ID}); err != nil {
+			return err
+		}
+	}
+	a.Slice, st.Charged = nil, false
+	return st.Settle(tx, a, state.Amount{})
+}
+
+// enforceSlice cancels an unfinished run whose executor has reported more than its slice.
+func enforceSlice(tx storage.Tx, st *state.State) error {
+	if !st.HasAccount || st.Status.Final() || st.CancelMS != 0 {
+		return nil
+	}
+	a, err := st.ReadAccount(tx)
+	if err != nil || a.Slice == nil {
+		return err
+	}
+	s, reported := a.Slice, state.AmountOf(st.Spend())
+	if s.Terms != nil {
+		reported[state.Cost] = int64(s.Terms.Charge(st.InputTokens, st.OutputTokens, true))
+	}
+	if reported[state.Tokens] <= s.Limit[state.Tokens] && reported[state.Cost] <= s.Limit[state.Cost] {
+		return nil
+	}
+	// A peer has the run, so this appends no event.
+	return service.Cancel(tx, st, &service.CancelArgs{By: tenancy.NodePrincipal}, Peer{})
+}
+
+// sliceLimit returns the limits with which the run is sent to its executor, or nil.
+func sliceLimit(r storage.Reader, st *state.State) (*state.Amount, error) {
+	a, err := st.ReadAccount(r)
+	if err != nil || a.Slice == nil {
+		return nil, err
+	}
+	limit := a.Slice.Limit
+	if t := a.Slice.Terms; t != nil && limit[state.Cost] >= int64(t.Cap) { // the terms say so
+		limit[state.Cost] = state.Unlimited
+	}
+	return &limit, nil
+}

@@ -1,0 +1,82 @@
+package query
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Journal is what receivers outside of the cluster are told of a run.
+type Journal struct {
+	Run *run.Run
+	// Traceparent has the run's trace and its own span. ParentSpan is the span that caused the run, or "" if the trace begins with it.
+	Traceparent, ParentSpan string
+	// Elsewhere says that another organisation executes the run, so that the steps in the journal are its own.
+	Elsewhere bool
+	// Events are the envelopes, each on one line.
+	Events [][]byte
+}
+
+// Journal reads a run and its journal up to an event. The error is fault.NotFound if the run has been deleted.
+func (s *Service) Journal(ctx context.Context, tenantID, runID string, last uint64) (*Journal, error) {
+	k, j := state.KeysOf(tenantID, runID), new(Journal)
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := state.ReadState(r, k)
+		if err != nil {
+			return err
+		}
+		rec, err := state.ReadRecord(r, k)
+		if err != nil {
+			return err
+		}
+		if j.Run, err = ReadRun(r, k, true); err != nil {
+			return err
+		}
+		j.Traceparent, j.ParentSpan, j.Elsewhere = rec.Traceparent, rec.ParentSpan, st.Remote.ToPeer()
+		if j.ParentSpan == "" && st.ParentID != "" { // a run of an earlier release has the span of the call that created it
+			j.ParentSpan = event.SpanOf(rec.Traceparent)
+			j.Traceparent = event.WithSpan(rec.Traceparent, run.Hash(runID)[:16])
+		}
+		return event.Read(r, tenantID, runID, 1, min(last, st.Sequence), func(_ uint64, raw []byte) bool {
+			j.Events = append(j.Events, bytes.Clone(raw))
+			return true
+		})
+	})
+	return j, err
+}
+
+// DeclareExports declares the keys of runs that are part of a tenant's export.
+func DeclareExports(reg *storage.Registry) {
+	const t = "tenant/{tenant}/"
+	tenancy.DeclareExported(reg, "run", t+"runs/{run}", func(e tenancy.Entry) (any, error) {
+		return ReadRun(e.Reader, state.KeysOf(e.TenantID, e.Parts[0]), true)
+	})
+	tenancy.DeclareExported(reg, "event", t+"runs/{run}/events/{sequence}", exportEvents)
+	tenancy.DeclareExported(reg, "call", t+"runs/{run}/calls/{call}", tenancy.ExportJSON(tenancy.Whole[run.Call]))
+	tenancy.DeclareExported(reg, "conversation", t+"conversation/{id}", func(e tenancy.Entry) (any, error) {
+		c := struct {
+			ID string `json:"conversation_id"`
+			state.ConversationRecord
+		}{ID: e.Parts[0]}
+		return &c, json.Unmarshal(e.Value, &c.ConversationRecord)
+	})
+}
+
+// exportEvents returns a line for each event in a record of a journal.
+func exportEvents(e tenancy.Entry) (any, error) {
+	var lines tenancy.Lines
+	for _, envelope := range event.Unpack(event.JournalPrefix(e.TenantID, e.Parts[0])+e.Parts[1], e.Value) {
+		var wrapped struct{ Event json.RawMessage }
+		if err := json.Unmarshal(envelope, &wrapped); err != nil {
+			return nil, err
+		}
+		lines = append(lines, wrapped.Event)
+	}
+	return lines, nil
+}

@@ -1,0 +1,375 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Filter selects the runs in a list. Zero fields don't filter.
+type Filter struct {
+	AgentID string
+	Status  run.Status
+	// UserID is that of the run's context. It selects no runs of other organisations, whose users are others.
+	UserID         string
+	ConversationID string
+
+	// conversation is the index of the conversation's runs.
+	conversation string
+	// Labels must all be on the run.
+	Labels map[string]string
+	// ParentRunID selects the runs that calls of this run created.
+	ParentRunID string
+	// From and To select the runs that were created then or later, and before; with the precision of milliseconds.
+	From, To time.Time
+}
+
+func (f *Filter) validate() error {
+	switch {
+	case f.AgentID != "" && !id.Valid(f.AgentID):
+		return fault.Invalid("agent_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case f.ParentRunID != "" && !id.Valid(f.ParentRunID):
+		return fault.Invalid("parent_run_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case f.Status != "" && f.Status != run.StatusWaiting && state.StatusNumber(f.Status) == 0:
+		return fault.Invalid("status", "A status must be queued, running, waiting, completed, failed or canceled.")
+	case len(f.UserID) > run.MaxContextText || !run.Printable(f.UserID):
+		return fault.Invalid("user_id", "The text has at most %d bytes and no control characters.", run.MaxContextText)
+	case f.ConversationID != "" && !id.Valid(f.ConversationID):
+		return fault.Invalid("conversation_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case len(f.Labels) > run.MaxLabels:
+		return fault.Invalid("label", "A run has at most %d labels.", run.MaxLabels)
+	}
+	for key, value := range f.Labels {
+		if err := run.ValidateLabel(key, value); err != nil {
+			return fault.Invalid("label", "A label is given as name:value; %q can't be one.", key)
+		}
+	}
+	return nil
+}
+
+// String returns a canonical form of the filter, for cursors.
+func (f *Filter) String() string {
+	b := []string{f.AgentID, string(f.Status)}
+	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
+		b = append(b, key, f.Labels[key])
+	}
+	if f.UserID != "" || f.ConversationID != "" || f.ParentRunID != "" { // cursors of the first release have none of them
+		b = append(b, "", f.UserID, f.ConversationID, f.ParentRunID)
+	}
+	if !f.From.IsZero() || !f.To.IsZero() {
+		b = append(b, "", f.UserID, f.ConversationID, f.ParentRunID, firstEntry(f.From), firstEntry(f.To))
+	}
+	return run.Hash(b...)
+}
+
+// firstEntry returns what all entries of runs created at t or later have before them, and all earlier ones behind; "" if t is zero.
+func firstEntry(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return state.SortableMS(t.Add(time.Millisecond - time.Nanosecond).UnixMilli())
+}
+
+// index chooses the index to scan, and those that must contain an entry as well.
+func (f *Filter) index(tenantID string) (walk list, also []list) {
+	var lists []list
+	if f.ParentRunID != "" {
+		lists = append(lists, list{state.ParentPrefix(tenantID, f.ParentRunID)})
+	}
+	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
+		lists = append(lists, labelList(tenantID, key, f.Labels[key]))
+	}
+	switch f.Status {
+	case "":
+	case run.StatusWaiting:
+		lists = append(lists, list{state.StatusPrefix(tenantID, run.Running)})
+	default:
+		lists = append(lists, list{state.StatusPrefix(tenantID, f.Status)})
+	}
+	if f.AgentID != "" {
+		lists = append(lists, list{state.AgentPrefix(tenantID, f.AgentID)})
+	}
+	if f.UserID != "" {
+		lists = append(lists, list{state.UserPrefix(tenantID, f.UserID)})
+	}
+	if f.conversation != "" {
+		lists = append(lists, list{f.conversation})
+	}
+	if len(lists) == 0 {
+		return list{state.ListPrefix(tenantID)}, nil
+	}
+	return lists[0], lists[1:]
+}
+
+// Limits of one page. After examining MaxScanned entries, or with more than maxPage bytes of outputs,
+// the page ends early, with a cursor to continue.
+const (
+	lookAhead = 128 // entries read at once, and firstLook after entries were skipped
+	firstLook = 8
+	maxPage   = 4 << 20 // bytes of outputs
+)
+
+// List returns a tenant's runs, newest first, beginning after cursor; next is "" at the end. A page may be shorter than limit
+// even if there are more runs. A cursor that belongs to another list is refused with fault.InvalidRequest.
+func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f Filter, cursor string, limit int) (list []run.Run, next string, index uint64, err error) {
+	if limit, err = tenancy.PageLimit(limit); err != nil {
+		return nil, "", 0, err
+	}
+	if err := f.validate(); err != nil {
+		return nil, "", 0, err
+	}
+	before := ""
+	if cursor != "" {
+		if before, err = tenancy.ParseCursor(cursor, tenantID, "runs", f.String()); err != nil {
+			return nil, "", 0, err
+		}
+	}
+	list = []run.Run{}
+	err = s.store.View(ctx, r, func(v storage.Snapshot) error {
+		index = v.Index()
+		if f.ConversationID != "" {
+			c, err := state.ReadConversation(v, tenantID, f.ConversationID)
+			if err != nil || c == nil {
+				return err
+			}
+			f.conversation = c.RunsPrefix(tenantID)
+		}
+		entries, more, err := f.find(v, tenantID, before, limit)
+		if err != nil {
+			return err
+		}
+		size := 0
+		for i, entry := range entries {
+			_, runID, _ := strings.Cut(entry, "/")
+			one, err := ReadRun(v, state.KeysOf(tenantID, runID), false)
+			if state.Unreadable(err) {
+				s.log.Error("run can't be read, and is left out of a list", zap.Error(err))
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			if f.Status != "" && f.Status != run.StatusWaiting && one.Status != f.Status {
+				continue // it has ended, and a node of the first release lists it under its earlier status (unhide)
+			}
+			if one.Output != nil {
+				size += len(one.Output.Text) + len(one.Output.Artifacts)
+			}
+			if size > maxPage && i > 0 {
+				more = entries[i-1]
+				break
+			}
+			list = append(list, *one)
+		}
+		if more != "" {
+			next = tenancy.Cursor(tenantID, "runs", f.String(), more)
+		}
+		return nil
+	})
+	return list, next, index, err
+}
+
+// find returns up to limit entries older than before that are in every index of the filter. more is where to continue, or "" at the
+// end. It walks along one index; where an entry is missing in another, it continues at the next entry that one has. So it examines
+// few entries if any index has few: a tenant's running runs with a label are found among those running, not among all that ever
+// had the label.
+func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (entries []string, more string, err error) {
+	walk, also := f.index(tenantID)
+	size, first := lookAhead, firstEntry(f.From)
+	if end := firstEntry(f.To); end != "" && (before == "" || end < before) {
+		before = end
+	}
+	for looked := 0; looked < state.MaxScanned; size = min(2*size, lookAhead) {
+		ahead, err := walk.older(r, before, size)
+		if err != nil {
+			return nil, "", err
+		}
+		looked += size
+		jumped := false
+		for _, entry := range ahead {
+			if jumped && entry >= before {
+				continue
+			}
+			if entry < first {
+				return entries, "", nil
+			}
+			next, err := onAll(r, also, entry)
+			if err != nil || next == "" {
+				return entries, "", err
+			}
+			if next != entry {
+				before, jumped = next+"\x00", true
+				continue
+			}
+			if ok, err := f.matches(r, tenantID, entry); err != nil {
+				return nil, "", err
+			} else if !ok {
+				before = entry
+				continue
+			}
+			if len(entries) == limit {
+				return entries, entries[limit-1], nil
+			}
+			entries, before = append(entries, entry), entry
+		}
+		if len(ahead) < size {
+			return entries, "", nil
+		}
+		if jumped {
+			size = firstLook
+		}
+	}
+	return entries, before, nil
+}
+
+// matches applies to the run of an entry what no index covers: whether it waits, and whether its
+// user is one of this organisation.
+func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err error) {
+	if f.Status != run.StatusWaiting && f.UserID == "" {
+		return true, nil
+	}
+	_, runID, _ := strings.Cut(entry, "/")
+	st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
+	ok = err == nil && (f.UserID == "" || !st.Remote.FromPeer()) && (f.Status != run.StatusWaiting || !st.Status.Final())
+	if ok && f.UserID != "" && st.ParentID != "" {
+		var rec *state.Record
+		rec, err = state.ReadRecord(r, st.Keys)
+		ok = err == nil && rec.Origin == ""
+	}
+	if ok && f.Status == run.StatusWaiting {
+		var w *run.Waiting
+		w, err = readWaitsFor(r, st, new(run.Placement))
+		ok = w != nil
+	}
+	if state.Unreadable(err) {
+		return false, nil
+	}
+	return ok, err
+}
+
+// onAll returns entry if it is on all lists. Otherwise it returns the next older entry of a list that lacks it, or "" if there is
+// none: no entry between the two can be on all lists.
+func onAll(r storage.Reader, lists []list, entry string) (next string, err error) {
+	for _, list := range lists {
+		there, err := list.has(r, entry)
+		if err != nil {
+			return "", err
+		}
+		if !there {
+			rest, err := list.older(r, entry, 1)
+			if err != nil || len(rest) == 0 {
+				return "", err
+			}
+			return rest[0], nil
+		}
+	}
+	return entry, nil
+}
+
+// labelList returns the index of the runs with a label. Older nodes have added runs to that of the spelling alone which they were
+// given.
+func labelList(tenantID, key, value string) list {
+	l := append(list(state.LabelKeys(tenantID, key, value)), state.LabelPrefix(tenantID, norm.NFD.String(key), norm.NFD.String(value)))
+	slices.Sort(l)
+	return slices.Compact(l)
+}
+
+// list is an index of runs: the entries under any of its key prefixes.
+type list []string
+
+// has reports whether an entry is on the list.
+func (l list) has(r storage.Reader, entry string) (bool, error) {
+	for _, prefix := range l {
+		if there, err := r.Get(prefix + entry); err != nil || there != nil {
+			return there != nil, err
+		}
+	}
+	return false, nil
+}
+
+// older returns up to limit entries that are older than before ("" means all), newest first.
+func (l list) older(r storage.Reader, before string, limit int) (entries []string, err error) {
+	for _, prefix := range l {
+		span := storage.Prefix(prefix)
+		span.Reverse = true
+		if before != "" {
+			span.To = prefix + before
+		}
+		n := 0
+		err := r.Scan(span, func(key string, _ []byte) bool {
+			entries = append(entries, strings.Clone(key[len(prefix):]))
+			n++
+			return n < limit
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if len(l) > 1 {
+		slices.SortFunc(entries, func(a, b string) int { return strings.Compare(b, a) })
+		entries = slices.Compact(entries)
+	}
+	return entries[:min(limit, len(entries))], nil
+}
+
+// Brief is the least that can be read of a run.
+type Brief struct {
+	ID     string
+	Status run.Status
+	// Changed is when the run has ended, or else started, or else was created.
+	Changed time.Time
+}
+
+// ListBriefs returns the newest limit runs that f selects, newest first. Unlike List it reads neither
+// requests nor outputs, so that limit may be in the thousands. It leaves out runs that were replaced.
+func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, limit int) (list []Brief, err error) {
+	if err := f.validate(); err != nil {
+		return nil, err
+	}
+	err = s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) error {
+		if f.ConversationID != "" {
+			c, err := state.ReadConversation(v, tenantID, f.ConversationID)
+			if err != nil || c == nil {
+				return err
+			}
+			f.conversation = c.RunsPrefix(tenantID)
+		}
+		var entries []string
+		for before, more := "", true; more; more = before != "" && len(entries) < limit {
+			found, next, err := f.find(v, tenantID, before, limit-len(entries))
+			if err != nil {
+				return err
+			}
+			entries, before = append(entries, found...), next
+		}
+		for _, entry := range entries {
+			_, runID, _ := strings.Cut(entry, "/")
+			st, err := state.ReadState(v, state.KeysOf(tenantID, runID))
+			if state.Unreadable(err) { // List logs it
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			if runID, _ := st.ReplacedBy(v); runID != "" {
+				continue
+			}
+			list = append(list, Brief{runID, st.Status, state.TimeOf(cmp.Or(st.CompletedMS, st.StartedMS, st.CreatedMS))})
+		}
+		return nil
+	})
+	return list, err
+}

@@ -1,0 +1,131 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+)
+
+// restoration says which of a run's links a restore has broken. Both are if it was this cluster's.
+type restoration struct {
+	Origin   bool `json:"origin,omitempty"`
+	Executor bool `json:"executor,omitempty"`
+	// Attempt is the run's when its executor was found to be replaced; nil stands for any.
+	Attempt *uint64 `json:"attempt,omitempty"`
+}
+
+// EndRestored fails all open runs between this organisation and others. A restored cluster calls
+// it before it executes or relays anything.
+func (rv *Reviewer) EndRestored(ctx context.Context) error {
+	runs, err := rv.toReview(ctx)
+	if err != nil {
+		return err
+	}
+	for part := range slices.Chunk(runs, state.BatchSize) {
+		failures := make([]error, len(part))
+		var wg sync.WaitGroup
+		for i, k := range part {
+			args := reviewArgs{TenantID: k.TenantID, RunID: k.RunID, EventID: id.New(id.Event)}
+			args.Restored = &restoration{Origin: true, Executor: true}
+			wg.Go(func() { // concurrent commands share a synced write
+				if _, _, err := rv.commands.review.Do(ctx, rv.store, "", args); err != nil && !state.Unreadable(err) {
+					failures[i] = fmt.Errorf("run: end %s of %s: %w", k.RunID, k.TenantID, err)
+				}
+			})
+		}
+		wg.Wait()
+		if err := errors.Join(failures...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findRestoration returns which of a run's peers have been reattached to another cluster, or nil.
+// A held run continues while it has a target that hasn't.
+func (rv *Reviewer) findRestoration(r storage.Reader, st *state.State) (*restoration, error) {
+	var found restoration
+	if st.Remote.FromPeer() {
+		in, err := state.ReadInbound(r, st.Keys)
+		if err == nil {
+			found.Origin, err = rv.peerings.Replaced(r, in.PeeringID, in.ClusterID)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if st.Remote.ToPeer() {
+		f, err := state.ReadForwarding(r, st.Keys)
+		if err != nil {
+			return nil, err
+		}
+		for i, t := range f.Targets {
+			if i != f.Next%len(f.Targets) && (f.Phase != run.Held || f.Refusals[i].Permanent) {
+				continue
+			}
+			if found.Executor, err = rv.peerings.Replaced(r, t.PeeringID, t.ClusterID); err != nil {
+				return nil, err
+			} else if !found.Executor {
+				break
+			}
+		}
+		found.Attempt = &f.Attempt
+	}
+	if !found.Origin && !found.Executor {
+		return nil, nil
+	}
+	return &found, nil
+}
+
+// endRestored ends an open run whatever its phase. Only an executor that is still there is told.
+func endRestored(tx storage.Tx, st *state.State, eventID string, a *restoration) error {
+	var peer string
+	if st.Remote.ToPeer() {
+		f, err := state.ReadForwarding(tx, st.Keys)
+		if err != nil || a.Attempt != nil && *a.Attempt != f.Attempt { // it is reviewed again
+			return err
+		}
+		if a.Executor {
+			peer = f.Target().Organization
+			st.Remote &^= state.AckPending
+		} else if f.Phase != run.Held && f.Target().Settlement {
+			f.Ending = run.EndedByBuyer // the executor has no part in the restore
+		}
+		f.Attempt++
+		if err := st.SaveForwarding(tx, f); err != nil {
+			return err
+		}
+		if err := st.RenewRelay(tx); err != nil {
+			return err
+		}
+	}
+	if st.Remote.FromPeer() && a.Origin {
+		in, err := state.ReadInbound(tx, st.Keys)
+		if err != nil {
+			return err
+		}
+		peer, in.Superseded = in.Organization, true
+		if err := in.Save(tx, st.Keys); err != nil {
+			return err
+		}
+		if err := st.EndReportWait(tx); err != nil { // no report will come
+			return err
+		}
+	}
+	if st.CancelMS != 0 {
+		return st.EndCanceled(tx, eventID)
+	}
+	why := fault.New(fault.Unavailable, "The run was open with %s when the cluster of one side was restored from a backup. "+
+		"It may have had effects, or even have completed and be owed. "+
+		"Before you create it again, see: agentos receipts get %s", peer, st.RunID)
+	return st.EndFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", outbound.PeerRestored).Unknown())
+}

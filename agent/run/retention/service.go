@@ -1,0 +1,111 @@
+package retention
+
+import (
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Commands are the store commands that delete runs.
+type Commands struct {
+	tenants *tenancy.Commands
+	agents  *agent.Commands
+
+	expire storage.Call[expireArgs, int]
+	clear  storage.Call[clearArgs, struct{}]
+}
+
+// Define adds the commands to reg. tenants and agents must belong to the same registry.
+func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Commands) *Commands {
+	c := &Commands{tenants: tenants, agents: agents}
+	c.expire = storage.Define(reg, "run.expire", evalExpire)
+	c.clear = storage.Define(reg, "run.clear", evalClear)
+	return c
+}
+
+// Service deletes expired runs, and ends the runs of a tenant that is being deleted.
+type Service struct {
+	store    storage.Store
+	commands *Commands
+	runs     *service.Service
+	outbound *outbound.Service
+	log      *zap.Logger
+
+	task     *leader.Task
+	searches map[string]*expirySearch // by tenant
+}
+
+// New registers the leader's task with store, which must not have been started.
+func New(store storage.Store, c *Commands, runs *service.Service, relays *outbound.Service, log *zap.Logger) *Service {
+	r := &Service{store: store, commands: c, runs: runs, outbound: relays, log: log}
+	r.task = leader.Start(leader.Options{
+		Store: store, Name: "run_retention", Pass: r.deleteExpiredRuns, Watch: []string{tenancy.RetentionKeys},
+		MaxBackoff: time.Hour, End: func() { r.searches = nil }, Logger: log,
+	})
+	return r
+}
+
+// Close stops watching the store.
+func (r *Service) Close() { r.task.Close() }
+
+type expireArgs struct {
+	TenantID string `json:"tenant_id"`
+	// Runs are in the order of their creation.
+	Runs []service.ExpiredRun `json:"runs"`
+}
+
+// encodedSize returns how many bytes of keys the run takes in a command, at most.
+func encodedSize(e *service.ExpiredRun) int {
+	n := 4*len(e.Entry) + len(e.Key) + 3*len(e.Known)
+	for _, prefix := range e.Lists {
+		n += len(prefix) + len(e.Entry)
+	}
+	return n
+}
+
+// evalExpire deletes ended runs, and returns how many there still were.
+func evalExpire(tx storage.Tx, a expireArgs) (int, error) {
+	gone, err := service.DeleteRuns(tx, a.TenantID, a.Runs)
+	if err != nil || len(gone) == 0 {
+		return 0, err
+	}
+	by := tenancy.By{TenantID: a.TenantID, Principal: tenancy.NodePrincipal}
+	return len(gone), by.Audit(tx, "run.expire", "run/"+gone[0].ID(), map[string]any{"runs": len(gone), "last_run_id": gone[len(gone)-1].ID()})
+}
+
+type clearArgs struct {
+	TenantID string `json:"tenant_id"`
+	RunID    string `json:"run_id"`
+}
+
+// evalClear deletes everything between the two keys that are left around a deleted run, which is nothing any more. The engine drops files only if one
+// deleted range covers them, and those of single commands are narrower than a file. Without this, the disk stays full until other writes make the engine
+// rewrite these files.
+func evalClear(tx storage.Tx, a clearArgs) (struct{}, error) {
+	free := storage.Prefix(state.KeysOf(a.TenantID, "").RecordKey())
+	before := storage.Range{From: free.From, To: state.KeysOf(a.TenantID, a.RunID).RecordKey(), Reverse: true}
+	err := tx.Scan(before, func(key string, _ []byte) bool {
+		free.From = key + "\x00"
+		return false
+	})
+	if err != nil {
+		return struct{}{}, err
+	}
+	err = tx.Scan(free, func(key string, _ []byte) bool {
+		free.To = strings.Clone(key)
+		return false
+	})
+	if err == nil {
+		tx.DeleteRange(free)
+	}
+	return struct{}{}, err
+}

@@ -1,0 +1,233 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Create creates a run of an agent, or returns the one that was created with the same idempotency key (replayed). A refused
+// request leaves nothing behind. The errors are fault.InvalidRequest (with the field), NotFound (no such agent), Forbidden,
+// Conflict (idempotency key) and RateLimited.
+func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, req run.Request, meta run.Meta) (_ *run.Run, replayed bool, index uint64, err error) {
+	if meta.CorrelationID == "" {
+		meta.CorrelationID = by.CorrelationID
+	}
+	var args *CreateArgs
+	var done created
+	for read := (storage.Read{}); ; read.Consistency = storage.Linearizable {
+		if args, err = s.prepareCreate(ctx, read, by, agentID, &req, meta); err != nil {
+			return nil, false, 0, err
+		}
+		if s.session != nil && s.session.Free() > 0 {
+			args.Session = s.session.ID()
+		}
+		done, index, err = s.createPlaced(ctx, args, by.Auth, &req, &meta)
+		if !conversationChanged(err) || read.Consistency == storage.Linearizable {
+			break
+		}
+	}
+	if fault.Is(err, fault.UnsupportedCapability) {
+		explained := *fault.Of(err)
+		if own, _ := run.TightenPolicy(by.Auth.PolicyContext, req.PolicyContext); !own.Covers(args.PolicyContext) {
+			explained.Message += " The run has inherited its data class or region from its conversation or schedule."
+			err = &explained
+		}
+	}
+	if err != nil {
+		return nil, false, index, err
+	}
+	if done.Replayed || done.Waits {
+		r, at, err := s.queries.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, done.RunID)
+		return r, done.RunID != args.RunID, max(index, at), err
+	}
+	return s.newRun(args, &done, &req), false, index, nil
+}
+
+// prepareCreate prepares a run that a principal asks for. It may be a turn of a conversation.
+func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenancy.Actor, agentID string, req *run.Request, meta run.Meta) (*CreateArgs, error) {
+	continues, err := s.bindTurn(ctx, read, by.Auth.TenantID, req.ConversationID(), &meta.Constraints)
+	if err != nil {
+		return nil, err
+	}
+	args, err := s.Prepare(by, agentID, req, meta)
+	if err != nil {
+		return nil, err
+	}
+	args.Continues = continues
+	if err := s.CheckConversations(ctx, args); err != nil {
+		return nil, err
+	}
+	if err := s.checkLimits(ctx, req); err != nil {
+		return nil, err
+	}
+	return args, s.executable(ctx, req)
+}
+
+// executable returns an error if r asks for something that a member of the cluster can't do, which would do without: a call that needs an
+// approval would be made without one.
+func (s *Service) executable(ctx context.Context, r *run.Request) error {
+	if r.Options.MaxHops != nil {
+		if err := feature.Subcontracting.Check(ctx, s.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
+	if r.Input.NeedsChatInput() {
+		if err := feature.AgentModels.Check(ctx, s.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
+	if len(r.Tooling.RequireApproval) == 0 && r.Options.MaxWaitMS == 0 {
+		return nil
+	}
+	return feature.WaitingRuns.Check(ctx, s.store, storage.Read{})
+}
+
+// Prepare validates a create request and encodes it for the writer.
+func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, meta run.Meta) (*CreateArgs, error) {
+	auth := *by.Auth
+	switch {
+	case !auth.Has(tenancy.RunsCreate) && (meta.Selector == nil || !auth.Has(tenancy.RunsForward)):
+		return nil, fault.New(fault.Forbidden, "The credential lacks the scope runs:create.").With("scope", string(tenancy.RunsCreate))
+	case !id.Valid(agentID):
+		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+	}
+	req.SetDefaults()
+	if err := req.Validate(); err != nil {
+		return nil, err
+	}
+	if c := req.Conversation; c != nil && c.IfBusy == run.CancelBusy && !auth.Has(tenancy.RunsCancel) {
+		return nil, fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which conversation.if_busy needs to be cancel.").With("scope", string(tenancy.RunsCancel))
+	}
+	var err error
+	if req.OutputSchema, err = agent.OutputSchema("output_schema", req.OutputSchema, s.checks.CheckOutputSchema); err != nil {
+		return nil, err
+	}
+	if auth.PolicyContext, err = run.TightenPolicy(auth.PolicyContext, req.PolicyContext); err != nil {
+		return nil, err
+	}
+	if auth.PolicyContext, err = auth.PolicyContext.Join(meta.Policy); err != nil {
+		return nil, err
+	}
+	args := &CreateArgs{
+		TenantID: auth.TenantID, AgentID: agentID, RunID: id.New(id.Run), EventID: id.New(id.Event), Principal: auth.Principal.ID,
+		Options: req.Options, Given: req.GivenOptions(), PolicyContext: auth.PolicyContext,
+		Traceparent: meta.Traceparent, CorrelationID: meta.CorrelationID, StackID: s.stackID, Region: s.region,
+		Conversation: req.Conversation, HasMessages: req.Input.Type == run.MessagesInput, Files: req.Input.FileIDs(),
+	}
+	args.Limited = meta.Limited
+	if args.Conversation != nil {
+		args.CancelID = id.New(id.Event)
+	}
+	if req.IdempotencyKey != "" {
+		if args.Hash, err = req.Hash(); err != nil {
+			return nil, err
+		}
+		args.Key = state.IdempotencyKey(auth.TenantID, auth.Principal.ID, agentID, req.IdempotencyKey)
+	}
+	if k := meta.Chat; k != nil {
+		args.RunID, args.Key, args.Hash = k.RunID, k.Key, k.Hash
+	}
+	args.Labels = ContextIndexes(&req.Context, auth.TenantID)
+	rec := state.Record{
+		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
+		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
+		Chain: meta.HopChain(), Author: meta.Author,
+	}
+	body := *req
+	body.IdempotencyKey = ""
+	if rec.Request, err = storage.Encode(&body); err == nil {
+		args.Record, err = storage.Encode(&rec)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("run: encode record: %w", err)
+	}
+	return args, nil
+}
+
+// newRun returns a run that has just been created.
+func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
+	place := run.Placement{StackID: d.StackID, Organization: s.org}
+	if a.Forwarding != nil {
+		place = a.Forwarding.Placement()
+	} else if place.StackID == "" {
+		place.StackID = s.stackID
+	}
+	r := &run.Run{
+		TenantID: a.TenantID, AgentID: a.AgentID, ID: a.RunID, Status: run.Queued,
+		CreatedAt: state.TimeOf(d.CreatedMS), Deadline: state.TimeOf(d.DeadlineMS), EventsURL: query.EventsURL(a.RunID),
+		Options: d.Options, Labels: req.Context.Labels, Input: &req.Input, Bounds: req.Bounds(a.PolicyContext),
+		Placement: place, ConversationID: req.ConversationID(), CorrelationID: a.CorrelationID,
+	}
+	if r.Labels == nil {
+		r.Labels = map[string]string{}
+	}
+	return r
+}
+
+// ContextIndexes returns the key prefixes of the indexes by label and by user that list a run with c.
+func ContextIndexes(c *run.Context, tenantID string) (prefixes []string) {
+	for key, value := range c.Labels {
+		prefixes = append(prefixes, state.LabelKeys(tenantID, key, value)...)
+	}
+	if c.UserID != "" {
+		prefixes = append(prefixes, state.UserPrefix(tenantID, c.UserID))
+	}
+	slices.Sort(prefixes)
+	return prefixes
+}
+
+// checkInput refuses an input that doesn't fit the input schema of the agent: the local one's, or the
+// one that the route has pinned for a partner's. A missing agent is left to the create command. If
+// this node's copy of the agent is outdated, the run's worker finds the misfit.
+func (s *Service) checkInput(ctx context.Context, a *CreateArgs, in *run.Input, placed *run.Placed) error {
+	if s.checks.InputValue == nil || a.Peer != "" && !placed.Local { // a partner must not see a supplier's schema
+		return nil
+	}
+	schema := placed.InputSchema
+	if placed.Local {
+		err := s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+			own, err := s.commands.agents.Agent(r, a.TenantID, a.AgentID)
+			if err == nil {
+				schema = own.InputSchema
+			}
+			return err
+		})
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+	}
+	if len(schema) == 0 {
+		return nil
+	}
+	_, err := s.checks.InputValue(schema, in.Text)
+	return err
+}
+
+// runLimits is the feature of organisations that apply max_tokens and max_cost_usd.
+const runLimits = "run_limits"
+
+// checkLimits refuses a request with limits while a member of the cluster would ignore them.
+func (s *Service) checkLimits(ctx context.Context, r *run.Request) error {
+	if state.LimitOf(&r.Options) == state.NoLimit() {
+		return nil
+	}
+	return feature.RunLimits.Check(ctx, s.store, storage.Read{})
+}
+
+// AgentLimit returns the limits in the defaults of a run's agent, whatever the run's own are.
+func (c *Commands) AgentLimit(r storage.Reader, a CreateArgs) (state.Amount, error) {
+	a.Options.MaxTokens, a.Options.MaxCostUSD = nil, nil
+	defaults, err := c.Admit(r, &a)
+	return state.LimitOf(&defaults), err
+}

@@ -1,0 +1,171 @@
+package service
+
+import (
+	"context"
+	"slices"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// NewPlacing validates a request for a run and returns the Placing to pass to a Placer.
+func NewPlacing(by *tenancy.Auth, agentID string, req *run.Request) (run.Placing, error) {
+	if !id.Valid(agentID) {
+		return run.Placing{}, fault.Invalid("agent_id", "An agent id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+	}
+	req.SetDefaults()
+	if err := req.Validate(); err != nil {
+		return run.Placing{}, err
+	}
+	auth := *by
+	var err error
+	auth.PolicyContext, err = run.TightenPolicy(auth.PolicyContext, req.PolicyContext)
+	asked := CreateArgs{HasMessages: req.Input.Type == run.MessagesInput, Files: req.Input.FileIDs()}
+	return new(run.Constraints).Constrain(run.Placing{Auth: &auth, AgentID: agentID, Request: req, Features: asked.features(req)}), err
+}
+
+// Place asks the Placer where a run goes, and sets a.Forwarding if that is another organisation.
+func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, req *run.Request, meta *run.Meta, fresh bool) error {
+	a.Forwarding, a.OfferID = nil, ""
+	if s.placer == nil || a.isCheck() {
+		return nil
+	}
+	auth := *by
+	auth.PolicyContext = a.PolicyContext
+	stepsAt, err := s.stepsAt(ctx, a, &req.Input)
+	if err != nil {
+		return err
+	}
+	asked := meta.Constrain(run.Placing{
+		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
+		NoResale: meta.NoResale, StepsAt: stepsAt,
+	})
+	placed, err := s.placer.Place(ctx, asked, fresh)
+	if err != nil {
+		return a.keptByFiles(err)
+	}
+	if err := s.checkInput(ctx, a, &req.Input, placed); err != nil {
+		return err
+	}
+	if placed.Local || len(placed.Targets) == 0 {
+		a.Wanted = placed.StackID
+		return nil
+	}
+	if a.Forwarding, err = s.screener.PlanForwarding(ctx, &meta.Constraints, &asked, placed); err != nil {
+		return err
+	}
+	a.Forwarding.Given = a.Given
+	if s.session != nil {
+		a.Session = s.session.ID() // a relay occupies no worker
+	}
+	if placed.Live && a.Session != "" && s.screener.MayOfferAtOnce(ctx, a) {
+		a.OfferID = id.New(id.Event)
+	}
+	return nil
+}
+
+// runWaiting is the feature of organisations whose runs wait for calls. Others would make a call without the approval that it needs.
+const runWaiting = "run_waiting"
+
+// features returns what another organisation must support to take the run.
+func (a *CreateArgs) features(req *run.Request) (names []string) {
+	if a.Continues || a.HasMessages {
+		names = append(names, query.FeatureInputMessages)
+	}
+	if req.Input.NeedsChatInput() {
+		names = append(names, run.ChatInput)
+	}
+	if len(a.Files) > 0 {
+		names = append(names, inputFiles)
+	}
+	if a.Limited || state.LimitOf(&req.Options) != state.NoLimit() {
+		names = append(names, runLimits)
+	}
+	if len(req.Tooling.RequireApproval) > 0 {
+		names = append(names, runWaiting)
+	}
+	if schema := string(req.OutputSchema); schema != "" && schema != "null" {
+		names = append(names, query.FeatureOutputSchema)
+	}
+	return names
+}
+
+// createdBefore returns the id of the run that was created with the request's idempotency key, for a request that can no longer be
+// placed; "" if there is none.
+func (s *Service) createdBefore(ctx context.Context, a *CreateArgs) (runID string, index uint64, err error) {
+	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(v storage.Snapshot) (err error) {
+		runID, err = findByKey(v, a)
+		index = v.Index()
+		return err
+	})
+	return runID, index, err
+}
+
+// createPlaced places a run and creates it. If the run can't be placed, it may still have been created earlier with the same key.
+func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenancy.Auth, req *run.Request, meta *run.Meta) (created, uint64, error) {
+	err := s.checkFiles(ctx, args.TenantID, &req.Input)
+	if err == nil {
+		if err = s.Place(ctx, args, by, req, meta, false); fault.Is(err, fault.NotFound) {
+			err = s.Place(ctx, args, by, req, meta, true)
+		}
+	}
+	if err != nil {
+		runID, index, other := s.createdBefore(ctx, args)
+		if fault.Is(other, fault.Conflict) {
+			err = other
+		} else if runID != "" {
+			err = nil
+		}
+		return created{RunID: runID, Replayed: true}, index, err
+	}
+	done, index, err := s.commands.create.Do(ctx, s.store, "", *args)
+	if s.placer == nil || args.Forwarding != nil || !fault.Is(err, fault.NotFound) {
+		return done, index, err
+	}
+	// The agent doesn't exist here, but another node may have just created a route to one.
+	switch again := s.Place(ctx, args, by, req, meta, true); {
+	case again != nil && !fault.Is(again, fault.NotFound): // there is a route, and it refuses the run
+		return created{}, 0, again
+	case again != nil || args.Forwarding == nil:
+		return done, index, err
+	}
+	return s.commands.create.Do(ctx, s.store, "", *args)
+}
+
+// stepsAt returns Placing.StepsAt for an input that goes on with the results of the client's tools.
+func (s *Service) stepsAt(ctx context.Context, a *CreateArgs, in *run.Input) (peeringID *string, err error) {
+	if !in.HasToolCalls() {
+		return nil, nil
+	}
+	messages := in.ForModel()
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		for _, m := range slices.Backward(messages[run.TaskOf(messages):]) {
+			runID := history.RunOfCalls(&m)
+			if runID == "" {
+				continue
+			}
+			switch st, err := state.ReadState(r, state.KeysOf(a.TenantID, runID)); {
+			case err != nil && !state.Unreadable(err):
+				return err
+			case err != nil || st.AgentID != a.AgentID || st.Summary.ToolCalls == 0:
+			case !st.Remote.ToPeer():
+				peeringID = new("")
+				return nil
+			default:
+				f, err := state.ReadForwarding(r, st.Keys)
+				if err == nil {
+					peeringID = &f.Target().PeeringID
+				}
+				return err
+			}
+		}
+		return nil
+	})
+	return peeringID, err
+}

@@ -1,0 +1,249 @@
+package service
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// maxReason limits the reason of a decision and the message of an error, in bytes.
+const maxReason = 4096
+
+// ValidateResolve checks r for a call that needs what needs says.
+func ValidateResolve(r *run.Resolve, needs run.Needs) error {
+	n := 0
+	for _, given := range []bool{r.Decision != "", r.Output != nil, r.Error != nil} {
+		if given {
+			n++
+		}
+	}
+	switch {
+	case needs == run.NeedsRun:
+		return fault.New(fault.Conflict, "The call ends with the run that it created; nobody else resolves it.")
+	case needs == run.NeedsTimer:
+		return fault.New(fault.Conflict, "The call waits for a time to come; nobody else resolves it.")
+	case needs == run.NeedsApproval && r.Decision == "":
+		return fault.Invalid("resolve.decision", "The call needs an approval: the decision is approve or deny.")
+	case needs != run.NeedsApproval && r.Decision != "":
+		return fault.Invalid("resolve.output", "The call needs an answer: give an output, or an error.")
+	case r.Decision != "" && r.Decision != run.Approve && r.Decision != run.Deny:
+		return fault.Invalid("resolve.decision", "A decision must be approve or deny.")
+	case r.Reason != "" && r.Decision == "":
+		return fault.Invalid("resolve.reason", "Only a decision has a reason.")
+	case len(r.Reason) > maxReason || !utf8.ValidString(r.Reason):
+		return fault.Invalid("resolve.reason", "A reason has to be UTF-8 of at most %d bytes.", maxReason)
+	case len(r.Output) > run.MaxInput:
+		return fault.New(fault.PayloadTooLarge, "An output has at most %d bytes.", run.MaxInput).With("field", "resolve.output")
+	case r.Error != nil && (r.Error.Message == "" || len(r.Error.Message) > maxReason || !utf8.ValidString(r.Error.Message)):
+		return fault.Invalid("resolve.error.message", "An error has a message of at most %d bytes.", maxReason)
+	case r.Error != nil && r.Error.Code != "" && !id.Valid(r.Error.Code):
+		return fault.Invalid("resolve.error.code", "A code has 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case n != 1:
+		return fault.Invalid("resolve", "The outcome is exactly one of decision, output and error.")
+	}
+	return nil
+}
+
+// ResolveCall gives a call its outcome, and lets its run go on. The same outcome may be given again; another one is refused with
+// fault.Conflict, as is one for a run that has ended.
+func (s *Service) ResolveCall(ctx context.Context, by tenancy.Actor, runID, callID string, r run.Resolve) (c *run.Call, index uint64, err error) {
+	args, err := s.PrepareResolve(ctx, by, runID, callID, r, false)
+	if err != nil {
+		return nil, 0, err
+	}
+	done, index, err := s.commands.resolve.Do(ctx, s.store, "", *args)
+	if err == nil {
+		err = s.AwaitVerdict(ctx, args, index)
+	}
+	if err != nil {
+		return nil, index, err
+	}
+	return &done, index, nil
+}
+
+// RefuseCall ends a call with fault.Forbidden, in the name of this node.
+func (s *Service) RefuseCall(ctx context.Context, tenantID, runID, callID, why string) error {
+	refusal := run.CallError{Code: string(fault.Forbidden), Message: why}
+	_, _, err := s.commands.resolve.Do(ctx, s.store, "", Resolving{
+		By:    tenancy.By{TenantID: tenantID, Principal: tenancy.NodePrincipal},
+		RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: run.Resolve{Error: &refusal},
+	})
+	return err
+}
+
+// PrepareResolve checks an outcome for a call and returns it for Commands.Resolve. fromOrigin says that it comes from the organisation that the
+// run came from.
+func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, callID string, r run.Resolve, fromOrigin bool) (*Resolving, error) {
+	if !id.Valid(runID) || !id.Valid(callID) {
+		return nil, state.ErrNoCall()
+	}
+	k := state.KeysOf(by.Auth.TenantID, runID)
+	var stored *state.CallRecord
+	err := storage.Find(ctx, s.store, storage.Read{}, func(v storage.Snapshot) error {
+		st, err := state.ReadState(v, k)
+		if err != nil {
+			return err
+		}
+		if st.Status.Final() {
+			return errLate(v, st, callID)
+		}
+		stored, err = k.ReadCall(v, callID)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if stored.Elsewhere != "" && !fromOrigin {
+		return nil, fault.New(fault.Conflict, "The outcome of this call is given at %s.", stored.Elsewhere).With("peer", stored.Elsewhere)
+	}
+	if stored.Elsewhere != "" && stored.Needs == run.NeedsApproval {
+		return nil, fault.New(fault.Forbidden, "A grant further on the run's path lacks the scope %s.", tenancy.CallsApprove).
+			With("scope", string(tenancy.CallsApprove))
+	}
+	needs, _ := stored.Expects(&r)
+	if scope := needs.RequiredScope(); !by.Auth.Has(scope) {
+		return nil, fault.New(fault.Forbidden, "This call needs an %s, and the credential lacks the scope %s.", needs, scope).With("scope", string(scope))
+	}
+	if err := ValidateResolve(&r, needs); err != nil {
+		return nil, err
+	}
+	if err := s.prepareApproval(ctx, k, stored, &r); err != nil {
+		return nil, err
+	}
+	if err := s.screener.ScreenOutcome(ctx, k, needs, &r); err != nil {
+		return nil, err
+	}
+	if r.Output != nil {
+		var line bytes.Buffer
+		if err := json.Compact(&line, r.Output); err != nil {
+			return nil, fault.Invalid("resolve.output", "The output isn't JSON.")
+		}
+		r.Output = line.Bytes()
+		if s.checks.CheckAnswer != nil && stored.Needs == run.NeedsAnswer { // only a question says what fits it
+			if err := s.checks.CheckAnswer(stored.Input, r.Output); err != nil {
+				return nil, err
+			}
+		}
+	}
+	attachments := s.attachments(ctx, by, stored, &r)
+	return &Resolving{Attachments: attachments, By: by.ForTenant(), RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: r}, nil
+}
+
+// Resolving is an outcome for a call, checked by PrepareResolve.
+type Resolving struct {
+	By      tenancy.By  `json:"by"`
+	RunID   string      `json:"run_id"`
+	CallID  string      `json:"tool_call_id"`
+	EventID string      `json:"event_id"`
+	Resolve run.Resolve `json:"resolve"`
+	// Attachments replace Resolve.Attached.
+	Attachments payload.Attachments `json:"attachments,omitzero"`
+}
+
+// Resolve gives a call its outcome. If another organisation executes the run, the outcome is kept until it is there.
+func (c *Commands) Resolve(tx storage.Tx, a Resolving) (run.Call, error) {
+	return resolveCall(tx, a, c.peer)
+}
+
+func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
+	st, err := state.ReadState(tx, state.KeysOf(a.By.TenantID, a.RunID))
+	if err != nil {
+		return run.Call{}, err
+	}
+	if st.Status.Final() {
+		return run.Call{}, state.ErrFinal(st)
+	}
+	c, err := st.ReadCall(tx, a.CallID)
+	if err != nil {
+		return run.Call{}, err
+	}
+	r := &a.Resolve
+	if _, known := c.Expects(r); known != nil {
+		if r.Output != nil && c.OutputHash == run.Hash(string(r.Output)) {
+			known.Output = r.Output
+		}
+		if !known.Matches(r) {
+			return run.Call{}, errResolved(known.Describe(), known.By)
+		}
+		return c.Call, nil
+	}
+	if r.Decision == run.Approve && c.SeparateApprover {
+		if err := checkApprover(tx, st, a.By.Principal); err != nil {
+			return run.Call{}, err
+		}
+	}
+	o := run.Resolution{By: a.By.Principal, Decision: r.Decision, Reason: r.Reason, Output: r.Output, Error: r.Error, Input: r.Input}
+	c.Attachments.Images, c.Attachments.SessionLost = a.Attachments.Images, c.Attachments.SessionLost || a.Attachments.SessionLost
+	if st.Remote.ToPeer() {
+		err = peer.SendOutcome(tx, st, c, o)
+	} else {
+		err = st.ResolveCall(tx, c, o, a.EventID)
+	}
+	if err != nil {
+		return run.Call{}, err
+	}
+	st.Save(tx)
+	details := map[string]any{"tool_call_id": c.ID, "tool_id": c.ToolID, "needs": string(c.Needs)}
+	if r.Decision != "" {
+		details["decision"] = r.Decision
+	}
+	if r.Input != nil {
+		details["edited"] = true
+	}
+	return c.Call, a.By.Audit(tx, "call.resolve", "run/"+a.RunID, details)
+}
+
+func errResolved(how, by string) *fault.Error {
+	return fault.New(fault.Conflict, "The call was %s already, by %s.", how, cmp.Or(by, "somebody else")).With("by", by)
+}
+
+// errLate says why an outcome comes too late for a call whose run has ended. Only the journal still knows the call, and who has decided it.
+func errLate(r storage.Reader, st *state.State, callID string) error {
+	var late *fault.Error
+	err := event.Read(r, st.TenantID, st.RunID, 1, st.Sequence, func(_ uint64, raw []byte) bool {
+		v, err := event.ScanOwn(raw)
+		if err != nil { // one unreadable event must not hide the others
+			return true
+		}
+		o, by := run.Resolution{}, payload.Text("")
+		switch event.Type(v.Type) {
+		case event.ToolCallDecided:
+			var p payload.ToolCallDecided
+			if json.Unmarshal(v.Payload, &p) != nil || p.CallID != callID {
+				return true
+			}
+			o.Decision, by = p.Decision, p.By
+		case event.ToolCallAnswered, event.ToolCallCompleted:
+			var p payload.ToolCallCompleted // the other one has the same members, as far as they count here
+			if json.Unmarshal(v.Payload, &p) != nil || p.CallID != callID || p.By == "" {
+				return true
+			}
+			if by = p.By; p.Error != nil {
+				o.Error = new(run.CallError)
+			}
+		default:
+			return true
+		}
+		late = errResolved(o.Describe(), string(by)).With("reason", "final")
+		return false
+	})
+	if err != nil {
+		return fmt.Errorf("run: read journal: %w", err)
+	}
+	if late == nil {
+		return state.ErrFinal(st)
+	}
+	return late
+}

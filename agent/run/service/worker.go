@@ -1,0 +1,384 @@
+package service
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// Work is everything a worker needs to begin or continue a run.
+type Work struct {
+	run.Assignment
+	Journal []event.Envelope // whole, in order
+	// History has what the run's model gets of the conversation before the run.
+	History history.History
+	// Terms are those of the offer under which a partner's run was accepted, or nil.
+	Terms *negotiation.Terms
+	// Withheld is set for a partner's run whose work the partner may not see, and for the runs below it.
+	Withheld bool
+	// PrivateMemory is set for a partner's run whose offer doesn't share memory, and for the runs below it.
+	PrivateMemory bool
+	// Turns has what vendors want back of the answers in the journal.
+	Turns []run.Turn
+	// Reserved is the reservation for the model call that is still open in the journal, or nil if there is none.
+	Reserved *quota.Reservation
+	// CanPark is set if the run may leave calls to others. Open are those calls that have no outcome yet, and Approved has the digests of
+	// the calls that were approved, by their ids.
+	CanPark bool
+	// NoQuestions is set for a run below a peer's if its questions would not reach that peer's people.
+	NoQuestions bool
+	Open        []run.WaitingCall
+	Approved    map[string]string
+	// Questions has what the tools want back that have asked something, by the ids of their calls.
+	Questions map[string]json.RawMessage
+	// ToolContexts has the contexts of outside agents in the run's conversation; nil without a conversation.
+	ToolContexts map[string]json.RawMessage
+}
+
+// Append is one atomic addition to a journal. A final event also ends the run's quota slot and its lease.
+type Append struct {
+	run.Lease
+	// After is the sequence number that the writer believes to be the last. If the journal has moved on (because a cancel was
+	// requested), the append is refused with fault.Conflict and details.last_sequence. Retrying with the same event ids returns
+	// the same answer.
+	After  uint64        `json:"after"`
+	Events []event.Draft `json:"events"`
+	// Reserve and Settle are applied if and only if the events are appended.
+	Reserve *quota.Reservation `json:"reserve,omitempty"`
+	Settle  []quota.Settlement `json:"settle,omitempty"`
+	// Turns are stored if and only if the events are appended. A leader of an earlier version ignores them; then a model that the run
+	// continues with after the loss of its worker doesn't get its former thoughts back.
+	Turns []run.Turn `json:"turns,omitempty"`
+	// ToolCall counts one tool call against the tenant's rate.
+	ToolCall bool `json:"tool_call,omitempty"`
+	// MemoryOfRun is the namespace with the run's own memory, which ends with the run; "" if it uses none.
+	MemoryOfRun string `json:"memory_of_run,omitempty"`
+	// Open has calls whose outcomes come from outside. They are registered if and only if the events are appended, of which there may be
+	// none then. All members of the cluster must support them.
+	Open []OpenCall `json:"open,omitempty"`
+	// Park ends the lease of a run that only waits for such outcomes. It is leased again when it has something to do. With PauseMS, it waits
+	// for its model instead, and goes on after that many milliseconds.
+	Park    bool  `json:"park,omitempty"`
+	PauseMS int64 `json:"pause_ms,omitempty"`
+	// ModelBack says that a model has answered that was away: a few of the runs that wait for theirs go on now. A leader of an earlier version
+	// ignores it.
+	ModelBack bool `json:"model_back,omitempty"`
+	// Tasks is applied if and only if the events are appended.
+	Tasks TaskUpdates `json:"tasks,omitzero"`
+}
+
+// ReadAssignment reads the run's record.
+func ReadAssignment(r storage.Reader, st *state.State) (a run.Assignment, err error) {
+	rec, err := state.ReadRecord(r, st.Keys)
+	if err != nil {
+		return a, err
+	}
+	req, err := rec.DecodeRequest()
+	if err != nil {
+		return a, err
+	}
+	a = run.Assignment{
+		Lease: st.Lease(), AgentID: rec.AgentID, Auth: rec.Auth, Request: req, Traceparent: rec.Traceparent,
+		CorrelationID: rec.CorrelationID, CreatedAt: state.TimeOf(rec.CreatedMS), Deadline: state.TimeOf(st.DeadlineMS),
+		Origin: rec.Origin, Waited: hasWaited(st, time.Now()), StartedRemotely: st.Remote.ToPeer() && st.StartedMS != 0,
+	}
+	a.Child = st.ParentID != ""
+	a.Auth.HomeTenantID, a.Chain = rec.HomeTenantID, rec.Chain
+	if st.HasAccount {
+		account, err := st.ReadAccount(r)
+		if err != nil {
+			return a, err
+		}
+		a.Limited, a.Priced = len(account.Shares) > 0, account.Sale != nil
+	}
+	if st.Remote.FromPeer() && a.Origin == "" {
+		in, err := state.ReadInbound(r, st.Keys)
+		if err != nil {
+			return a, err
+		}
+		a.Origin = in.Name()
+	}
+	return a, nil
+}
+
+// Load reads what a worker needs from this node's copy of the store. The error is fault.Conflict if l is no longer the run's
+// lease.
+func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
+	k, w := state.KeysOf(l.TenantID, l.RunID), new(Work)
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := history.ReadLeased(r, l)
+		if err != nil {
+			return err
+		}
+		if w.Assignment, err = ReadAssignment(r, st); err != nil {
+			return err
+		}
+		if st.Reserved != "" {
+			if w.Reserved, err = quota.GetReservation(r, k.TenantID, st.Reserved); err != nil {
+				return err
+			}
+		}
+		if st.Summary.ModelCalls > 0 {
+			if w.Turns, err = k.ReadTurns(r); err != nil {
+				return err
+			}
+		}
+		w.CanPark = (!st.Remote.FromPeer() || st.Remote.MayWait()) && feature.WaitingRuns.Require(r) == nil
+		w.NoQuestions = w.Origin != "" && st.ParentID != "" && !w.Chain.LiftsCalls()
+		if st.Remote.FromPeer() {
+			in, err := state.ReadInbound(r, k)
+			if err != nil {
+				return err
+			}
+			w.Terms = in.Terms
+		}
+		if w.Withheld, err = s.queries.IsWithheld(r, st); err != nil {
+			return err
+		}
+		if w.PrivateMemory, err = privateMemory(r, st); err != nil {
+			return err
+		}
+		if err := readOutside(r, st, w); err != nil {
+			return err
+		}
+		if w.ToolContexts, err = toolContexts(r, st); err != nil {
+			return err
+		}
+		if w.History, err = history.Resume(r, st, w.Auth.PolicyContext, false); err != nil {
+			return err
+		}
+		w.Journal, err = readJournal(r, k, 0, st.Sequence)
+		return err
+	})
+	return w, err
+}
+
+// LoadNews reads what others have done to a run since its journal had after events: Journal has those that follow, and Open, Approved and
+// Questions are set. Everything else is as Load has read it. The error is fault.Conflict if l is no longer the run's lease.
+func (s *Service) LoadNews(ctx context.Context, l run.Lease, after uint64) (*Work, error) {
+	k, w := state.KeysOf(l.TenantID, l.RunID), new(Work)
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := history.ReadLeased(r, l)
+		if err != nil {
+			return err
+		}
+		if err := readOutside(r, st, w); err != nil {
+			return err
+		}
+		w.Journal, err = readJournal(r, k, min(after, st.Sequence), st.Sequence)
+		return err
+	})
+	return w, err
+}
+
+// readOutside reads what a worker has to know of the calls that get their outcomes from outside.
+func readOutside(r storage.Reader, st *state.State, w *Work) error {
+	calls, err := st.ReadCalls(r)
+	if len(calls) > 0 {
+		w.Approved, w.Questions = make(map[string]string), make(map[string]json.RawMessage)
+	}
+	for _, c := range calls {
+		switch {
+		case c.IsOpen():
+			w.Open = append(w.Open, c.Waiting())
+		case c.Answered():
+			w.Questions[c.ID] = c.Question
+		case c.Resolved.Decision == run.Approve:
+			w.Approved[c.ID] = c.Digest
+		}
+	}
+	return err
+}
+
+// readJournal reads the events of a run that follow after, up to last.
+func readJournal(r storage.Reader, k state.Keys, after, last uint64) ([]event.Envelope, error) {
+	journal := make([]event.Envelope, 0, last-after)
+	err := k.ReadEvents(r, after+1, last, func(v *event.View) error {
+		journal = append(journal, v.Envelope())
+		return nil
+	})
+	return journal, err
+}
+
+// Append appends events to the journal of a leased run and returns the journal's last sequence number. fault.Conflict with
+// details.last_sequence means that the journal has moved on; without it, that the writer no longer holds the lease or the run has
+// ended. If a quota refuses the append (RateLimited, QuotaExceeded), nothing has been appended.
+func (s *Service) Append(ctx context.Context, a Append) (last uint64, err error) {
+	if err := a.validate(); err != nil {
+		return 0, err
+	}
+	last, _, err = s.commands.append.Do(ctx, s.store, "", a)
+	return last, err
+}
+
+// Settle books what an attempt spent, if anything, after losing its lease l, when it can no longer append to the journal. commandID
+// identifies the report, so that it counts once however often it is repeated.
+func (s *Service) Settle(ctx context.Context, commandID string, l run.Lease, settle ...quota.Settlement) error {
+	_, _, err := s.commands.settle.Do(ctx, s.store, commandID, settleArgs{TenantID: l.TenantID, Settle: settle, Lease: &l})
+	return err
+}
+
+// Release ends the leases of unfinished runs, so that these continue on another node, or here again. A worker that stops before
+// its run's final event must call it, unless it stopped because it lost the lease.
+func (s *Service) Release(ctx context.Context, leases ...run.Lease) error {
+	out, err := leader.Split(len(leases), state.BatchSize, func(from, to int) error {
+		_, _, err := s.commands.release.Do(ctx, s.store, "", releaseArgs{Leases: leases[from:to], EventIDs: NewEventIDs(to - from)})
+		return err
+	})
+	return cmp.Or(err, out.Err())
+}
+
+// maxEvents limits the number of events in one append.
+const maxEvents = event.MaxPacked
+
+// validate checks an append before it is sent to the writer, and compacts payloads to one line.
+func (a *Append) validate() error {
+	if len(a.Events) == 0 && len(a.Open) == 0 || len(a.Events) > maxEvents {
+		return fault.Invalid("events", "An append has 1 to %d events.", maxEvents)
+	}
+	for i := range a.Events {
+		d := &a.Events[i]
+		switch {
+		case !id.Valid(d.ID) || d.StepID != "" && !id.Valid(d.StepID) || d.SpanID != "" && !id.Valid(d.SpanID):
+			return fault.Invalid("events", "Event %d has a broken id.", i)
+		case d.Type == event.RunCreated || d.Type == event.CancelRequested || d.Type == event.ModelDelta:
+			return fault.Invalid("events", "A worker doesn't write %s.", d.Type)
+		case d.Type.Final() && i < len(a.Events)-1:
+			return fault.Invalid("events", "Nothing follows a final event.")
+		}
+		if len(d.Payload) > state.MaxPayload {
+			return fault.New(fault.PayloadTooLarge, "An event's payload has at most %d bytes.", state.MaxPayload).With("field", "events")
+		}
+		if len(d.Payload) == 0 || d.Payload[0] != '{' || !rawjson.Valid(d.Payload) {
+			return fault.Invalid("events", "The payload of event %d isn't a JSON object.", i)
+		}
+		if !oneLine(d.Payload) {
+			var b bytes.Buffer
+			if err := json.Compact(&b, d.Payload); err != nil {
+				return fault.Invalid("events", "The payload of event %d isn't a JSON object.", i).Because(err)
+			}
+			d.Payload = b.Bytes()
+		}
+	}
+	for i := range a.Open {
+		if c := &a.Open[i]; !id.Valid(c.ID) || len(c.Input) > state.MaxPayload {
+			return fault.Invalid("open", "Call %d has a broken id, or too long an input.", i)
+		}
+	}
+	for i := range a.Turns {
+		if err := a.Turns[i].Validate(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func oneLine(b []byte) bool { return bytes.IndexByte(b, '\n') < 0 && bytes.IndexByte(b, '\r') < 0 }
+
+// evalAppend adds a worker's events to its run's journal and applies the append's reservation, settlements and tool call.
+func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) {
+	st, err := state.ReadState(tx, state.KeysOf(a.TenantID, a.RunID))
+	if err != nil {
+		return 0, err
+	}
+	if a.After < st.Sequence {
+		if last, err = appended(tx, &a, st); err != nil || last > 0 {
+			return last, err
+		}
+	}
+	switch {
+	case st.Status.Final():
+		return 0, state.ErrFinal(st)
+	case !st.LeasedTo(a.Lease):
+		return 0, state.ErrFenced()
+	case st.Sequence != a.After:
+		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and decide again.").With("last_sequence", st.Sequence)
+	}
+	if err := st.SettleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
+		return 0, err
+	}
+	if err := updateTasks(tx, st, &a.Tasks); err != nil {
+		return 0, err
+	}
+	st.BeginPack(tx, len(a.Events))
+	for i := range a.Events {
+		d := &a.Events[i]
+		if d.Type == event.StepStarted && st.Summary.Steps >= st.MaxSteps {
+			return 0, fault.New(fault.StepLimit, "The run took all of its %d steps; allow more with run_options.max_steps.", st.MaxSteps).With("max_steps", st.MaxSteps)
+		}
+		if !oneLine(d.Payload) {
+			return 0, fault.Invalid("events", "A payload has to be on one line.")
+		}
+		if err := st.Append(tx, d); err != nil {
+			return 0, err
+		}
+		if d.Type == event.ModelRequested {
+			if err := st.ArchiveContinued(tx); err != nil {
+				return 0, err
+			}
+		}
+	}
+	st.EndPack(tx)
+	if err := registerCall(tx, st, a.Open); err != nil {
+		return 0, err
+	}
+	if err := c.createChildren(tx, st, a.Open); err != nil {
+		return 0, err
+	}
+	if err := c.applyQuotas(tx, st, &a); err != nil {
+		return 0, err
+	}
+	st.MemoryOfRun = cmp.Or(st.MemoryOfRun, a.MemoryOfRun)
+	switch {
+	case st.Status.Final():
+		err = st.Finish(tx)
+	case a.Park:
+		err = st.Suspend(tx, time.Duration(a.PauseMS)*time.Millisecond)
+	}
+	if err != nil {
+		return 0, err
+	}
+	st.Save(tx)
+	if a.ModelBack {
+		if err := wakeForModel(tx); err != nil {
+			return 0, err
+		}
+	}
+	return a.After + uint64(len(a.Events)), nil
+}
+
+// appended reports whether a's events are already in the journal at the place where a would have put them: then a is a retry, and
+// the answer was lost. It returns the last event's sequence number, or 0 if the events are not there.
+func appended(r storage.Reader, a *Append, st *state.State) (last uint64, err error) {
+	last = a.After + uint64(len(a.Events))
+	if last > st.Sequence || len(a.Events) == 0 {
+		return 0, nil
+	}
+	for i := range a.Events {
+		if v, err := st.ReadEvent(r, a.After+1+uint64(i)); err != nil || string(v.ID) != a.Events[i].ID {
+			return 0, err
+		}
+	}
+	return last, nil
+}
+
+// privateMemory reports whether st is, or is below, a partner's run that must not use shared memory.
+func privateMemory(r storage.Reader, st *state.State) (bool, error) {
+	_, in, err := st.InboundRoot(r)
+	return in != nil && in.PrivateMemory, err
+}
