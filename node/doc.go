@@ -3,6 +3,5 @@
 // which they start, is in start.go.
 //
 // All settings are defined in one table (Settings), from which flags, environment variables, YAML keys, their
-// documentation and their validation are generated. The subpackage fleet runs nodes as processes, and nodetest runs
-// clusters inside a test.
+// documentation and their validation are generated. The subpackage nodetest runs clusters inside a test.
 package node

@@ -1,4 +1,4 @@
-// Package client is the Go client for a node's HTTP API. The command line and package node/fleet use it for all their
+// Package client is the Go client for a node's HTTP API. The command line uses it for all its
 // requests to nodes, and so can any other Go program.
 //
 // It depends on no package of the server, so programs that use it stay small.

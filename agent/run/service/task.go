@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -28,7 +29,7 @@ const (
 func SchedulePoll(tx storage.Tx, st *state.State, c *state.CallRecord) {
 	var ms int64
 	if c.Needs == run.NeedsRun { // otherwise the task waits for an answer
-		ms = tx.Now().Add(min(firstPoll<<min(c.Task.Polls, 10), lastPoll)).UnixMilli()
+		ms = tx.Now().Add(retry.Backoff(firstPoll, lastPoll, c.Task.Polls)).UnixMilli()
 	}
 	if c.Until != nil && (ms == 0 || c.Until.UnixMilli() < ms) {
 		ms = c.Until.UnixMilli()
