@@ -3,8 +3,8 @@ package run
 import "github.com/nexixai/agentos/tenancy"
 
 // Constraints is what a request passes on to everything derived from it: later turns, children,
-// triggered runs of a schedule, and further hops. Every run is created through prepare, which
-// applies them on top of the creator's credential. The zero value adds nothing.
+// triggered runs of a schedule, and further hops. Every run is created through service.Service.Prepare,
+// which applies them on top of the creator's credential. The zero value adds nothing.
 //
 // A grant's limits follow from the family instead: see state.grant.
 type Constraints struct {

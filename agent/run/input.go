@@ -243,7 +243,7 @@ func NewMessage(role string, fileIDs []string, text string) InputMessage {
 }
 
 // After returns in with earlier messages before it, for an organisation that takes messages. Tool calls stay here. Of the files in history,
-// those among FileIDs go along, each once. If there is too much, the oldest messages are left out.
+// those among fileIDs go along, each once. If there is too much, the oldest messages are left out.
 func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 	var before []InputMessage
 	placed := in.FileIDs()

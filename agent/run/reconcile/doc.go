@@ -4,6 +4,6 @@
 // Each task finds its work in the store, so a new leader continues where the last one stopped. A run
 // that fails is retried with backoff, and doesn't stall the others.
 //
-// No request depends on it: commands that free a worker or add a run assign leases themselves. See
-// DESIGN.md.
+// It doesn't know how a run is executed, and starting one doesn't wait for it: commands that free a
+// worker or add a run assign leases themselves. See DESIGN.md.
 package reconcile

@@ -43,17 +43,19 @@ func Define(reg *storage.Registry, agents *agent.Commands) *Commands {
 	}
 }
 
-// Options configure a Reconciler. All fields are required.
+// Options configure a Reconciler. All fields but Grace are required.
 type Options struct {
 	Store         storage.Store
 	Commands      *Commands
 	QueueCommands *queue.Commands
-	// Grace is how long after its deadline a leased run is left to its worker.
+	// Grace is how long after its deadline a leased run is left to its worker; 0 means 15 s.
 	Grace time.Duration
 	// Resumed returns the end of this process's last pause (package running).
 	Resumed func() time.Time
 	Logger  *zap.Logger
 }
+
+const defaultGrace = 15 * time.Second
 
 // Reconciler runs the leader's tasks for leases and deadlines: it reclaims the runs of ended
 // sessions, leases waiting runs when workers become free, and ends overdue runs.
@@ -71,6 +73,9 @@ type Reconciler struct {
 
 // New registers the tasks with the store, which must not have been started.
 func New(o Options) *Reconciler {
+	if o.Grace <= 0 {
+		o.Grace = defaultGrace
+	}
 	r := &Reconciler{store: o.Store, commands: o.Commands, graceMS: o.Grace.Milliseconds(), resumed: o.Resumed, log: o.Logger}
 	start := func(task leader.Options) *leader.Task {
 		task.Store, task.Logger = o.Store, o.Logger

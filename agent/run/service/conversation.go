@@ -44,7 +44,7 @@ func boundOf(p tenancy.PolicyContext) tenancy.PolicyContext {
 }
 
 // bindTurn adds the classes and regions of a conversation's turns to those of a new one, and reports
-// whether there are any. ConversationID is "" for a run without a conversation.
+// whether there are any. conversationID is "" for a run without a conversation.
 func (s *Service) bindTurn(ctx context.Context, read storage.Read, tenantID, conversationID string, to *run.Constraints) (continues bool, err error) {
 	if conversationID == "" {
 		return false, nil

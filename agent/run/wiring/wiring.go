@@ -78,12 +78,10 @@ type Options struct {
 	Checks      service.Checks
 	CheckValue  func(schema, value json.RawMessage) error
 	StillServed func(ctx context.Context, a *run.Assignment, c run.QueuedCall) (bool, error)
-	Grace       time.Duration    // 0 means 15 s
+	Grace       time.Duration
 	Resumed     func() time.Time // nil means that this process never pauses
 	Logger      *zap.Logger
 }
-
-const defaultGrace = 15 * time.Second
 
 // Parts are the services of runs on one node. A consumer gets only those that it uses.
 type Parts struct {
@@ -102,9 +100,6 @@ type Parts struct {
 // New connects the parts and registers their leader tasks with the store, which must not have been started.
 func New(o Options) *Parts {
 	c, log := o.Commands, cmp.Or(o.Logger, zap.NewNop())
-	if o.Grace <= 0 {
-		o.Grace = defaultGrace
-	}
 	if o.Resumed == nil {
 		o.Resumed = func() time.Time { return time.Time{} }
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// BeginPack makes append collect the next n events, which EndPack then stores under one key. In
+// BeginPack makes Append collect the next n events, which EndPack then stores under one key. In
 // between, they can't be read from tx. Until the store has feature.PackedJournals, and for a single
 // event, it does nothing.
 func (st *State) BeginPack(tx storage.Tx, n int) {

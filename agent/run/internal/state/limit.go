@@ -15,7 +15,7 @@ import (
 // of those runs has an account that lists the counters above it and what it has reserved in them:
 // one model call or, if another organisation executes it, one slice (slice.go).
 
-// Unit indexes an amount.
+// Unit indexes an Amount.
 type Unit int
 
 // The units of a limit.
@@ -95,7 +95,7 @@ type Counter struct {
 	Grant *GrantHold `json:"grant,omitempty"`
 }
 
-// Left returns what has not been spent, and free the part of it that isn't reserved.
+// Left returns what has not been spent.
 func (c *Counter) Left(u Unit) int64 { return max(c.Limit[u]-c.Spent[u], 0) }
 
 // Free returns what is neither spent nor reserved.

@@ -7,7 +7,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// WaitPhase says what a run waits for. It is derived from the state, and only park and resume change
+// WaitPhase says what a run waits for. It is derived from the state, and only Park and Resume change
 // it. A run that has ended keeps the phase in which it ended.
 type WaitPhase uint8
 
@@ -66,7 +66,7 @@ func (st *State) Park(reason WaitPhase, at time.Time) {
 	}
 }
 
-// Resume ends a wait that has taken CurrentWaitMS, and moves the deadline as far as the phase allows.
+// Resume ends a wait that has taken waitedMS, and moves the deadline as far as the phase allows.
 func (st *State) Resume(waitedMS int64) {
 	switch st.Phase() {
 	case AwaitingTurn:
@@ -93,7 +93,7 @@ func (st *State) ModelRetryMS() int64 { return st.resumeMS }
 // HardDeadline returns when the run ends if it waits for calls for as long as it may.
 func (st *State) HardDeadline() int64 { return st.DeadlineMS + max(st.MaxWaitMS-st.WaitedMS, 0) }
 
-// LimitWait lowers HardDeadline to EndMS, but not below the deadline.
+// LimitWait lowers HardDeadline to endMS, but not below the deadline.
 func (st *State) LimitWait(endMS int64) {
 	st.MaxWaitMS = min(st.MaxWaitMS, st.WaitedMS+max(endMS-st.DeadlineMS, 0))
 }

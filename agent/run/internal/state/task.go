@@ -19,8 +19,8 @@ import (
 // its deadline, the leader cancels its tasks, so that the journal can say whether the agents confirmed
 // that. A task whose call ends in any other way is canceled afterwards.
 
-// TaskPolls has an entry {run}/{call} for the next poll of a task, and {run}/{call}/cancel, with an
-// abandonedTask as its value, for a task whose call has ended.
+// taskPollKeys has an entry {run}/{call} for the next poll of a task, and {run}/{call}/cancel, with an
+// AbandonedTask as its value, for a task whose call has ended.
 const taskPollKeys = "task-poll/"
 
 // TaskPolls is the time index of the polls of outside agents' tasks.
