@@ -202,6 +202,9 @@ func (t *tools) answerQuestion(ctx context.Context, call *server.Call) (*server.
 	if args.Answer == nil {
 		return nil, fault.Invalid("arguments.answer", "Send the answer.")
 	}
+	if err := runwatch.CatchUp(ctx, t.api, args.RunID); err != nil {
+		return nil, err
+	}
 	w, err := t.watchOf(ctx, call, args.RunID)
 	if err != nil {
 		return nil, err
