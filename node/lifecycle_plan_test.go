@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -98,8 +99,9 @@ const stepsPerCase = 60
 var plans = rapid.Custom(func(t *rapid.T) *plan {
 	d := &draw{t: t, plan: &plan{regions: []string{"us"}, nodes: 1}, habits: map[string]int{}}
 	var actions []action
+	focus := focusedFeatures()
 	for _, f := range features {
-		if f.always || d.chance(65) {
+		if f.always || focus == nil && d.chance(65) || slices.Contains(focus, f.name) {
 			d.enabled, d.plan.features = append(d.enabled, f), append(d.plan.features, f.name)
 			actions = append(actions, stressSome(d, f.actions)...)
 			d.directives = append(d.directives, stressSome(d, f.directives)...)
@@ -118,6 +120,14 @@ var plans = rapid.Custom(func(t *rapid.T) *plan {
 	}
 	return d.plan
 })
+
+// focusedFeatures returns the optional features that every case enables, or nil if each draws its own.
+func focusedFeatures() []string {
+	if names := os.Getenv("AGENTOS_LIFECYCLE_FEATURES"); names != "" {
+		return strings.Split(names, ",")
+	}
+	return nil
+}
 
 func stressSome[T any](d *draw, options []weighted[T]) []weighted[T] {
 	options = slices.Clone(options)

@@ -33,7 +33,7 @@ import (
 // TestLifecycle runs random cases, each with the seed after that of the one before. A failure shows the
 // steps that are needed for it; AGENTOS_TEST_SEED repeats its case first. The number of cases is fixed,
 // unless AGENTOS_LIFECYCLE_TIME says for how long new ones begin. AGENTOS_LIFECYCLE_SHRINK=0 shows a
-// failed case unshortened.
+// failed case unshortened. AGENTOS_LIFECYCLE_FEATURES limits the cases to a list of features.
 //
 // Requirements: N6, A1.
 func TestLifecycle(t *testing.T) {
@@ -41,6 +41,11 @@ func TestLifecycle(t *testing.T) {
 		// The race detector of Go 1.26 has one context for all timers of a bubble, and crashes if two
 		// threads run timers at once.
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
+	for _, name := range focusedFeatures() {
+		if !slices.ContainsFunc(features, func(f *feature) bool { return f.name == name }) {
+			t.Fatalf("AGENTOS_LIFECYCLE_FEATURES: there is no feature %q", name)
+		}
 	}
 	first, tally := seed.Get(t), map[string]int{}
 	cases, duration := lifecycleBudget(t)

@@ -14,9 +14,12 @@ var lifecycleBugs = []struct {
 	name string
 	// violates matches the invariants that may report the bug.
 	violates string
+	// features are those that meet in the bug. The search is limited to them, because among all
+	// features it can take longer than ten minutes. "" searches among all.
+	features string
 	edits    []edit
 }{
-	{"deadlines that come together share one command", "deadline|progress|leader task|log no errors", []edit{{
+	{"deadlines that come together share one command", "deadline|progress|leader task|log no errors", "limits,approvals", []edit{{
 		"agent/run/reconcile/deadline.go", "answer.Outcome = leader.Batch(tx, ",
 		`answer.Outcome = func(n int, do func(int) error) leader.Outcome {
 			for i := range n {
@@ -27,41 +30,41 @@ var lifecycleBugs = []struct {
 	}, {
 		"agent/run/reconcile/reconciler.go", "const deadlinesPerTenant = 8", "const deadlinesPerTenant = state.BatchSize",
 	}}},
-	{"a turn is not bound like its history", "data class|region", []edit{
+	{"a turn is not bound like its history", "data class|region", "forwarding,conversations,policy", []edit{
 		{"agent/run/service/create.go", "req.ConversationID(), &meta.Constraints)", "req.ConversationID(), new(run.Constraints))"},
 		{"agent/run/service/conversation.go", "c.Policy != nil && !a.PolicyContext.Covers(*c.Policy)", "false"},
 		{"agent/run/history/history.go", " || !policy.Covers(t.policy)", ""},
 	}},
-	{"a denial counts only while the tool needs approvals", "denial", []edit{
+	{"a denial counts only while the tool needs approvals", "denial", "approvals", []edit{
 		{"agent/loop/outside.go", "needsApproval := c.decided != nil || ", "needsApproval := "},
 	}},
-	{"rights are not looked up after the wait for a turn", "revocation", []edit{
+	{"rights are not looked up after the wait for a turn", "revocation", "conversations,revocation", []edit{
 		{"agent/run/service/rights.go", "return st.HasWaited || st.HasCalls", "return st.HasCalls"},
 		{"agent/run/service/rights.go", "st.StartedMS == 0 && now.Sub(", "false && now.Sub("},
 	}},
-	{"the origin does not look up rights after a wait", "revocation", []edit{
+	{"the origin does not look up rights after a wait", "revocation", "forwarding,questions,revocation", []edit{
 		{"agent/run/outbound/service.go", "err == nil && f.Waited && !f.Ended", "false && !f.Ended"},
 	}},
-	{"a run of a revoked peering goes on", "revocation|revoked peering", []edit{
+	{"a run of a revoked peering goes on", "revocation|revoked peering", "forwarding,timers,revocation", []edit{
 		{"node/agents.go", "forward.Grants{},", "nil,"},
 	}},
-	{"each delivery copies the labels of its run", "deadline|progress|leader task|log no errors|understood", []edit{
+	{"each delivery copies the labels of its run", "deadline|progress|leader task|log no errors|understood", "limits,webhooks", []edit{
 		{"agent/webhook/labels.go", "deliveries*len(raw) <= maxCopies", "len(raw) > 0"},
 		{"agent/webhook/commands.go", "storage.Encode(d)", "json.Marshal(d)"},
 	}},
-	{"a grant does not count children", "grant limits", []edit{
+	{"a grant does not count children", "grant limits", "forwarding,children", []edit{
 		{"agent/run/internal/state/grant.go", "return int64(len(children)) < free, err", "return free > 0 || len(children) > 0, err"},
 	}},
-	{"guessed tokens are billed", "received tokens", []edit{
+	{"guessed tokens are billed", "received tokens", "", []edit{
 		{"agent/loop/turn.go", "if s.plan.ForPartner {", "if false {"},
 	}},
-	{"the buyer's time limit waives the fee", "no work is free", []edit{
+	{"the buyer's time limit waives the fee", "no work is free", "", []edit{
 		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
 	}},
-	{"a lost run stays in the buyer's usage", "usage, sales and the statement", []edit{
+	{"a lost run stays in the buyer's usage", "usage, sales and the statement", "", []edit{
 		{"agent/run/internal/state/slice.go", "case f.Target().Settlement:", "case f.Target().Settlement && !f.Lost:"},
 	}},
-	{"a run that its buyer ends is disputed", "never dispute", []edit{
+	{"a run that its buyer ends is disputed", "never dispute", "", []edit{
 		{"agent/run/outbound/journal.go", "f.Ending = run.EndedByBuyer", `f.Ending = ""`},
 	}},
 }
@@ -81,7 +84,10 @@ func TestSeededBugs_Lifecycle(t *testing.T) {
 			if rounds(0, 1) == 0 {
 				return
 			}
-			env := []string{"AGENTOS_TEST_SEED=1", "AGENTOS_LIFECYCLE_TIME=10m", "AGENTOS_LIFECYCLE_SHRINK=0"}
+			env := []string{
+				"AGENTOS_TEST_SEED=1", "AGENTOS_LIFECYCLE_TIME=10m", "AGENTOS_LIFECYCLE_SHRINK=0",
+				"AGENTOS_LIFECYCLE_FEATURES=" + b.features,
+			}
 			out := harness.Command(t, 20*time.Minute, root, env,
 				"go", "test", "-overlay", edited, "-vet=off", "-count=1", "-timeout=0", "-run", "^TestLifecycle$", "./node")
 			report := regexp.MustCompile(`violated: (.*)\n.*\n.*`).FindStringSubmatch(out.Stdout)
