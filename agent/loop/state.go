@@ -153,6 +153,7 @@ type State struct {
 	overtaken   bool // the journal has events that this worker hasn't seen
 	leaving     bool // the worker must stop at the next step boundary
 	facts       []Entry
+	factsFirst  bool // together with an intent, the facts are too large for one append
 	settle      []quota.Settlement
 	tasks       taskState
 	modelBack   bool // a model has answered that was away, which isn't journaled yet

@@ -199,7 +199,7 @@ func (s *State) decide(now time.Time) Action {
 			return Action{Kind: Reload}
 		case s.find((*toolCall).unregisteredTask) != nil:
 			return s.registerTask(now, s.find((*toolCall).unregisteredTask), ends)
-		case len(s.facts) >= maxFacts, len(s.facts) > 0 && (running && ends || s.leaving && !ends):
+		case len(s.facts) >= maxFacts, len(s.facts) > 0 && (s.factsFirst || running && ends || s.leaving && !ends):
 			return s.appendAction(Action{})
 		case running && (ends || s.leaving): // what the calls have come to belongs into the journal
 			return Action{Kind: Await, Interrupt: ends}
@@ -323,7 +323,7 @@ func (s *State) appendAction(e Action) Action {
 }
 
 func (s *State) appended(in Outcome) (Action, bool) {
-	s.last, s.tasks.updates = in.Last, service.TaskUpdates{}
+	s.last, s.tasks.updates, s.factsFirst = in.Last, service.TaskUpdates{}, false
 	s.facts, s.settle, s.turns.unsaved, s.modelBack = s.facts[:0], nil, nil, false
 	for i := range s.intent {
 		s.fold(&s.intent[i])
@@ -417,7 +417,7 @@ func (s *State) appendRefused(in Outcome) {
 	err := fault.Of(in.Err)
 	switch {
 	case err.Code == fault.PayloadTooLarge && len(s.facts) > 0 && len(intent) > 0:
-		s.waitUntil = in.Now.Add(time.Nanosecond) // first append what has happened, without the intent
+		s.factsFirst = true
 	case verb == Stop || verb == Park || verb == CallTool && len(intent) == 0:
 		// The journal accepts neither what has happened nor an end of the run: try once more with a minimal end.
 		if s.fatal != nil && len(s.facts) == 0 {

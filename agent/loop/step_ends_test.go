@@ -41,6 +41,18 @@ func TestState_Step_ends(t *testing.T) {
 			},
 		},
 		{
+			name:   "a failure that doesn't fit into one append with its cause follows it",
+			script: []turn{{fails: []error{fault.New(fault.PolicyBlocked, "no")}}}, final: event.RunFailed, code: "policy_blocked",
+			set: func(w *world) {
+				w.refuse = func(_ *world, e *loop.Action) error {
+					if n := len(e.Entries); n > 1 && e.Entries[n-1].Type.Final() {
+						return fault.New(fault.PayloadTooLarge, "too large")
+					}
+					return nil
+				}
+			},
+		},
+		{
 			name: "a model that fails is asked three times", script: []turn{{fails: slices.Repeat([]error{fault.New(fault.Timeout, "too slow")}, 4)}},
 			final: event.RunFailed, code: "timeout",
 			check: func(t *testing.T, w *world) {

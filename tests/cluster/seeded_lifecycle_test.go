@@ -19,7 +19,7 @@ var lifecycleBugs = []struct {
 	features string
 	edits    []edit
 }{
-	{"deadlines that come together share one command", "deadline|progress|leader task|log no errors", "limits,approvals", []edit{{
+	{"deadlines that come together share one command", "deadline|progress|leader task|log no errors", "limits,approvals,webhooks", []edit{{
 		"agent/run/reconcile/deadline.go", "answer.Outcome = leader.Batch(tx, ",
 		`answer.Outcome = func(n int, do func(int) error) leader.Outcome {
 			for i := range n {
