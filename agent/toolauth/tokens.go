@@ -142,7 +142,10 @@ func (s *server) request(t tokens) tokens {
 	}
 	if errors.Is(err, oauth.ErrRefused) {
 		if s.interactive() {
-			t.Refresh, err = "", s.loginRequired(fault.Of(err).Message)
+			if errors.Is(err, oauth.ErrDeadGrant) { // after other refusals, a corrected client can go on
+				t.Refresh = ""
+			}
+			err = s.loginRequired(fault.Of(err).Message)
 		} else {
 			t.Scopes = nil // one of them may be the reason
 		}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -205,5 +206,37 @@ func TestConfig(t *testing.T) {
 	}
 	if len(stored.LeftOut) != 1 || !strings.Contains(stored.LeftOut[0].Reason, command) {
 		t.Errorf("a tool without a login doesn't say so: %v", stored.LeftOut)
+	}
+}
+
+// Microsoft Entra refuses the resource in a refresh. Only a dead grant ends a login.
+func TestRefresh_Refused(t *testing.T) {
+	w := newWorld(t).loggedIn()
+	w.must(w.call())
+	w.Expire()
+	w.answer("/token", 401, `{"error":"invalid_client"}`)
+	w.refused(w.call(), "invalid_client")
+
+	var refusals atomic.Int64
+	w.Intercept(func(out http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/token" {
+			return false
+		}
+		if r.FormValue("resource") == "" {
+			r.Form.Set("resource", w.URL) // which the fake insists on
+			return false
+		}
+		refusals.Add(1)
+		out.Header().Set("Content-Type", "application/json")
+		out.WriteHeader(http.StatusBadRequest)
+		fmt.Fprint(out, `{"error":"invalid_request","error_description":"AADSTS901002: The 'resource' request parameter is not supported."}`)
+		return true
+	})
+	for range 2 {
+		w.must(w.call())
+		w.Expire()
+	}
+	if n := refusals.Load(); n != 1 {
+		t.Errorf("%d refreshes were refused, want only the first", n)
 	}
 }

@@ -10,8 +10,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -47,6 +49,8 @@ type Client struct {
 	Issuer   string `json:"issuer"`
 	TokenURL string `json:"token_url"`
 	Resource string `json:"resource"`
+	// OmitResource means that the server has refused the resource, as Microsoft Entra does.
+	OmitResource bool `json:"omit_resource,omitempty"`
 }
 
 // Token is the result of a token request.
@@ -60,6 +64,13 @@ type Token struct {
 
 // ErrRefused is in the chain of an error if repeating the token request would not help.
 var ErrRefused = errors.New("oauth: the token request was refused")
+
+// ErrDeadGrant is an ErrRefused for a grant that has expired or was revoked.
+var ErrDeadGrant = fmt.Errorf("%w: the grant is invalid", ErrRefused)
+
+// deadGrant matches how servers say so in an error's code and description.
+var deadGrant = regexp.MustCompile(`^invalid_grant|(bad|invalid|expired|revoked|unknown).refresh.token|` +
+	`refresh.token.{0,20}(invalid|expired|revoked|not found)`)
 
 // Client returns the client with these credentials at p.
 func (p *Provider) Client(credentials Credentials) Client {
@@ -76,7 +87,7 @@ func (p *Provider) method(preferred ...string) string {
 }
 
 // Token requests a token with the client credentials grant.
-func (c Client) Token(ctx context.Context, client mcp.Doer, scopes []string) (Token, error) {
+func (c *Client) Token(ctx context.Context, client mcp.Doer, scopes []string) (Token, error) {
 	form := url.Values{}
 	if len(scopes) > 0 {
 		form.Set("scope", strings.Join(scopes, " "))
@@ -85,14 +96,38 @@ func (c Client) Token(ctx context.Context, client mcp.Doer, scopes []string) (To
 }
 
 // Refresh redeems a refresh token. The result has the same one unless the server rotates them.
-func (c Client) Refresh(ctx context.Context, client mcp.Doer, refreshToken string) (Token, error) {
+func (c *Client) Refresh(ctx context.Context, client mcp.Doer, refreshToken string) (Token, error) {
 	return c.request(ctx, client, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {refreshToken}})
 }
 
-// request makes exactly one token request, since a grant may be spent by the first. All grants use
+// request requests a token. If the resource, or its absence, may be the reason for a refusal, it
+// tries the other form, and c remembers that if it succeeds.
+func (c *Client) request(ctx context.Context, client mcp.Doer, form url.Values) (Token, error) {
+	token, err := c.requestOnce(ctx, client, maps.Clone(form))
+	if !errors.Is(err, ErrRefused) || errors.Is(err, ErrDeadGrant) {
+		return token, err
+	}
+	named := strings.Contains(strings.ToLower(fault.Of(err).Message), "resource")
+	if !named && !form.Has("refresh_token") {
+		return token, err
+	}
+	other := *c
+	other.OmitResource = !c.OmitResource
+	token, otherErr := other.requestOnce(ctx, client, form)
+	if otherErr == nil {
+		*c = other
+	} else if !named {
+		return token, err
+	}
+	return token, otherErr
+}
+
+// requestOnce makes exactly one token request, since a grant may be spent by it. All grants use
 // package clientcredentials, because oauth2.Config can't add the resource to a refresh.
-func (c Client) request(ctx context.Context, client mcp.Doer, form url.Values) (Token, error) {
-	form.Set("resource", c.Resource)
+func (c *Client) requestOnce(ctx context.Context, client mcp.Doer, form url.Values) (Token, error) {
+	if !c.OmitResource {
+		form.Set("resource", c.Resource)
+	}
 	config := clientcredentials.Config{
 		ClientID: c.ID, TokenURL: c.TokenURL, EndpointParams: form, AuthStyle: oauth2.AuthStyleInParams,
 	}
@@ -129,7 +164,7 @@ func (c Client) request(ctx context.Context, client mcp.Doer, form url.Values) (
 }
 
 // refused returns the error for a refusal, without the credentials that the server may have quoted.
-func (c Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
+func (c *Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
 	code, text := refusal.ErrorCode, refusal.ErrorDescription
 	for _, secret := range []string{c.Secret, form.Get("refresh_token"), form.Get("code"), form.Get("client_assertion")} {
 		if secret != "" {
@@ -143,6 +178,10 @@ func (c Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
 	fromProxy := code == "" && status != http.StatusBadRequest && status != http.StatusUnauthorized
 	if fromProxy || code == "temporarily_unavailable" || code == "server_error" {
 		return fault.New(fault.Unavailable, "%s", message).With("service", c.Issuer)
+	}
+	said := strings.ToLower(code + " " + text)
+	if deadGrant.MatchString(said) && (!form.Has("resource") || !strings.Contains(said, "resource")) {
+		return fault.New(fault.InvalidRequest, "%s", message).Because(ErrDeadGrant)
 	}
 	return fault.New(fault.InvalidRequest, "%s", message).Because(ErrRefused)
 }
@@ -176,7 +215,7 @@ func newSigner(text string) (jose.Signer, error) {
 }
 
 // assertion returns a JWT that authenticates the client once (RFC 7523, section 2.2).
-func (c Client) assertion() (string, error) {
+func (c *Client) assertion() (string, error) {
 	signer, err := newSigner(c.PrivateKey)
 	if err != nil {
 		return "", err
