@@ -117,7 +117,7 @@ func (j *Journal) causeOf(e *payload.Error, b Buyer) cause {
 		return limitOf(b.Cost)
 	case reason == "output_schema":
 		return limitOf(b.Schema)
-	case reason == "content_filter" || reason == "model_refusal":
+	case reason == "content_filter" || reason == "model_refusal" || reason == "empty_answer":
 		return sellerLimit
 	}
 	switch e.Code {

@@ -27,7 +27,7 @@ func (w *worker) append(action *Action) (Outcome, error) {
 		return Outcome{Kind: AppendRefused, Err: err}, nil
 	}
 	a := service.Append{
-		Lease: w.lease, After: w.state.Last(), Events: events, Tasks: action.Tasks,
+		Lease: w.lease, After: w.state.Last(), Events: events, Tasks: action.Tasks, KeepTurns: action.KeepTurns,
 		Reserve: action.Reserve, Settle: action.Settle, Turns: action.Turns, ToolCall: action.ToolCall, Open: action.Open, Park: action.Park, PauseMS: action.Pause.Milliseconds(), ModelBack: action.ModelBack,
 	}
 	if a.ToolCall && w.memoryOwner == agent.RunMemory {

@@ -24,7 +24,9 @@ type Client struct {
 	Tools      []model.Tool
 	ToolChoice string
 	// Steps are the tool calls and results that follow the user's last message in the input.
-	Steps      []model.Message
+	Steps []model.Message
+	// Turns are those of the runs whose tool calls are in the input.
+	Turns      []run.Turn
 	Parameters *run.Parameters
 }
 
@@ -33,14 +35,15 @@ type Client struct {
 func (w *worker) planClient(p *Plan, defined []agent.Tool) (earlier []model.Message, err error) {
 	in := &w.work.Request.Input
 	input := in.ForModel()
+	var kept []run.Turn
 	if in.HasToolCalls() {
-		if input, err = w.r.o.History.InputMessages(w.r.ctx, &w.work.Assignment); err != nil {
+		if input, kept, err = w.r.o.History.InputMessages(w.r.ctx, &w.work.Assignment); err != nil {
 			return nil, err
 		}
 	}
 	task := run.TaskOf(input)
 	p.Input, p.Files = input[task].Content, input[task].Files
-	p.Client = Client{RunID: w.work.RunID, Steps: input[task+1:], Parameters: in.Parameters}
+	p.Client = Client{RunID: w.work.RunID, Steps: input[task+1:], Turns: kept, Parameters: in.Parameters}
 	if added := in.Instructions(); added != "" && p.Instructions != "" {
 		p.Instructions += "\n\n" + added
 	} else if added != "" {
@@ -109,10 +112,25 @@ func (s *State) foldClientCalls(body *payload.ModelCompleted) {
 			answer.ToolCalls = append(answer.ToolCalls, payload.ClientCall{ID: callID, Name: string(c.Name), Arguments: c.Arguments})
 		}
 	}
-	// Otherwise the model is told why the calls can't be made. It would reach its output limit again.
-	if len(answer.ToolCalls) == len(s.calls) || body.Truncated && len(s.plan.OutputSchema) == 0 {
+	// Otherwise the model is told why the calls can't be made. If the client gets anything of an
+	// answer that was cut off, that is enough: the model would reach its output limit again.
+	partial := body.Truncated && len(s.plan.OutputSchema) == 0 && (answer.Text != "" || len(answer.ToolCalls) > 0)
+	if len(answer.ToolCalls) == len(s.calls) || partial {
 		s.answer, s.calls = answer, nil
 	}
+}
+
+// firstCallID returns the id by which a later run's input would know the first call of an answer, or "".
+func (s *State) firstCallID(out *payload.ModelOutput) string {
+	c := &s.plan.Client
+	isAgents := func(call payload.ToolCall) bool { return !c.has(string(call.Name)) }
+	switch {
+	case len(c.Tools) == 0 || len(out.ToolCalls) == 0:
+		return ""
+	case out.ToolCalls[0].Unfit != "", slices.ContainsFunc(out.ToolCalls, isAgents):
+		return out.ToolCalls[0].CallID
+	}
+	return history.ClientCallID(c.RunID, 0)
 }
 
 // errClientCall is what the model reads of a call of the client's tool that isn't passed on.

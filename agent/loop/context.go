@@ -24,6 +24,8 @@ type contextState struct {
 	// Derived from the journal.
 	summarizing bool // the latest model call is for a summary
 	summarized  bool // a summary was made or has failed since the model's last answer
+	// summaryFailed says that a summary has failed for a reason that may pass. The run tries no other.
+	summaryFailed bool
 
 	// State of this worker.
 	purpose string // of the call that was prepared

@@ -17,6 +17,6 @@ func (h *fakeNode) WholeHistory(context.Context, *run.Assignment) (history.Histo
 
 func (h *fakeNode) Room(context.Context, model.Caller, string) (int64, error) { return 0, errNoHistory }
 
-func (h *fakeNode) InputMessages(_ context.Context, a *run.Assignment) ([]model.Message, error) {
-	return a.Request.Input.ForModel(), nil
+func (h *fakeNode) InputMessages(_ context.Context, a *run.Assignment) ([]model.Message, []run.Turn, error) {
+	return a.Request.Input.ForModel(), nil, nil
 }

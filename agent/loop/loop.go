@@ -53,8 +53,8 @@ var _ Runs = (*service.Service)(nil)
 type History interface {
 	// WholeHistory is Work.History with what earlier model calls have left out.
 	WholeHistory(ctx context.Context, a *run.Assignment) (history.History, error)
-	// InputMessages returns the messages of an input with tool calls, with the steps that led to them.
-	InputMessages(ctx context.Context, a *run.Assignment) ([]model.Message, error)
+	// InputMessages returns the messages of an input with tool calls, with the steps and turns that led to them.
+	InputMessages(ctx context.Context, a *run.Assignment) ([]model.Message, []run.Turn, error)
 }
 
 // Leases determines which runs this node executes.

@@ -181,6 +181,7 @@ func NewState(p *Plan) *State {
 	s.messages = append(s.messages, p.History...)
 	s.messages = append(s.messages, model.Message{Role: "user", Content: p.Input, Files: p.Files})
 	s.messages = append(s.messages, p.Client.Steps...)
+	s.turns.restoreInput(p.Client.Turns, s.messages)
 	if p.OnlyCall != nil {
 		s.calls = []*toolCall{{ToolCall: p.OnlyCall}}
 	}

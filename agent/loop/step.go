@@ -48,11 +48,13 @@ const (
 type Action struct {
 	Kind ActionKind
 	// Entries are the entries to append, those that have already happened first. They are valid until the next Step.
-	Entries  []Entry
-	Reserve  *quota.Reservation
-	Settle   []quota.Settlement
-	Turns    []run.Turn
-	ToolCall bool
+	Entries []Entry
+	Reserve *quota.Reservation
+	Settle  []quota.Settlement
+	Turns   []run.Turn
+	// KeepTurns goes with the end of a run whose client is going to continue its last answer.
+	KeepTurns bool
+	ToolCall  bool
 	// Open has calls to register that get their outcomes from outside. Park leaves the run to others until then.
 	Open []service.OpenCall
 	Park bool
@@ -258,9 +260,14 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 	case now.Before(s.waitUntil):
 		return s.pauseUntil(s.waitUntil, unanswered), true
 	case s.answer != nil:
-		return s.finish(now, event.RunCompleted, &payload.RunCompleted{Status: "completed", Output: *s.answer}), true
+		action = s.finish(now, event.RunCompleted, &payload.RunCompleted{Status: "completed", Output: *s.answer})
+		action.KeepTurns = len(s.answer.ToolCalls) > 0 && s.turns.size > 0
+		return action, true
 	case spent && !running && (next != nil || !unanswered):
 		s.fatal = stepLimit(s.plan.MaxSteps)
+		if s.find(func(c *toolCall) bool { return c.Unfit == cutOff }) != nil {
+			s.fatal.Message += " The model's output limit cut off its last tool call; allow longer answers first."
+		}
 		return Action{}, false
 	case next != nil && !spent:
 		return s.start(now, next)

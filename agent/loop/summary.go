@@ -29,7 +29,7 @@ func trimmedUpTo(cut model.Cut) int { return max(cut.Turns, cut.Steps, cut.Resul
 func (s *State) needsSummary(cut model.Cut) bool {
 	c := &s.context
 	switch {
-	case !s.plan.Summarize || c.purpose != "" || c.summarized || cut.Temporary || trimmedUpTo(cut) <= c.Summarized:
+	case !s.plan.Summarize || c.purpose != "" || c.summarized || c.summaryFailed || cut.Temporary || trimmedUpTo(cut) <= c.Summarized:
 		return false
 	case s.step.id != "":
 		return c.summarizing // it is being retried
@@ -86,7 +86,8 @@ func (s *State) summaryOf(r *model.ChatResult) (payload.Text, []model.Restored) 
 }
 
 // foldSummary folds the end of a model call, and reports whether that was the end of a summary. A
-// summary is retried like any call. If it fails for good, the run goes on without it.
+// summary is retried like any call. If it fails for good, the run goes on without it. If the
+// failure may pass, the conversation's next run summarises these messages.
 func (s *State) foldSummary(body *payload.ModelCompleted) bool {
 	c := &s.context
 	if !c.summarizing {
@@ -100,6 +101,8 @@ func (s *State) foldSummary(body *payload.ModelCompleted) bool {
 	if body.Summary != "" {
 		c.Summary, c.SummaryRestored = string(body.Summary), body.SummaryRestored
 	}
-	c.Summarized = max(c.Summarized, c.covers) // what was refused would be refused again
+	if c.summaryFailed = body.Error != nil && body.Error.Retryable; !c.summaryFailed {
+		c.Summarized = max(c.Summarized, c.covers) // what was refused would be refused again
+	}
 	return true
 }

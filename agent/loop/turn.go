@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -123,7 +124,7 @@ func (s *State) modelReturned(in Outcome) {
 		s.modelBack = s.failures > s.faults
 		cut := in.Result.FinishReason == "length"
 		if body.Output, body.Truncated = s.output(&in.Result.Message, cut); !body.Truncated {
-			s.turns.record(completed.ID, &in.Result.Message)
+			s.turns.record(completed.ID, s.firstCallID(body.Output), &in.Result.Message)
 		}
 		body.Truncated = body.Truncated || cut
 	} else {
@@ -157,13 +158,15 @@ func filteredAnswer(r *model.ChatResult) error {
 // emptyAnswer returns the error for an answer that ended before it had begun, or nil.
 func emptyAnswer(r *model.ChatResult) error {
 	switch {
-	case r.Message.Content != "" || len(r.Message.ToolCalls) > 0:
+	case strings.TrimSpace(r.Message.Content) != "" || len(r.Message.ToolCalls) > 0:
+		return nil
 	case r.FinishReason == "content_filter":
 		return filteredAnswer(r)
 	case r.FinishReason == "length":
 		return fault.Invalid("input", "The model reached its output limit before it had written an answer; ask for less at once, or have longer answers allowed.")
 	}
-	return nil
+	return fault.New(fault.Unavailable, "The model ended without an answer or a tool call; try again or name another model.").
+		With("reason", "empty_answer")
 }
 
 // Unsettled returns what this worker's model calls have spent without a journal saying so. It is for a worker that has lost its lease.
@@ -267,8 +270,9 @@ func (s *State) output(m *model.Message, cut bool) (*payload.ModelOutput, bool) 
 		}
 		w := payload.ToolCall{CallID: s.plan.Source.ID(id.ToolCall), Name: payload.Text(boundName(wanted.Name)), Arguments: wanted.Arguments}
 		w.ToolID = s.resolve(wanted)
-		if w.Arguments, w.Unfit = arguments(wanted.Arguments, room); w.Unfit == notJSON && cut {
-			w.Unfit = cutOff
+		// Servers complete cut-off arguments to valid JSON, so the last call is never taken as whole.
+		if w.Arguments, w.Unfit = arguments(wanted.Arguments, room); cut && (w.Unfit == notJSON || i == len(m.ToolCalls)-1) {
+			w.Arguments, w.Unfit = json.RawMessage("{}"), cutOff
 		}
 		room -= listRestored(&w, wanted.Restored, room-len(w.Arguments))
 		room -= len(w.Arguments)

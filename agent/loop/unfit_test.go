@@ -53,14 +53,15 @@ func TestState_Step_endsOfAnswers(t *testing.T) {
 		"all thoughts": {turn{finish: "length"}, event.RunFailed, "output limit"},
 		"cut":          {turn{finish: "length", text: "once upon"}, event.RunCompleted, `"truncated":true`},
 		"whole":        {turn{finish: "stop", text: "the end"}, event.RunCompleted, `"text":"the end"`},
-		"empty":        {turn{finish: "stop"}, event.RunCompleted, `"text":""`},
+		"empty":        {turn{finish: "stop", text: "\n"}, event.RunFailed, `"reason":"empty_answer"`},
 	} {
 		w := newWorld(t, c.answer)
 		if _, err := w.live(1); err != nil {
 			t.Fatal(err)
 		}
 		w.whole()
-		if last := w.journal[len(w.journal)-1]; last.Type != c.final || !strings.Contains(string(last.Payload), c.says) || w.asked[0] != 1 {
+		retried := w.asked[0] > 1
+		if last := w.journal[len(w.journal)-1]; last.Type != c.final || !strings.Contains(string(last.Payload), c.says) || retried != (name == "empty") {
 			t.Errorf("%s: %s %s", name, last.Type, last.Payload)
 		}
 	}

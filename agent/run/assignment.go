@@ -37,7 +37,8 @@ type Assignment struct {
 }
 
 // Turn is what a model's vendor wants back, unchanged, when the run continues after one of the model's answers. It isn't part of the
-// journal: no reader and no peer sees it, and it is deleted when the run ends.
+// journal: no reader and no peer sees it, and it is deleted when the run ends. If that is with calls of the client's tools,
+// it stays as long as the run.
 type Turn struct {
 	EventID string          `json:"event_id"` // of the model.completed event with the answer
 	State   json.RawMessage `json:"state,omitempty"`

@@ -22,6 +22,8 @@ const (
 	clientCallPrefix = "call_"
 	// maxStepRuns limits the earlier runs whose steps one input gets back.
 	maxStepRuns = 32
+	// maxInputTurns limits the turns that it gets back of them, in bytes.
+	maxInputTurns = 4 << 20
 )
 
 // ClientCallID returns the id of the nth call of a client's tool with which a run ends.
@@ -42,14 +44,17 @@ func RunOfCalls(m *model.Message) string {
 	return ""
 }
 
-// InputMessages is Input.ForModel with the steps of the runs that have ended with the input's tool calls.
-func (s *Service) InputMessages(ctx context.Context, a *run.Assignment) (messages []model.Message, err error) {
+// InputMessages is Input.ForModel with the steps of the runs that have ended with the input's tool
+// calls. It also returns the turns of these runs.
+func (s *Service) InputMessages(ctx context.Context, a *run.Assignment) (messages []model.Message, turns []run.Turn, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		steps := stepReader{r, a.TenantID, a.AgentID, a.Origin, a.Request.Context.UserID, &a.Auth}
-		messages, err = steps.restore(a.Request.Input.ForModel())
+		if messages, err = steps.restore(a.Request.Input.ForModel()); err == nil {
+			turns, err = steps.turns(messages)
+		}
 		return err
 	})
-	return messages, err
+	return messages, turns, err
 }
 
 // stepReader reads the steps of earlier runs for a run with this agent, origin, user and creator.
@@ -91,12 +96,58 @@ func (s stepReader) read(runID string, limit int) ([]model.Message, error) {
 	if err := t.read(s.r, st); err != nil {
 		return nil, err
 	}
-	if t.creator != s.auth.Principal.ID || t.origin != s.origin || !s.auth.PolicyContext.Covers(t.policy) {
-		return nil, nil
-	}
-	if s.origin == "" && t.userID != s.userID { // a partner may redact its users' ids differently in each run
+	if !s.continues(t.creator, t.origin, t.userID, t.policy) {
 		return nil, nil
 	}
 	steps := t.messages[t.inputs:max(t.accepted, t.inputs)] // without the last answer
 	return slices.DeleteFunc(steps, func(m model.Message) bool { return !m.InStep() }), nil
+}
+
+// continues reports whether the run may go on with the work of one that has these properties.
+func (s stepReader) continues(creator, origin, userID string, policy tenancy.PolicyContext) bool {
+	sameUser := s.origin != "" || userID == s.userID // a partner may redact its users' ids differently in each run
+	return creator == s.auth.Principal.ID && origin == s.origin && sameUser && s.auth.PolicyContext.Covers(policy)
+}
+
+// turns returns the turns of the latest runs that have ended with tool calls in messages.
+func (s stepReader) turns(messages []model.Message) (all []run.Turn, err error) {
+	var seen []string
+	for i, size := len(messages)-1, 0; i >= 0 && len(seen) < maxStepRuns && size < maxInputTurns; i-- {
+		runID := RunOfCalls(&messages[i])
+		if runID == "" || slices.Contains(seen, runID) {
+			continue
+		}
+		seen = append(seen, runID)
+		turns, err := s.readTurns(state.KeysOf(s.tenantID, runID))
+		if err != nil && !state.Unreadable(err) {
+			return nil, err
+		}
+		for _, t := range turns {
+			all, size = append(all, t), size+len(t.State)
+		}
+	}
+	return all, nil
+}
+
+func (s stepReader) readTurns(k state.Keys) ([]run.Turn, error) {
+	turns, err := k.ReadTurns(s.r)
+	if err != nil || len(turns) == 0 {
+		return nil, err
+	}
+	st, err := state.ReadState(s.r, k)
+	if err != nil || st.Status != run.Completed || st.AgentID != s.agentID {
+		return nil, err
+	}
+	rec, err := state.ReadRecord(s.r, k)
+	if err != nil {
+		return nil, err
+	}
+	req, err := rec.DecodeRequest()
+	if err != nil {
+		return nil, state.ErrDamaged("request", k, err)
+	}
+	if !s.continues(rec.Auth.Principal.ID, rec.Origin, req.Context.UserID, rec.Auth.PolicyContext) {
+		return nil, nil
+	}
+	return turns, nil
 }

@@ -64,6 +64,8 @@ type Append struct {
 	// Turns are stored if and only if the events are appended. A leader of an earlier version ignores them; then a model that the run
 	// continues with after the loss of its worker doesn't get its former thoughts back.
 	Turns []run.Turn `json:"turns,omitempty"`
+	// KeepTurns keeps the turns beyond the end of the run, for the run that gets the results of the client's tools.
+	KeepTurns bool `json:"keep_turns,omitempty"`
 	// ToolCall counts one tool call against the tenant's rate.
 	ToolCall bool `json:"tool_call,omitempty"`
 	// MemoryOfRun is the namespace with the run's own memory, which ends with the run; "" if it uses none.
@@ -346,6 +348,7 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	st.MemoryOfRun = cmp.Or(st.MemoryOfRun, a.MemoryOfRun)
 	switch {
 	case st.Status.Final():
+		st.KeepTurns = a.KeepTurns
 		err = st.Finish(tx)
 	case a.Park:
 		err = st.Suspend(tx, time.Duration(a.PauseMS)*time.Millisecond)

@@ -99,7 +99,7 @@ func (k Keys) ReadTurns(r storage.Reader) (turns []run.Turn, err error) {
 
 // forgetTurns deletes the turns of a run that has ended. A run that was completed by its first answer never had any.
 func (st *State) forgetTurns(tx storage.Tx) error {
-	if calls := st.Summary.ModelCalls; calls == 0 || calls == 1 && st.Status == run.Completed {
+	if calls := st.Summary.ModelCalls; st.KeepTurns || calls == 0 || calls == 1 && st.Status == run.Completed {
 		return nil
 	}
 	turns, err := st.ReadTurns(tx)

@@ -118,7 +118,7 @@ func DeclareKeys(reg *storage.Registry) {
 	tenancy.Derived.Declare(reg,
 		t+"runs/{run}/state",
 		t+"runs/{run}/waiting",       // what the run waits for, if its worker has to wait long
-		t+"runs/{run}/turns/{event}", // what a model's vendor wants back after an answer, until the run ends
+		t+"runs/{run}/turns/{event}", // what a model's vendor wants back after an answer; see run.Turn
 		t+"runs/{run}/forward",       // where the run goes, if another organisation executes it
 		t+"runs/{run}/origin",        // where the run came from, if it is another organisation's
 		t+"runs/{run}/veil",          // written by nodes of the first release; see package inbound

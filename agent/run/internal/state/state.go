@@ -57,6 +57,9 @@ type State struct {
 	family
 	billing
 
+	// KeepTurns tells Finish not to delete the run's turns. It isn't stored.
+	KeepTurns bool
+
 	// Copied from the record.
 	AgentID     string
 	Traceparent string
