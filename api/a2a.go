@@ -57,7 +57,7 @@ type A2AAnswer struct {
 
 // a2aSilence is how long a stream for a client of the Agent2Agent protocol is silent before it gets a comment, so that nothing on the way takes
 // it for dead.
-const a2aSilence = 15 * time.Second
+const a2aSilence = 3 * time.Second
 
 // callAgent answers a request of the Agent2Agent protocol.
 func (c *call) callAgent() error {

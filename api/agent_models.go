@@ -71,7 +71,7 @@ func (c *call) agentProducer(
 	} else if err != nil {
 		return nil, nil, err
 	}
-	c.ignored = append(c.ignored, started.Ignored...)
+	c.ignoreParameters(started.Ignored)
 	c.w.Header().Set("X-AgentOS-Run-Id", started.RunID())
 	answered := false // stays so if the connection is cut by a panic, which leaves no error
 	complete := func(sink func(model.Delta) error) (*model.ChatResult, error) {

@@ -41,7 +41,7 @@ func (c *call) embeddings() error {
 	if err != nil {
 		return err
 	}
-	embed, err := c.s.o.OpenAI.Embeddings(body)
+	embed, err := c.s.o.OpenAI.Embeddings(body, c.embeddingModel)
 	if err != nil {
 		return err
 	}
@@ -57,6 +57,19 @@ func (c *call) embeddings() error {
 	}
 	c.marks(r.Route, r.PolicyOutcome)
 	return c.replyRaw(http.StatusOK, "application/json", embed.Whole(r, c.answerInfo("embd-")))
+}
+
+// embeddingModel returns the id of the first model that would embed for a name such as a tier's, or "".
+func (c *call) embeddingModel(modelRef string) string {
+	caller, err := c.caller()
+	if err != nil {
+		return ""
+	}
+	e, err := c.s.o.Models.ExplainEmbed(c.ctx(), caller, &model.EmbedRequest{ModelRef: modelRef, Texts: []string{"?"}})
+	if err != nil || len(e.Decision.Candidates) == 0 {
+		return ""
+	}
+	return e.Decision.Candidates[0].ID
 }
 
 // listed is a model in OpenAI's format.

@@ -46,6 +46,9 @@ func (c *call) newChatStream(chat Exchange, mark AnswerInfo, save saveResult) *c
 func (s *chatStream) delta(d model.Delta) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if d.Start != nil {
+		s.know(*d.Start)
+	}
 	s.begin()
 	s.pending = append(s.pending, s.chat.Delta(d)...)
 	left := coalesceFor - time.Since(s.written)
@@ -58,6 +61,14 @@ func (s *chatStream) delta(d model.Delta) error {
 		s.timer.Reset(left)
 	}
 	return s.err
+}
+
+// know takes what the headers and the first frames tell about the call, unless they have been sent.
+func (s *chatStream) know(start model.Start) {
+	if !s.c.wrote {
+		s.mark.Input = &start.Input
+		s.c.ignoreParameters(start.Ignored)
+	}
 }
 
 // tick sends the pending parts, or a keep-alive if there are none.
@@ -112,6 +123,7 @@ func (s *chatStream) end(r *model.ChatResult, err error) error {
 	}
 	switch {
 	case err == nil:
+		s.know(model.Start{Input: r.Usage, Ignored: r.Route.Ignored})
 		s.send(func() []byte { return s.chat.Last(r, s.mark) })
 		return s.err
 	case s.c.wrote:

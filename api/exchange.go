@@ -16,6 +16,8 @@ type Exchange interface {
 	Request() *model.ChatRequest
 	// Ignored returns the paths of the body's members that were dropped.
 	Ignored() []string
+	// FieldName returns the format's name for a parameter in model.RouteTaken.Ignored.
+	FieldName(parameter string) string
 	// Streams reports whether the response is to be streamed.
 	Streams() bool
 	// Whole returns the body of a response that isn't streamed.
@@ -39,6 +41,8 @@ type AnswerInfo struct {
 	Created       time.Time
 	CorrelationID string
 	TenantID      string
+	// Input has the counts of a stream's input, if they are known when it begins.
+	Input *model.Usage
 }
 
 // Failure is an error as the clients of a model API may see it. It encodes as the error object of
@@ -70,7 +74,7 @@ type saveResult func(*model.ChatResult) error
 
 // openExchange returns the caller and the request of x, unless the caller may not use its files.
 func (c *call) openExchange(x Exchange) (model.Caller, *model.ChatRequest, error) {
-	c.ignored = x.Ignored()
+	c.ignored, c.fieldName = x.Ignored(), x.FieldName
 	caller, err := c.caller()
 	if err != nil {
 		return caller, nil, err
@@ -106,5 +110,16 @@ func (c *call) serveExchange(x Exchange, info AnswerInfo, save saveResult) (err 
 		return err
 	}
 	c.marks(r.Route, r.PolicyOutcome)
+	c.ignoreParameters(r.Route.Ignored)
 	return c.replyRaw(http.StatusOK, "application/json", x.Whole(r, info))
+}
+
+// ignoreParameters adds the parameters that the model didn't get to the ignored fields.
+func (c *call) ignoreParameters(parameters []string) {
+	for _, parameter := range parameters {
+		if c.fieldName != nil {
+			parameter = c.fieldName(parameter)
+		}
+		c.ignored = append(c.ignored, parameter)
+	}
 }

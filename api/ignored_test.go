@@ -25,7 +25,7 @@ func TestServer_IgnoredFields(t *testing.T) {
 		{"PUT", "/v1/tools/tool.b", `{"tool":{"kind":"http","config":{"url":"https://example.com/"},"input_schema":{"type":"object","x-own":1}}}`, ""},
 		{"PUT", "/v1/tools/tool.b", `{"tool":{"kind":"http","config":{"url":"https://example.com/"},"a\r\nSet-Cookie: b":1}}`, "?"},
 		{"PUT", "/v1/federation/routes/rte_b", `{"route":{"match":{"agent_id":"agt_a"},"targets":[{"local":true,"wieght":1}]}}`, "route.targets[0].wieght"},
-		{"POST", "/v1/chat/completions", `{"model":"tier:fast","messages":[{"role":"user","content":"x"}],"temprature":1,"user":"u"}`, "temprature"},
+		{"POST", "/v1/chat/completions", `{"model":"tier:fast","messages":[{"role":"user","content":"x"}],"temprature":1,"user":"u"}`, "temprature, user"},
 		{"POST", "/v1/embeddings", `{"model":"builtin/embed-1","input":"x","dimension":8}`, "dimension"},
 		{"POST", "/v1/models:invoke", `{"request":{"operation":"chat","model_ref":"tier:fast","input":{"message":[],"messages":[{"role":"user","content":"x"}]}}}`, "request.input.message"},
 		{"POST", "/v1/agents/agt_a/runs", `{"input":{"text":"/say x"}` + manyUnknown(40) + `}`, "u0, u1, u2, u3, u4, u5, u6, u7, u8, u9"},

@@ -9,7 +9,8 @@ import (
 // the strict JSON checks; a field that can't be supported is reported by name, as fault.InvalidRequest.
 type OpenAI interface {
 	Chat(body *strictjson.Object) (Exchange, error)
-	Embeddings(body *strictjson.Object) (OpenAIEmbed, error)
+	// Embeddings calls served for the id of the model behind a name, if the input consists of tokens.
+	Embeddings(body *strictjson.Object, served func(modelRef string) string) (OpenAIEmbed, error)
 }
 
 // OpenAIEmbed is one embeddings request.

@@ -213,13 +213,13 @@ func TestResponses_Codex(t *testing.T) {
 	)
 	c := newResponsesClient(t)
 	for shape, ignored := range map[string]string{
-		`"reasoning":{"summary":"auto"},"tools":` + tools + `,"input":[`: "tools[3].web_search",
+		`"reasoning":{"summary":"auto"},"tools":` + tools + `,"input":[`: "tools[3].web_search, reasoning.summary",
 		`"reasoning":{"effort":"low","context":"all_turns"},"text":{"verbosity":"low"},
 			"input":[{"type":"additional_tools","id":"at_1","role":"developer","tools":` + tools + `},`: "reasoning.context, " +
-			"text.verbosity, input[0].tools[3].web_search",
+			"input[0].tools[3].web_search, text.verbosity",
 	} {
 		r := c.respond("%s]", common+shape+messages)
-		if want := "prompt_cache_key, client_metadata, " + ignored; r.ignored != want {
+		if want := "client_metadata, " + ignored + ", prompt_cache_key"; r.ignored != want {
 			t.Errorf("ignored: %s, want %s", r.ignored, want)
 		}
 		if len(r.Output) != 2 || r.Output[0].Name != "find" || r.Output[0].Namespace != "mcp__crm" ||

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -64,7 +65,48 @@ func (c *chatCall) bound(m Info) (candidate, error) {
 			c.shorten(&b, room)
 		}
 	}
-	return b, c.limit(&b)
+	if err := b.exceeds(); err != nil {
+		return b, err
+	}
+	err := c.limit(&b)
+	if (err != nil || c.overBudget(&b) || c.crowded(&b)) && c.approximate(&b) {
+		err = c.limit(&b)
+	}
+	return b, err
+}
+
+// approximate replaces an upper estimate of the input by the likely count, and reports whether that
+// is lower. No call is refused because of the estimate.
+func (c *chatCall) approximate(b *candidate) bool {
+	likely := b.likelyInput(c.g.o.Meter)
+	if c.caller.Limits != nil { // they must hold even if the model's vocabulary is a less efficient one
+		likely += likely / 3
+	}
+	lower := likely < b.input
+	b.input = min(b.input, likely)
+	return lower
+}
+
+// crowded reports whether the input leaves less room than the answer needs: in the context, or in
+// the tenant's limit per request.
+func (c *chatCall) crowded(b *candidate) bool {
+	needed := cmp.Or(deref(c.req.MaxOutputTokens), usualOutput)
+	most := lowest(b.ContextWindowTokens, deref(c.caller.Tenant.Quotas.Models.MaxTokensPerRequest))
+	return needed < most && b.input >= most-needed
+}
+
+// overBudget reports whether the tenant's budget doesn't cover the call, but might if its input was overestimated.
+func (c *chatCall) overBudget(b *candidate) bool {
+	switch {
+	case c.left.tokens < b.input/lettersPerToken || c.left.nusd <= 0:
+		return false
+	case b.most().TotalTokens > c.left.tokens:
+		return true
+	case c.left.nusd == math.MaxInt64:
+		return false
+	}
+	nusd, _ := c.g.o.Meter.Cost(b.Backend, b.Model, b.most())
+	return nusd > c.left.nusd
 }
 
 // uncounted is bound for a call whose limits don't depend on the length of its input, which then needn't be counted: they are the same
@@ -80,7 +122,7 @@ func (c *chatCall) uncounted(b candidate) (candidate, bool) {
 	if room := c.room(m, true); room > 0 && b.input > room {
 		return b, false
 	}
-	ok = c.limit(&empty) == nil && c.limit(&b) == nil
+	ok = c.limit(&empty) == nil && c.limit(&b) == nil && !c.overBudget(&b) && !c.crowded(&b) && b.exceeds() == nil
 	return b, ok && b.reserve == empty.reserve && b.sent == empty.sent
 }
 
@@ -90,19 +132,27 @@ func (b *candidate) count(m Meter) {
 	b.counted = true
 }
 
-// inputTokens returns the number of input tokens, which is counted now if no limit depended on it.
-func (b *candidate) inputTokens(m Meter) int64 {
+// likelyInput returns the most accurate number of input tokens that the meter can give.
+func (b *candidate) likelyInput(m Meter) int64 {
+	if a, ok := m.(Approximator); ok && !b.exact {
+		return a.ApproximateRequest(b.Backend, b.Model, b.req)
+	}
 	if !b.counted {
 		b.count(m)
 	}
 	return b.input
 }
 
+// roughInput returns a number of input tokens for display, without counting them.
+func (b *candidate) roughInput() int64 {
+	if b.counted {
+		return b.input
+	}
+	return b.input - b.input/4 // estimates are high
+}
+
 // limit determines the limits on the answer, or returns an error if the input already exceeds one.
 func (c *chatCall) limit(b *candidate) error {
-	if err := b.exceeds(); err != nil {
-		return err
-	}
 	if err := overInput(c.rules, b.input); err != nil {
 		return err
 	}
@@ -150,8 +200,8 @@ func (c *chatCall) fit(b *candidate) {
 // sent if it is below the model's limit. If the limit isn't known, only a bound that the caller has named is sent, as the caller knows
 // the model; any other one is enforced here (clip).
 func (b *candidate) tells(named bool) bool {
-	switch {
-	case b.bound == 0 || b.ContextWindowTokens > 0 && b.bound >= b.ContextWindowTokens-b.input:
+	switch room := b.ContextWindowTokens - b.input; { // without any, the input was overestimated or will be refused
+	case b.bound == 0 || room > 0 && b.bound >= room:
 		return false
 	case b.MaxOutputTokens > 0:
 		return b.bound < b.MaxOutputTokens

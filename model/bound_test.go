@@ -102,7 +102,7 @@ func TestGateway_Bound(t *testing.T) {
 		"less than the context":          {context: 4096, asked: 1000, sent: 1000},
 	} {
 		var sent int64
-		words := strings.Repeat("word ", 3000)
+		words := strings.Repeat("word ", 4000)
 		far := sized{&fake{name: "far", chat: func(_ context.Context, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 			if req.MaxOutputTokens != nil {
 				sent = *req.MaxOutputTokens
@@ -147,7 +147,7 @@ func TestGateway_Bound(t *testing.T) {
 			if want := c.known == 0 && c.sent == 0 && c.quota+c.policy+c.asked > 0; cut != want || cut != (len(said.Message.Content) < len(words)) {
 				t.Errorf("%s: cut %v to %d bytes, want %v", name, cut, len(said.Message.Content), want)
 			}
-			if most := int(3*(c.quota+c.policy+c.asked)) + 100; cut && (len(said.Message.Content) < most/2 || len(said.Message.Content) > most) { // three bytes are a token here
+			if most := int(4*(c.quota+c.policy+c.asked)) + 100; cut && (len(said.Message.Content) < most/2 || len(said.Message.Content) > most) { // four bytes are a token here
 				t.Errorf("%s: cut to %d bytes", name, len(said.Message.Content))
 			}
 			if streamed && got.String() != said.Message.Content {

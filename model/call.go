@@ -1,9 +1,9 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -30,46 +31,58 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		Settlement:    quota.Settlement{ReservationID: c.reservation.ID},
 	}
 	var err error
-	for i, m := range c.candidates {
-		if !c.refit(&m, result.Usage) {
+	for rest := c.candidates; len(rest) > 0; {
+		m := rest[0]
+		if rest = rest[1:]; !c.refit(&m, result.Usage) {
 			break
 		}
-		result.Route.Backend, result.Route.Model, result.Route.FallbackUsed = m.Backend, m.Model, i > 0
+		result.Route.Backend, result.Route.Model = m.Backend, m.Model
+		result.Route.FallbackUsed = m.ID != c.candidates[0].ID
 		var t *try
-		for t, err = c.attempt(ctx, callCtx, m, sink); c.shorter(&m, err) || m.dropToolImages(t, err); {
-			t, err = c.attempt(ctx, callCtx, m, sink)
+		for again := true; again; again = !t.spent() && (c.shorter(&m, err) || m.dropToolImages(err)) {
+			t, err = c.attempt(ctx, callCtx, &m, sink, len(rest) > 0)
 		}
-		if err == nil || t.spent() {
-			err = c.finish(t, m, sink, result, err)
+		if err == nil || callCtx.Err() != nil || t.out.delivered {
+			rest = nil
+		}
+		if rest = c.fallbacks(rest, &m, err); err == nil || t.spent() && len(rest) == 0 {
+			err = c.finish(t, &m, result, err)
 			break
 		}
-		if t.abandoned > 0 || brokeOff(err) {
-			guess := Usage{InputTokens: m.inputTokens(c.g.o.Meter), OutputTokens: m.unseen(t.abandoned), Estimated: true}
-			c.charge(result, m.Info, guess)
-			result.Guessed = result.Guessed.plus(guess)
-		}
+		c.chargeLost(t, &m, result, err)
 		result.Route.Attempts = append(result.Route.Attempts, Attempt{Backend: m.Backend, Model: m.Model, Code: string(fault.CodeOf(err))})
-		refused := fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.UnsupportedCapability)
-		another := mayFallBack(err) || refused && len(c.req.inputs()) > 0 // which another model may take
-		if callCtx.Err() != nil || t.sinkErr != nil || !another {
-			break
-		}
 	}
 	c.g.passed(c.caller, result.PolicyOutcome)
 	result.LatencyMS = c.g.now().Sub(began).Milliseconds()
 	return result, explainEnd(ctx, callCtx, err)
 }
 
+// fallbacks returns those of the remaining candidates that may succeed where m has failed with err.
+func (c *chatCall) fallbacks(rest []candidate, m *candidate, err error) []candidate {
+	refused := fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.UnsupportedCapability)
+	switch {
+	case len(rest) == 0 || mayFallBack(err), refused && len(c.req.inputs()) > 0: // another model may take its files
+		return rest
+	case Overflows(err): // one with the same context may count differently, or have a higher limit per minute
+		return slices.DeleteFunc(slices.Clone(rest), func(other candidate) bool {
+			return other.ContextWindowTokens > 0 && other.ContextWindowTokens < m.ContextWindowTokens
+		})
+	}
+	return nil
+}
+
 // try is one attempt at one backend, with its result.
 type try struct {
 	resp    *ChatResponse
+	trace   *Trace // apart, because contexts outlive the call and must not keep its prompt
 	filter  Filter
+	out     relay
 	text    strings.Builder // as received from the backend
 	calls   []ToolCall
 	begun   bool   // output has arrived
 	answers func() // tells the router so; may be nil
-	sinkErr error
 	clip    clip
+	clipped bool // the node has ended the stream at its bound
 	// abandoned is how long the backend had worked on an answer when nobody waited for it any longer; 0 if it was not left at work. It
 	// counts only if nothing of the answer has arrived.
 	abandoned time.Duration
@@ -77,9 +90,9 @@ type try struct {
 
 func (t *try) spent() bool { return t.begun || t.resp != nil }
 
-// attempt calls one backend once and reports the result to the router.
-func (c *chatCall) attempt(ctx, callCtx context.Context, m candidate, sink func(Delta) error) (*try, error) {
-	t := &try{clip: clip{most: m.clipped(), count: func(said *Message) int64 {
+// attempt calls one backend once and reports the result to the router. more says that other candidates remain.
+func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func(Delta) error, more bool) (*try, error) {
+	t := &try{trace: &Trace{Ignored: c.req.Extensions()}, clip: clip{most: m.clipped(), count: func(said *Message) int64 {
 		n, _ := c.g.o.Meter.CountMessage(m.Backend, m.Model, said)
 		return n
 	}}}
@@ -104,25 +117,26 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m candidate, sink func(
 	}
 	var own func(Delta) error
 	if sink != nil {
-		t.filter = c.rules.Stream()
-		own = func(d Delta) error { return t.push(d, sink) }
+		own = c.stream(t, m, sink, more)
 	}
 	var sent sending.Trace
 	began := c.g.now()
-	resp, err := e.Provider.Chat(WithTenant(sent.Watch(callCtx), c.caller.Tenant.ID), m.Model, req, own)
+	resp, err := e.Provider.Chat(WithTrace(WithTenant(sent.Watch(callCtx), c.caller.Tenant.ID), t.trace), m.Model, req, own)
 	if abandoned(callCtx, err) && !sent.Unsent() {
 		t.abandoned = max(c.g.now().Sub(began), 1)
 	}
-	resp, err = t.cut(resp, err)
-	if resp != nil && (err == nil || resp.Message.Content != "" || len(resp.Message.ToolCalls) > 0) {
+	resp, err = t.cut(resp, req, err)
+	if resp != nil && (err == nil || t.begun || resp.Message.hasOutput()) {
 		t.resp = resp
+	} else if resp != nil {
+		t.trace.Partial = resp
 	}
 	if err == nil && resp == nil {
 		err = fault.New(fault.Internal, "The backend gave no answer.")
 	}
 	if !e.inProcess {
 		// An adapter refuses what its format can't carry without asking the backend.
-		left := ctx.Err() != nil || t.sinkErr != nil || fault.Is(err, fault.UnsupportedCapability)
+		left := ctx.Err() != nil || t.out.err != nil || fault.Is(err, fault.UnsupportedCapability)
 		c.g.o.Routes.End(m.Backend, m.Model, Report{Err: err, Left: left, Latency: c.g.now().Sub(began), TenantID: c.caller.Tenant.ID})
 		if err != nil && !left {
 			c.g.failing.tell(c.g.log, m.Backend, err, c.g.now())
@@ -135,59 +149,58 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m candidate, sink func(
 	return t, err
 }
 
-// abandoned reports whether a backend did not answer before the caller, the gateway or the provider stopped waiting for it. A backend
-// that itself reports a timeout has answered.
-func abandoned(callCtx context.Context, err error) bool {
-	return err != nil && (callCtx.Err() != nil || fault.Is(err, fault.Timeout) && errors.Is(err, context.DeadlineExceeded))
-}
-
-// brokeOff reports whether a backend had taken the call and then failed to answer it. It charges the input all the same.
-func brokeOff(err error) bool {
-	return fault.Is(err, fault.Unavailable) && ScopeOf(err) == ScopeRequest
-}
-
-// pace is the assumed speed of a backend whose output nobody has seen, in tokens per second: that of a fast model, so that a budget is
-// rather exhausted too early than exceeded.
-const pace = 100
-
-// unseen estimates the output tokens that a backend has produced in d.
-func (m candidate) unseen(d time.Duration) int64 {
-	return min(int64(math.Ceil(d.Seconds()*pace)), m.reserve)
+// stream returns the sink for the provider, which passes fragments through policy to the caller's.
+func (c *chatCall) stream(t *try, m *candidate, sink func(Delta) error, more bool) func(Delta) error {
+	isRun := c.caller.RunID != "" // which streams nothing but text
+	t.filter = c.rules.Stream()
+	t.out = relay{sink: sink, now: c.g.now, omitReasoning: c.req.OmitReasoning || isRun, patient: more, start: func() *Start {
+		return &Start{Input: *cmp.Or(t.trace.Input, &Usage{InputTokens: m.roughInput()}), Ignored: t.trace.Ignored}
+	}}
+	emit := t.out.emit
+	return func(d Delta) error {
+		if !t.begun && t.answers != nil {
+			t.answers()
+		}
+		t.begun = true
+		d, full := t.clip.take(d)
+		t.text.WriteString(d.Text)
+		if d.ToolCall != nil {
+			d.ToolCall.Early = d.ToolCall.Early && !isRun
+			t.addCall(d.ToolCall)
+		}
+		if err := t.filter.Push(d, emit); err != nil || !full {
+			return err
+		}
+		return errClipped
+	}
 }
 
 // cut ends an answer at its bound: the stream has been stopped there, or the whole answer is longer.
-func (t *try) cut(resp *ChatResponse, err error) (*ChatResponse, error) {
+func (t *try) cut(resp *ChatResponse, req *ChatRequest, err error) (*ChatResponse, error) {
 	switch {
 	case errors.Is(err, errClipped):
-		said := Message{Role: "assistant", Content: t.text.String(), ToolCalls: t.calls}
-		if resp != nil {
-			said.Reasoning = resp.Message.Reasoning
+		cut := &ChatResponse{Message: Message{Role: "assistant", Content: t.text.String(), ToolCalls: t.calls}, FinishReason: "length"}
+		if t.clipped = true; resp != nil {
+			cut.Message.Reasoning, cut.Message.Commentary = resp.Message.Reasoning, resp.Message.Commentary
+			cut.Message.Vendor, cut.Usage = resp.Message.Vendor, t.trace.Input
 		}
-		return &ChatResponse{Message: said, FinishReason: "length"}, nil
-	case err == nil && resp != nil && !t.begun && t.clip.whole(&resp.Message):
+		return cut, nil
+	case err != nil || resp == nil:
+	case !t.begun && t.clip.whole(&resp.Message), endsInCall(resp, deref(req.MaxOutputTokens)):
 		resp.FinishReason = "length"
 	}
 	return resp, err
 }
 
-func (t *try) push(d Delta, sink func(Delta) error) error {
-	if !t.begun && t.answers != nil {
-		t.answers()
+// endsInCall reports whether an answer has used up its bound without finishing the arguments of its
+// last tool call. Some servers report that as an ordinary end.
+func endsInCall(resp *ChatResponse, bound int64) bool {
+	calls := resp.Message.ToolCalls
+	if bound == 0 || len(calls) == 0 || resp.Usage == nil || resp.Usage.OutputTokens < bound {
+		return false
 	}
-	t.begun = true
-	d, full := t.clip.take(d)
-	t.text.WriteString(d.Text)
-	if d.ToolCall != nil {
-		t.addCall(d.ToolCall)
-	}
-	err := t.filter.Push(d, func(d Delta) error {
-		t.sinkErr = sink(d)
-		return t.sinkErr
-	})
-	if err == nil && full {
-		return errClipped
-	}
-	return err
+	last := calls[len(calls)-1].Arguments
+	return string(last) == "{}" || !rawjson.Valid(last)
 }
 
 func (t *try) addCall(d *ToolCallDelta) {
@@ -212,12 +225,12 @@ const maxToolCalls = 128
 
 // finish passes an answer, complete or interrupted, through policy and meter into result. failure is the reason for an
 // interruption.
-func (c *chatCall) finish(t *try, m candidate, sink func(Delta) error, result *ChatResult, failure error) error {
-	result.Cut = m.cut
+func (c *chatCall) finish(t *try, m *candidate, result *ChatResult, failure error) error {
+	result.Cut, result.Route.Ignored = m.cut, t.trace.Ignored
 	if t.resp == nil {
 		t.resp = &ChatResponse{Message: Message{Role: "assistant", Content: t.text.String(), ToolCalls: t.calls}}
 	}
-	c.charge(result, m.Info, c.usage(m, t.resp))
+	c.charge(result, m.Info, c.usage(m, t.resp, t.resp.FinishReason != "" && !t.clipped))
 	message, outcome, err := c.rules.Answer(t.resp.Message)
 	c.g.o.Observer.Governed(outcome)
 	c.logMarkedCall(outcome)
@@ -231,58 +244,19 @@ func (c *chatCall) finish(t *try, m candidate, sink func(Delta) error, result *C
 		message.ToolCalls = nil // a partial tool call is useless
 	}
 	result.Message, result.FinishReason = message, t.resp.FinishReason
-	if t.filter != nil && t.sinkErr == nil {
-		err = t.filter.Close(failure == nil, sink)
+	if t.filter != nil && t.out.err == nil {
+		whole := failure == nil && t.resp.FinishReason != "content_filter"
+		if whole {
+			err = t.out.release()
+		}
+		if t.out.held = nil; err == nil {
+			err = t.filter.Close(whole, t.out.emit)
+		}
 	}
 	if failure != nil {
 		return failure
 	}
 	return err
-}
-
-// usage returns the usage that the backend reported or, failing that, the node's own count.
-func (c *chatCall) usage(m candidate, resp *ChatResponse) Usage {
-	empty := resp.Message.Content == "" && len(resp.Message.ToolCalls) == 0
-	if resp.Usage != nil && (resp.Usage.OutputTokens > 0 || empty) {
-		return *resp.Usage
-	}
-	output, exact := c.g.o.Meter.CountMessage(m.Backend, m.Model, &resp.Message)
-	if resp.Usage != nil { // only its count of the output is missing or unreadable
-		u := *resp.Usage
-		u.OutputTokens, u.Estimated = output, u.Estimated || !exact
-		return u
-	}
-	return Usage{InputTokens: m.inputTokens(c.g.o.Meter), OutputTokens: output, Estimated: !exact || !m.exact}
-}
-
-// charge adds what the call has spent at m to the result and its settlement.
-func (c *chatCall) charge(result *ChatResult, m Info, u Usage) {
-	result.Usage, result.Settlement = c.g.booked(c.caller, m, OpChat, u, result.Usage, c.reservation.ID)
-}
-
-// booked adds the total and the cost to u, and what the call has spent before at other backends, and returns it with the matching
-// settlement.
-func (g *Gateway) booked(caller Caller, m Info, op string, u, before Usage, reservationID string) (Usage, quota.Settlement) {
-	u.TotalTokens = satAdd(u.InputTokens, u.OutputTokens)
-	nusd, known := g.o.Meter.Cost(m.Backend, m.Model, u)
-	g.o.Observer.Charged(m.Backend, m.Model, nusd)
-	u.CostNUSD = nusd
-	u.Estimated = u.Estimated || !known
-	u = u.plus(before)
-	return u, quota.Settlement{ReservationID: reservationID, Usage: &quota.Usage{
-		PrincipalID: caller.Auth.Principal.ID, AgentID: caller.AgentID, RunID: caller.RunID,
-		Model: m.Backend + "/" + m.Model, Operation: op, Requests: 1,
-		InputTokens: u.InputTokens, OutputTokens: u.OutputTokens, CostNUSD: u.CostNUSD, Estimated: u.Estimated,
-	}}
-}
-
-func (u Usage) plus(o Usage) Usage {
-	return Usage{
-		InputTokens: satAdd(u.InputTokens, o.InputTokens), OutputTokens: satAdd(u.OutputTokens, o.OutputTokens),
-		TotalTokens: satAdd(u.TotalTokens, o.TotalTokens), CachedInputTokens: satAdd(u.CachedInputTokens, o.CachedInputTokens),
-		CacheWriteTokens: satAdd(u.CacheWriteTokens, o.CacheWriteTokens), ReasoningTokens: satAdd(u.ReasoningTokens, o.ReasoningTokens),
-		CostNUSD: satAdd(u.CostNUSD, o.CostNUSD), Estimated: u.Estimated || o.Estimated,
-	}
 }
 
 // name sets the tool ids of an answer's tool calls. A call of a tool that wasn't offered gets no id, so that nobody can execute

@@ -23,7 +23,7 @@ func (c *clip) take(d Delta) (Delta, bool) {
 	if c.most == 0 {
 		return d, false
 	}
-	c.open = append(append(c.open, d.Text...), d.Reasoning...)
+	c.open = append(append(append(c.open, d.Text...), d.Reasoning...), d.Commentary...)
 	if d.ToolCall != nil {
 		c.open = append(append(c.open, d.ToolCall.Name...), d.ToolCall.Arguments...)
 	}

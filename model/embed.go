@@ -75,16 +75,35 @@ func (g *Gateway) prepareEmbed(ctx context.Context, caller Caller, asked *EmbedR
 	c.reserve = g.newReservation(ctx, caller, c.decision.Candidates)
 	for _, m := range c.decision.Candidates {
 		u, _ := usage(m)
-		if err := overInput(rules, u.InputTokens); err != nil {
+		if err := g.checkTexts(caller, rules, m, c.req.Texts, u.InputTokens); err != nil {
 			return c, err
-		}
-		if limit := caller.Tenant.Quotas.Models.MaxTokensPerRequest; limit != nil && u.InputTokens > *limit {
-			return c, overRequest(caller.Tenant.ID, *limit, u.InputTokens, nil)
 		}
 		nusd, _ := g.o.Meter.Cost(m.Backend, m.Model, u)
 		c.reserve.Tokens, c.reserve.CostNUSD = max(c.reserve.Tokens, u.InputTokens), max(c.reserve.CostNUSD, nusd)
 	}
 	return c, nil
+}
+
+// checkTexts applies the limits per call to each text, because a model reads each by itself. total
+// is an upper estimate of all.
+func (g *Gateway) checkTexts(caller Caller, rules Rules, m Info, texts []string, total int64) error {
+	perRequest := caller.Tenant.Quotas.Models.MaxTokensPerRequest
+	limit := rules.Limits().MaxInput
+	if perRequest != nil && (limit == 0 || *perRequest < limit) {
+		limit = *perRequest
+	} else if limit == 0 {
+		return nil
+	}
+	for _, text := range texts {
+		if min(total, int64(len(text))) <= limit { // a token has at least one byte
+			continue
+		}
+		tokens, _ := g.o.Meter.CountMessage(m.Backend, m.Model, &Message{Content: text})
+		if tokens > limit {
+			return cmp.Or(overInput(rules, tokens), overRequest(caller.Tenant.ID, limit, tokens, nil))
+		}
+	}
+	return nil
 }
 
 func (r *EmbedRequest) validate() error {

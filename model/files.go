@@ -150,7 +150,8 @@ func (g *Gateway) describe(
 	var kept []File
 	var texts []string
 	contents := map[int]File{} // the files whose contents follow their headings in texts
-	for _, f := range m.Files {
+	layout, stays, before := m.Layout(), make([]bool, len(m.Files)), len(m.Content)
+	for i, f := range m.Files {
 		known, err := g.describeFile(ctx, tenantID, f)
 		switch {
 		case fault.Is(err, fault.NotFound) && !needed:
@@ -170,14 +171,18 @@ func (g *Gateway) describe(
 			continue
 		}
 		if known.Input() != "" {
-			kept = append(kept, known)
+			kept, stays[i] = append(kept, known), true
 			continue
 		}
 		contents[len(texts)] = f
 		texts = append(texts, fmt.Sprintf("The file %q:\n\n", known.Name))
 	}
 	m.Files = kept
-	return g.prependTexts(ctx, cache, tenantID, m, texts, contents)
+	if err := g.prependTexts(ctx, cache, tenantID, m, texts, contents); err != nil || layout == nil {
+		return err
+	}
+	m.Parts = prefixedParts(layout, len(m.Content)-before, min(before, 1)*len(textSeparator), stays)
+	return nil
 }
 
 // inputs returns the kinds of files that a call has.
@@ -255,6 +260,8 @@ func (g *Gateway) loadFiles(ctx context.Context, tenantID string, req *ChatReque
 	return &copied, free, nil
 }
 
+const textSeparator = "\n\n"
+
 // prependTexts puts texts before the content of m. contents has the files that follow some of them,
 // by the index of the text. A file never changes, so a run loads it only once.
 func (g *Gateway) prependTexts(
@@ -281,7 +288,7 @@ func (g *Gateway) prependTexts(
 		if m.Content != "" {
 			texts = append(texts, m.Content)
 		}
-		*joined = strings.Join(texts, "\n\n")
+		*joined = strings.Join(texts, textSeparator)
 	}
 	m.Content = *joined
 	return nil

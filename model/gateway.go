@@ -55,7 +55,7 @@ type ChatResult struct {
 	Message      Message
 	FinishReason string
 	Usage        Usage
-	// Guessed is the part of Usage's tokens that was assumed for calls of which no answer arrived.
+	// Guessed is the part of Usage's tokens that belongs to attempts of which nothing reached the caller.
 	Guessed       Usage
 	LatencyMS     int64
 	PolicyOutcome PolicyOutcome

@@ -330,7 +330,7 @@ func TestGateway_MaxInputTokens(t *testing.T) {
 	caller := modeltest.Caller()
 	caller.PolicyID = "pol_short"
 	for text, code := range map[string]fault.Code{"one two three": "", "one two three four": fault.PolicyBlocked} {
-		embed := &model.EmbedRequest{Texts: strings.SplitAfterN(text, " ", 2)}
+		embed := &model.EmbedRequest{Texts: []string{"zero", text}} // the limit applies to each
 		if _, err := g.Chat(t.Context(), caller, modeltest.Say(text), nil); fault.CodeOf(err) != code {
 			t.Errorf("chat with %q: %v", text, err)
 		}

@@ -30,6 +30,13 @@ type Message struct {
 	Restored []Restored `json:"-"`
 	// Cache are the caller's cache marks in this message, in order.
 	Cache []CacheMark `json:"-"`
+	// Parts has the boundaries and the order of the message's blocks, if it has several. Read it with Layout.
+	Parts []Part `json:"-"`
+	// Failed is set on the result of a tool that has failed. Content says so too, before its first part.
+	Failed bool `json:"-"`
+	// Commentary has the texts of an answer that the model has labelled as remarks on its work. It is
+	// only set if the request has KeepCommentary.
+	Commentary []string `json:"-"`
 }
 
 // VendorState is what the vendor of an assistant message wants back, unchanged, when the conversation continues: its own ids of tool
@@ -94,9 +101,24 @@ type ChatRequest struct {
 	MaxOutputTokens *int64   `json:"max_output_tokens,omitempty"`
 	Stop            []string `json:"stop,omitempty"`
 	Seed            *int64   `json:"seed,omitempty"`
+	// Only some backends have the following settings. See Trace.Ignored.
+	TopK             *int64   `json:"top_k,omitempty"`
+	FrequencyPenalty *float64 `json:"frequency_penalty,omitempty"`
+	PresencePenalty  *float64 `json:"presence_penalty,omitempty"`
+	Verbosity        string   `json:"verbosity,omitempty"`
+	// ReasoningSummary asks for the model's thoughts: "auto", "concise" or "detailed"; "none" declines them.
+	ReasoningSummary string `json:"reasoning_summary,omitempty"`
+	// PromptCacheKey groups requests that begin alike, for the vendor's prompt cache.
+	PromptCacheKey string `json:"prompt_cache_key,omitempty"`
 	// ReasoningEffort says how long a model should think, in its vendor's words, such as "low". Backends without such a setting ignore it.
 	ReasoningEffort string          `json:"reasoning_effort,omitempty"`
 	ResponseFormat  json.RawMessage `json:"response_format,omitempty"`
+	// ThinkingBudget is the number of tokens for which ReasoningEffort stands, or 0. Models that take a number get it.
+	ThinkingBudget int64 `json:"-"`
+	// OmitReasoning means that the sink has no use for thoughts, so that another model may still answer after them.
+	OmitReasoning bool `json:"-"`
+	// KeepCommentary asks for commentary as such. Otherwise it is text if a tool call follows, and else reasoning.
+	KeepCommentary bool `json:"-"`
 	// Recurring means that later calls will have the same instructions. The gateway sets it for runs.
 	Recurring bool `json:"-"`
 	// Memo lets the node's own stages reuse their work on the texts of a run's earlier calls. It may be
@@ -111,6 +133,23 @@ type Delta struct {
 	Reasoning string
 	// ToolCall is set on fragments of a tool call; its Index identifies the call.
 	ToolCall *ToolCallDelta
+	// Commentary is one whole element of Message.Commentary.
+	Commentary string
+	// NewPart means that Text begins another block than the text before it.
+	NewPart bool
+	// Vendor is the vendor's state of the answer so far. It comes with the first text or tool call
+	// after reasoning, and replaces any earlier one.
+	Vendor *VendorState
+	// Start is set by the gateway on the first fragment.
+	Start *Start
+}
+
+// Start is what is known about a call when its answer begins.
+type Start struct {
+	// Input has the backend's counts of the input, or else an estimate.
+	Input Usage
+	// Ignored is the same as in RouteTaken.
+	Ignored []string
 }
 
 // ToolCallDelta is a fragment of a tool call.
@@ -118,6 +157,10 @@ type ToolCallDelta struct {
 	Index     int
 	ID, Name  string // set on the first fragment
 	Arguments string // text to be appended
+	// Early, on a provider's first fragment of a call, allows passing the call on before the answer
+	// ends: whatever the vendor wants back with it has been in Delta.Vendor. The gateway sets it on
+	// all fragments that it passes on so. They come call by call; all other calls follow at the end.
+	Early bool
 }
 
 // Usage counts the tokens of one call.
@@ -231,6 +274,8 @@ type RouteTaken struct {
 	Node         string    `json:"node"`
 	FallbackUsed bool      `json:"fallback_used"`
 	Attempts     []Attempt `json:"attempts,omitempty"`
+	// Ignored names the request's parameters that the model didn't get.
+	Ignored []string `json:"ignored_fields,omitempty"`
 }
 
 // Attempt is a failed attempt at one backend.

@@ -248,5 +248,5 @@ func (g *Gateway) CountInput(ctx context.Context, caller Caller, asked *ChatRequ
 		return 0, err
 	}
 	first := c.candidateFor(c.decision.Candidates[0])
-	return first.inputTokens(g.o.Meter), nil
+	return first.likelyInput(g.o.Meter), nil
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -179,17 +181,39 @@ func (c *chatCall) shorter(m *candidate, refused error) bool {
 	return m.input < before
 }
 
-// exceeds returns the error for a call that can't fit the context of m, or nil.
+// exceeds returns the error for a call that certainly can't fit the context of m, or nil. In doubt,
+// the backend decides.
 func (b *candidate) exceeds() error {
-	limit := b.ContextWindowTokens
-	if !b.exact {
-		limit += limit / 3
+	least := b.input
+	if !b.exact && b.ContextWindowTokens > 0 && least > b.ContextWindowTokens {
+		least = LeastTokens(b.req.Messages)
 	}
-	if b.ContextWindowTokens == 0 || b.input <= limit {
+	if b.ContextWindowTokens == 0 || least <= b.ContextWindowTokens {
 		return nil
 	}
-	return WithScope(fault.New(fault.InvalidRequest, "The input has about %d tokens and the model %q takes %d, so it is about %d too long; send less, or name a model with a larger context.",
-		b.input, b.ID, b.ContextWindowTokens, b.input-b.ContextWindowTokens).With("field", "messages").Because(errOverflow), ScopeRequest)
+	return WithScope(fault.New(fault.InvalidRequest,
+		"The input has at least %d tokens and the model %q takes %d, so it is at least %d too long; "+
+			"send less, or name a model with a larger context.",
+		least, b.ID, b.ContextWindowTokens, least-b.ContextWindowTokens).With("field", "messages").Because(errOverflow), ScopeRequest)
+}
+
+// lettersPerToken is more than the tokens of any vocabulary have on average, in any script.
+const lettersPerToken = 8
+
+// LeastTokens returns a lower bound on the tokens of messages for any model: each word has at least one.
+func LeastTokens(messages []Message) int64 {
+	var words, letters int64
+	for i := range messages {
+		for word := range strings.FieldsSeq(messages[i].Content) {
+			words++
+			for _, r := range word {
+				if unicode.IsLetter(r) || unicode.IsDigit(r) {
+					letters++
+				}
+			}
+		}
+	}
+	return max(words, letters/lettersPerToken)
 }
 
 // Overflows reports whether a call was refused because its input is too long: for the model's

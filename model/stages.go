@@ -50,7 +50,7 @@ type Filter interface {
 	// Push takes the next fragment and calls emit for everything that is certain to pass.
 	Push(d Delta, emit func(Delta) error) error
 	// Close emits what was held back. It must be called only once. If whole is false, the stream was interrupted: the text
-	// received so far is emitted, with redactions, but tool calls are dropped because they may be incomplete.
+	// received so far is emitted, with redactions, but nothing more of tool calls, because they may be incomplete.
 	Close(whole bool, emit func(Delta) error) error
 }
 
@@ -158,6 +158,13 @@ type Meter interface {
 // high than too low. The gateway then counts only where a limit depends on the result.
 type Estimator interface {
 	EstimateRequest(req *ChatRequest) int64
+}
+
+// Approximator is implemented by meters whose count is an upper estimate if they don't know a model's
+// vocabulary. Such an estimate suits reservations, but is several times too high for some scripts.
+type Approximator interface {
+	// ApproximateRequest returns the likely number of input tokens. It is slower than CountRequest.
+	ApproximateRequest(backend, model string, req *ChatRequest) int64
 }
 
 // Budget makes and ends the reservations of direct calls; those of runs are part of their journals. Ledger implements it.

@@ -77,8 +77,8 @@ func toolImagesFor(req *ChatRequest, m Info, room int64) *ChatRequest {
 }
 
 // dropToolImages removes the tool images from a call that may have failed because of them, and reports whether it did.
-func (m *candidate) dropToolImages(t *try, err error) bool {
-	if err == nil || t.spent() || !slices.ContainsFunc(m.req.Messages, hasToolImages) {
+func (m *candidate) dropToolImages(err error) bool {
+	if err == nil || !slices.ContainsFunc(m.req.Messages, hasToolImages) {
 		return false
 	}
 	// Some servers report a broken or unsupported image as a failure of their own.

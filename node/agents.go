@@ -25,8 +25,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// heartbeat is the interval of keep-alive messages on an idle event stream.
-const heartbeat = 15 * time.Second
+// heartbeat is the interval of keep-alive messages on an idle event stream. Python's httpx gives up after 5 s.
+const heartbeat = 3 * time.Second
 
 // openAgents creates Stack A. Its parts stop in the reverse of this order.
 func (n *Node) openAgents(context.Context) error {

@@ -66,7 +66,7 @@ type Request struct {
 
 // Call is a request that has its run. Answer and then Close have to be called, once each.
 type Call struct {
-	// Ignored names the fields of the request that were dropped.
+	// Ignored names the parameters of the request that were dropped, as chat completions call them.
 	Ignored []string
 
 	s       Services
@@ -88,7 +88,7 @@ func (c *Call) RunID() string { return c.run.RunID }
 
 // Start finds or creates the run for a request. Its errors are those of creating a run.
 func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
-	c = &Call{s: s, r: r, release: func() {}}
+	c = &Call{Ignored: r.Chat.Extensions(), s: s, r: r, release: func() {}}
 	if c.history, err = historyOf(r.Chat.Messages, codexTurnOf(r.Header).ID != ""); err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (c *Call) open(ctx context.Context, call chat.Call) error {
 	}
 	c.run, err = c.s.Chats.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
 	if in.Parameters != nil && fault.Is(err, fault.UnsupportedCapability) { // a peer of an earlier release
-		c.Ignored, in.Parameters = parameterNames(in.Parameters), nil
+		c.Ignored, in.Parameters = append(c.Ignored, parameterNames(in.Parameters)...), nil
 		c.run, err = c.s.Chats.OpenChat(ctx, c.r.Actor, c.r.AgentID, c.create, c.r.Meta, call)
 	}
 	if err == nil {

@@ -55,33 +55,45 @@ func IsSideCall(h http.Header, req *model.ChatRequest) bool {
 	if headerValue(h, "X-AgentOS-Task") != "" {
 		return true
 	}
+	if len(req.Tools) > 1 || len(req.Tools) == 1 && req.ToolChoice != req.Tools[0].Name { // a forced one stands for a format
+		return false
+	}
+	answered := false
 	for i := range req.Messages {
 		m := &req.Messages[i]
 		const headBytes = 400
 		head := strings.TrimSpace(m.Content[:min(len(m.Content), headBytes)])
 		switch {
-		case m.Role == "system" && (titlePrompt.MatchString(head) || sideInstructions.MatchString(head)):
+		case m.Role == "assistant":
+			answered = true
+		case m.Role == "system" && sideInstructions.MatchString(head):
 			return true
-		case m.Role == "user" && i == len(req.Messages)-1:
-			return titlePrompt.MatchString(head) || sideTask.MatchString(head) && !documentTask.MatchString(head)
+		case m.Role == "user" && i == len(req.Messages)-1: // templates quote the conversation in their one message
+			return !answered && sideTask.MatchString(head)
 		}
 	}
 	return false
 }
 
-// How the prompts of side calls begin.
+// How the prompts of side calls begin. They are specific enough that a person doesn't type them by
+// chance; a client with another template sends X-AgentOS-Task.
 var (
-	// titlePrompt matches those of LibreChat, opencode, Claude Code and many chat pages.
-	titlePrompt = regexp.MustCompile(`(?is)^(- )?(please |you will )?(generate|create|provide|write) an? ` +
-		`((very|short|brief|concise|descriptive|sentence-case|[\d-]+ ?words?(-or-less)?),? )*title\b` +
-		`.*\b(conversation|chat|thread|session|message)`)
-	// sideInstructions matches opencode's titles and summaries, and Open WebUI's choice of a tool.
-	sideInstructions = regexp.MustCompile(`^(You are a title generator|You are an anchored context summar|Available Tools: \[)`)
-	// sideTask matches Open WebUI's tasks, and LibreChat's request for a structured title.
-	sideTask = regexp.MustCompile(`^(### Task:|Analyze this conversation and provide:)`)
-	// documentTask is how Open WebUI wraps a real question about documents.
-	documentTask = regexp.MustCompile(`^### Task:\s*Respond to the user query`)
+	sideInstructions = regexp.MustCompile(`^(` +
+		`You are a title generator|You are an anchored context summar|` + // opencode
+		`Available Tools: \[|` + // Open WebUI's choice of a tool
+		`Generate a concise, sentence-case title|` + // Claude Code
+		`(- )?[Yy]ou will generate a short title based on the first message|` + // Vercel's chat template
+		countedTitle + `)`)
+	sideTask = regexp.MustCompile(`^(` +
+		`### Task:\s*(Generate a concise.{0,20} title|Generate 1-3 broad tags|Suggest .{0,20}follow-up questions|` + // Open WebUI
+		`Analyze the chat history|Generate a detailed prompt for a[mn] image|You are an autocompletion system)|` +
+		`Analyze this conversation and provide:\s*1\. The detected language|` + // LibreChat
+		countedTitle + `)`)
 )
+
+// countedTitle matches the title prompts of LibreChat and others, which state a range or a maximum of words.
+const countedTitle = `(Please )?([Gg]enerate|[Cc]reate|[Pp]rovide|[Ww]rite) a (concise, )?(\d+-\d+ word|\d+-word-or-less) title ` +
+	`(with an emoji as a title )?for (the|this)( following)? (conversation|chat)`
 
 // SideRequest returns the request with which a model answers a side call: with the agent's
 // instructions, which may be empty, and without any tools.

@@ -103,21 +103,19 @@ func extrasOf(r *model.ChatResult, a api.AnswerInfo) *extras {
 
 // Whole implements api.Exchange.
 func (x *exchange) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
-	m, content := &r.Message, []any{}
-	thinks := x.showThinking && m.Reasoning != ""
-	if thinks {
-		content = append(content, thinkingBlock{"thinking", m.Reasoning, signatureOf(r)})
+	m, content, state := &r.Message, []any{}, r.ReturnableState()
+	if x.showThinking && m.Reasoning != "" {
+		content, state = append(content, thinkingBlock{"thinking", m.Reasoning, signatureOf(state)}), nil
 	}
-	if m.Content != "" {
-		content = append(content, textBlock{"text", m.Content})
-	}
-	if !thinks {
-		if block, ok := stateBlock(r); ok {
-			content = append(content, block)
+	for _, p := range (turns.CachePlan{}).Parts(0, m) {
+		if call := p.Call; call != nil {
+			if state != nil {
+				content, state = append(content, stateBlock(state)), nil
+			}
+			content = append(content, toolUseBlock{"tool_use", call.ID, call.Name, turns.Arguments(call.Arguments)})
+		} else if p.Text != "" {
+			content = append(content, textBlock{"text", p.Text})
 		}
-	}
-	for _, call := range m.ToolCalls {
-		content = append(content, toolUseBlock{"tool_use", call.ID, call.Name, turns.Arguments(call.Arguments)})
 	}
 	return rawjson.MustMarshal(message{
 		ID: a.ID, Type: "message", Role: "assistant", Model: r.Route.Backend + "/" + r.Route.Model,
@@ -127,10 +125,6 @@ func (x *exchange) Whole(r *model.ChatResult, a api.AnswerInfo) []byte {
 
 // stateBlock returns the block for a vendor's state that no thinking block can carry. Vendors require
 // their state only after tool calls, and clients expect other answers to end with their text.
-func stateBlock(r *model.ChatResult) (block redactedBlock, needed bool) {
-	if len(r.Message.ToolCalls) == 0 {
-		return block, false
-	}
-	block = redactedBlock{"redacted_thinking", signatureOf(r)}
-	return block, block.Data != ownPrefix
+func stateBlock(state *model.VendorState) redactedBlock {
+	return redactedBlock{"redacted_thinking", signatureOf(state)}
 }

@@ -4,12 +4,10 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/api/internal/draft"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 )
-
-// failedPrefix begins the result of a tool that has failed. Most backends have no flag for that.
-const failedPrefix = "Error: "
 
 // decodeConversation reads the instructions and the messages.
 func (x *exchange) decodeConversation(o *strictjson.Object) {
@@ -37,38 +35,11 @@ func (x *exchange) decodeConversation(o *strictjson.Object) {
 		o.Fail("messages", "A chat needs at least one message.")
 		return
 	}
-	markEnd(&x.req.Messages[len(x.req.Messages)-1], x.cacheTTL(o))
+	draft.Mark(&x.req.Messages[len(x.req.Messages)-1], x.cacheTTL(o))
 }
 
-// A draft is a message whose blocks are being read.
-type draft struct {
-	model.Message
-	separator string // between texts
-	texts     []string
-	size      int // of the joined texts
-}
-
-func (d *draft) addText(text string) {
-	if text == "" {
-		return
-	}
-	separator := d.separator
-	if d.size == 0 {
-		separator = ""
-	}
-	if last := len(d.Cache) - 1; last >= 0 && d.Cache[last].Before == "" { // the mark stays in its place
-		d.Cache[last].Offset, d.Cache[last].Before = d.size, separator+text[:min(len(text), cacheAnchor)]
-	}
-	d.texts, d.size = append(d.texts, text), d.size+len(separator)+len(text)
-}
-
-func (d *draft) message() model.Message {
-	d.Content = strings.Join(d.texts, d.separator)
-	return d.Message
-}
-
-func paragraphs(role string) draft {
-	return draft{Message: model.Message{Role: role}, separator: "\n\n"}
+func paragraphs(role string) draft.Message {
+	return draft.Message{Message: model.Message{Role: role}, Separator: "\n\n"}
 }
 
 // presentText returns a string member that must be present, and may be empty.
@@ -81,7 +52,7 @@ func presentText(o *strictjson.Object, member string) string {
 
 // endBlock reads what every block may have, after its own members.
 func (x *exchange) endBlock(block *strictjson.Object, m *model.Message) {
-	markEnd(m, x.cacheTTL(block))
+	draft.Mark(m, x.cacheTTL(block))
 	x.ignoreRest(block)
 }
 
@@ -121,21 +92,21 @@ func (x *exchange) decodeUser(o *strictjson.Object) {
 			refuseBlock(block, kind, "text, image, document or tool_result")
 		}
 	}
-	if d.size > 0 || len(d.Files) > 0 || len(x.req.Messages) == before {
-		x.req.Messages = append(x.req.Messages, d.message())
+	if !d.Empty() || len(x.req.Messages) == before {
+		x.req.Messages = append(x.req.Messages, d.Done())
 	}
 }
 
 // decodeInput adds a text, an image or a document to d. It returns false for any other kind of block.
-func (x *exchange) decodeInput(block *strictjson.Object, kind string, d *draft) bool {
+func (x *exchange) decodeInput(block *strictjson.Object, kind string, d *draft.Message) bool {
 	switch kind {
 	case "text":
-		d.addText(presentText(block, "text"))
+		d.AddText(presentText(block, "text"), "")
 	case "image":
-		d.Files = append(d.Files, x.decodeSource(block.Object("source"), "", true))
+		d.AddFile(x.decodeSource(block.Object("source"), "", true))
 	case "document":
-		d.Files = append(d.Files, x.decodeSource(block.Object("source"), block.Text("title"), false))
-		d.addText(block.Text("context"))
+		d.AddFile(x.decodeSource(block.Object("source"), block.Text("title"), false))
+		d.AddText(block.Text("context"), "")
 	default:
 		return false
 	}
@@ -147,17 +118,22 @@ func (x *exchange) decodeResult(o *strictjson.Object) model.Message {
 	d := paragraphs("tool")
 	d.ToolCallID = o.RequiredText("tool_use_id")
 	if o.Kind("content") == '"' {
-		d.addText(o.Text("content"))
+		d.AddText(o.Text("content"), "")
 	}
 	for _, block := range o.Objects("content") {
-		if kind := block.Text("type"); !x.decodeInput(block, kind, &d) {
-			refuseBlock(block, kind, "text, image or document")
+		if kind := block.Text("type"); kind == "tool_reference" {
+			name := block.RequiredText("tool_name")
+			x.referenced = append(x.referenced, name)
+			d.AddText("The tool "+name+" is available now.", "")
+			x.endBlock(block, &d.Message)
+		} else if !x.decodeInput(block, kind, &d) {
+			refuseBlock(block, kind, "text, image, document or tool_reference")
 		}
 	}
-	m := d.message()
+	m := d.Done()
 	var failed bool
-	if o.Into("is_error", &failed); failed && !strings.HasPrefix(m.Content, failedPrefix) {
-		m.Content = failedPrefix + m.Content
+	if o.Into("is_error", &failed); failed {
+		draft.Fail(&m)
 	}
 	x.endBlock(o, &m)
 	return m
@@ -169,16 +145,16 @@ func (x *exchange) decodeAssistant(o *strictjson.Object) {
 		x.req.Messages = append(x.req.Messages, model.Message{Role: "assistant", Content: o.Text("content")})
 		return
 	}
-	d := draft{Message: model.Message{Role: "assistant"}}
+	d := draft.Message{Message: model.Message{Role: "assistant"}}
 	var thoughts thoughts
 	for _, block := range o.Objects("content") {
 		switch kind := block.Text("type"); kind {
 		case "text":
 			text := presentText(block, "text")
-			d.addText(text)
+			d.AddText(text, "")
 			thoughts.noteText(len(text))
 		case "tool_use":
-			d.ToolCalls = append(d.ToolCalls, model.ToolCall{
+			d.AddCall(model.ToolCall{
 				ID: block.RequiredText("id"), Name: block.RequiredText("name"), Arguments: rawObject(block, "input"),
 			})
 			thoughts.noteCall()
@@ -192,7 +168,7 @@ func (x *exchange) decodeAssistant(o *strictjson.Object) {
 		x.endBlock(block, &d.Message)
 	}
 	d.Reasoning, d.Vendor = thoughts.result()
-	x.req.Messages = append(x.req.Messages, d.message())
+	x.req.Messages = append(x.req.Messages, d.Done())
 }
 
 // decodeSource reads the source of an image or a document.
@@ -242,9 +218,6 @@ func (x *exchange) sourceText(o *strictjson.Object) string {
 	return strings.Join(texts, "\n\n")
 }
 
-// cacheAnchor is how many bytes of the text after a cache mark identify its place.
-const cacheAnchor = 64
-
 // cacheTTL returns the lifetime of the cache mark of o, or "" if it has none.
 func (x *exchange) cacheTTL(o *strictjson.Object) model.CacheTTL {
 	if o.Kind("cache_control") == 0 {
@@ -264,15 +237,4 @@ func (x *exchange) cacheTTL(o *strictjson.Object) model.CacheTTL {
 	}
 	x.ignoreRest(mark)
 	return ttl
-}
-
-// markEnd adds a cache mark at the end of the text that m has so far, unless ttl is "".
-func markEnd(m *model.Message, ttl model.CacheTTL) {
-	switch last := len(m.Cache) - 1; {
-	case ttl == "":
-	case last < 0 || m.Cache[last].Before != "":
-		m.Cache = append(m.Cache, model.CacheMark{TTL: ttl})
-	case ttl == model.CacheLong: // a second mark at the same place
-		m.Cache[last].TTL = ttl
-	}
 }

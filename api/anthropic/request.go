@@ -36,7 +36,15 @@ type exchange struct {
 	showThinking bool
 	// ignored has the paths of dropped members, and ignoredNames their last elements.
 	ignored, ignoredNames []string
-	blocks                blockWriter
+	// referenced has the names of the tools that the conversation has loaded or called.
+	referenced []string
+
+	blocks blockWriter
+	// Of a stream: how many tool calls have begun, the vendor's state that waits for a block to
+	// carry it, and whether one has.
+	calls   int
+	state   *model.VendorState
+	carried bool
 }
 
 // Request implements api.Exchange.
@@ -44,6 +52,19 @@ func (x *exchange) Request() *model.ChatRequest { return &x.req }
 
 // Ignored implements api.Exchange.
 func (x *exchange) Ignored() []string { return x.ignored }
+
+// FieldName implements api.Exchange.
+func (*exchange) FieldName(parameter string) string {
+	switch parameter {
+	case "reasoning_effort":
+		return "thinking"
+	case "reasoning_summary":
+		return "thinking.display"
+	case "parallel_tool_calls":
+		return "tool_choice.disable_parallel_tool_use"
+	}
+	return parameter
+}
 
 // Streams implements api.Exchange.
 func (x *exchange) Streams() bool { return x.stream }
@@ -67,6 +88,7 @@ func decode(o *strictjson.Object, needsMaxTokens bool) (api.Exchange, error) {
 	x.decodeTools(o)
 	x.decodeSampling(o)
 	x.decodeThinking(o, x.decodeOutput(o))
+	x.req.OmitReasoning = !x.showThinking
 	o.Only("mcp_servers", "[]")
 	o.Refuse("container", "inference_geo", "compaction", "resumption")
 	x.ignoreRest(o)
@@ -109,6 +131,7 @@ func rawObject(o *strictjson.Object, member string) json.RawMessage {
 
 func (x *exchange) decodeSampling(o *strictjson.Object) {
 	x.req.Temperature, x.req.TopP = fraction(o, "temperature"), fraction(o, "top_p")
+	o.Into("top_k", &x.req.TopK)
 	o.Into("stop_sequences", &x.req.Stop)
 	if len(x.req.Stop) > maxStops {
 		o.Fail("stop_sequences", "At most %d stop sequences are allowed.", maxStops)
@@ -169,9 +192,11 @@ func (x *exchange) decodeThinking(o *strictjson.Object, effort string) {
 	thinking := o.Object("thinking")
 	x.showThinking = true
 	switch thinking.Text("display") {
-	case "", "summarized":
+	case "":
+	case "summarized":
+		x.req.ReasoningSummary = "auto"
 	case "omitted":
-		x.showThinking = false
+		x.req.ReasoningSummary, x.showThinking = "none", false
 	default:
 		x.ignore(thinking, "display")
 	}
@@ -185,7 +210,9 @@ func (x *exchange) decodeThinking(o *strictjson.Object, effort string) {
 	}
 	switch kind {
 	case "enabled":
-		x.req.ReasoningEffort = cmp.Or(effort, effortOf(budget))
+		if effort == "" {
+			x.req.ReasoningEffort, x.req.ThinkingBudget = effortOf(budget), budget
+		}
 	case "adaptive":
 		x.req.ReasoningEffort = cmp.Or(effort, "high")
 	case "between_tools": // the gateway has no such mode, so the model's default applies

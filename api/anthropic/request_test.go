@@ -52,7 +52,7 @@ func TestMessages_ToolLoop(t *testing.T) {
 	x := mustDecode(t, toolLoop)
 	atEnd := []model.CacheMark{{TTL: model.CacheShort}}
 	want := &model.ChatRequest{
-		ModelRef: "m", MaxOutputTokens: new(int64(9)), ToolChoice: "required", ParallelToolCalls: new(false),
+		ModelRef: "m", MaxOutputTokens: new(int64(9)), ToolChoice: "required", ParallelToolCalls: new(false), OmitReasoning: true,
 		Tools: []model.Tool{{
 			ID: "read", Name: "read", Description: "Reads.", InputSchema: json.RawMessage(`{"type":"object"}`),
 			Strict: true, Cache: model.CacheLong,
@@ -60,11 +60,14 @@ func TestMessages_ToolLoop(t *testing.T) {
 		Messages: []model.Message{
 			{Role: "system", Content: "One."},
 			{Role: "system", Content: "Two.", Cache: atEnd},
-			{Role: "user", Content: "Context.\n\nTask.", Cache: []model.CacheMark{{TTL: model.CacheShort, Offset: 8, Before: "\n\nTask."}}},
+			{
+				Role: "user", Content: "Context.\n\nTask.", Cache: []model.CacheMark{{TTL: model.CacheShort, Offset: 8, Before: "\n\nTask."}},
+				Parts: []model.Part{{End: 8, Cache: model.CacheShort}, {Start: 10, End: 15}},
+			},
 			{Role: "assistant", Content: "Reading.", ToolCalls: []model.ToolCall{
 				{ID: "c1", ToolID: "read", Name: "read", Arguments: json.RawMessage(`{"n":1}`)},
 			}},
-			{Role: "tool", ToolCallID: "c1", Content: "Error: No file."},
+			{Role: "tool", ToolCallID: "c1", Content: "Error: No file.", Failed: true, Parts: []model.Part{{Start: 7, End: 15}}},
 			{Role: "user", Content: "Go on.", Cache: atEnd},
 		},
 	}
@@ -106,8 +109,8 @@ func TestMessages_Effort(t *testing.T) {
 
 func TestMessages_Ignored(t *testing.T) {
 	cited := `{"type":"text","text":"a","citations":[]}`
-	got := mustDecode(t, userBlock(cited+","+cited)+`,"top_k":5,"metadata":{},"output_config":{"task_budget":{}}`).Ignored()
-	want := []string{"messages[0].content[0].citations", "output_config.task_budget", "top_k", "metadata"}
+	got := mustDecode(t, userBlock(cited+","+cited)+`,"service_tier":"auto","metadata":{},"output_config":{"task_budget":{}}`).Ignored()
+	want := []string{"messages[0].content[0].citations", "output_config.task_budget", "service_tier", "metadata"}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}

@@ -1,35 +1,83 @@
 package anthropic
 
 import (
+	"cmp"
 	"encoding/json"
+	"slices"
 	"strconv"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
 
-// First implements api.Exchange. The answering model and the usage aren't known yet: the message has
-// the requested name and zeros, and message_delta has the route and all counts.
+// bytesPerToken estimates the input of a stream that begins before the model's answer does.
+const bytesPerToken = 4
+
+// First implements api.Exchange. The message has the requested name of the model, and counts of the
+// input that may be estimates. message_delta has the route and the final counts.
 func (x *exchange) First(a api.AnswerInfo) []byte {
 	const name = "message_start"
+	var counts usage
+	if a.Input != nil {
+		counts = usageOf(*a.Input)
+		counts.Output, counts.Details = 0, nil
+	} else {
+		size := model.Size(x.req.Messages)
+		for _, t := range x.req.Tools {
+			size += len(t.Description) + len(t.InputSchema)
+		}
+		counts.Input = int64(size/bytesPerToken + 1)
+	}
 	return appendEvent(nil, name, struct {
 		Type    string  `json:"type"`
 		Message message `json:"message"`
-	}{name, message{ID: a.ID, Type: "message", Role: "assistant", Model: x.req.ModelRef, Content: []any{}}})
+	}{name, message{ID: a.ID, Type: "message", Role: "assistant", Model: x.req.ModelRef, Content: []any{}, Usage: counts}})
 }
 
-// Delta implements api.Exchange. Tool calls wait for the end, because the vendor's state precedes them.
+// Delta implements api.Exchange. Tool calls that aren't early wait for the end, because the vendor's state precedes them.
 func (x *exchange) Delta(d model.Delta) []byte {
 	w := &x.blocks
 	if d.Reasoning != "" && x.showThinking {
 		w.thinking(d.Reasoning)
 	}
+	x.state = cmp.Or(d.Vendor, x.state)
 	if d.Text != "" {
+		if x.endThinking(); d.NewPart {
+			w.stop()
+		}
 		w.text(d.Text)
 	}
+	if call := d.ToolCall; call != nil && call.Early {
+		if call.Index == x.calls {
+			x.beginCall(call.ID, call.Name)
+		}
+		if call.Arguments != "" {
+			w.delta("input_json_delta", "partial_json", call.Arguments)
+		}
+	}
 	return w.take()
+}
+
+// endThinking ends an open thinking block, whose signature carries the state that waits.
+func (x *exchange) endThinking() {
+	if w := &x.blocks; w.open == "thinking" {
+		w.delta("signature_delta", "signature", signatureOf(x.state))
+		w.stop()
+		x.state, x.carried = nil, x.carried || x.state != nil
+	}
+}
+
+// beginCall begins the block of a tool call, after the state that waits.
+func (x *exchange) beginCall(id, name string) {
+	if x.endThinking(); x.state != nil {
+		x.blocks.start("redacted_thinking", stateBlock(x.state))
+		x.state, x.carried = nil, true
+	}
+	x.blocks.start("tool_use", toolUseBlock{"tool_use", id, name, json.RawMessage("{}")})
+	x.calls++
 }
 
 // KeepAlive implements api.Exchange.
@@ -38,14 +86,23 @@ func (*exchange) KeepAlive() []byte { return []byte("event: ping\ndata: {\"type\
 // Last implements api.Exchange: the vendor's state, the tool calls, the stop reason and the usage.
 func (x *exchange) Last(r *model.ChatResult, a api.AnswerInfo) []byte {
 	w := &x.blocks
-	if w.open == "thinking" {
-		w.sign(signatureOf(r))
-	} else if block, ok := stateBlock(r); ok {
-		w.start(block.Type, block)
+	calls := r.Message.ToolCalls
+	if r.FinishReason == "tool_calls" && slices.ContainsFunc(calls[:min(x.calls, len(calls))], malformed) {
+		// Libraries would make the call with as much of the arguments as they can parse.
+		return x.Failed(api.Failure{
+			Code: fault.Unavailable, Retryable: true, Message: "The model wrote a tool call whose arguments are not JSON; try again.",
+		}, a)
 	}
-	for _, call := range r.Message.ToolCalls {
-		w.start("tool_use", toolUseBlock{"tool_use", call.ID, call.Name, json.RawMessage("{}")})
+	if !x.carried || x.state != nil || w.open == "thinking" {
+		x.state = r.ReturnableState()
+	}
+	x.endThinking()
+	for _, call := range calls[min(x.calls, len(calls)):] {
+		x.beginCall(call.ID, call.Name)
 		w.delta("input_json_delta", "partial_json", string(turns.Arguments(call.Arguments)))
+	}
+	if x.calls > 0 && x.state != nil { // it came after the calls had begun
+		w.start("redacted_thinking", stateBlock(x.state))
 	}
 	w.stop()
 	const name = "message_delta"
@@ -57,6 +114,8 @@ func (x *exchange) Last(r *model.ChatResult, a api.AnswerInfo) []byte {
 	}{name, stopOf(r), usageOf(r.Usage), extrasOf(r, a)})
 	return append(events, "event: message_stop\ndata: {\"type\":\"message_stop\"}\n\n"...)
 }
+
+func malformed(call model.ToolCall) bool { return !rawjson.Valid(call.Arguments) }
 
 // Failed implements api.Exchange. The error is the last event: message_stop doesn't follow.
 func (*exchange) Failed(f api.Failure, a api.AnswerInfo) []byte {
@@ -96,17 +155,8 @@ func (w *blockWriter) thinking(fragment string) {
 	w.delta("thinking_delta", "thinking", fragment)
 }
 
-// sign ends the open thinking block.
-func (w *blockWriter) sign(signature string) {
-	w.delta("signature_delta", "signature", signature)
-	w.stop()
-}
-
 // start ends the open block, if there is one, and begins another.
 func (w *blockWriter) start(kind string, block any) {
-	if w.open == "thinking" { // the vendor's state is known only at the end of the answer
-		w.sign(ownPrefix)
-	}
 	w.stop()
 	w.open = kind
 	w.event("content_block_start", `,"content_block":`, string(rawjson.MustMarshal(block)))

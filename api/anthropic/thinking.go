@@ -21,14 +21,12 @@ const ownPrefix = "agentos:"
 // nativeDialect is the format of the state that backends of the kind anthropic read.
 const nativeDialect = "anthropic"
 
-// signatureOf returns the value that carries the vendor's state of an answer. The state is withheld
-// if policy has changed the answer, because it can contain the words that were removed.
-func signatureOf(r *model.ChatResult) string {
-	inOutput := func(r model.Redaction) bool { return strings.HasPrefix(r.Path, "output") }
-	if r.Message.Vendor == nil || slices.ContainsFunc(r.PolicyOutcome.Redactions, inOutput) {
+// signatureOf returns the value that carries a vendor's state, which may be nil.
+func signatureOf(state *model.VendorState) string {
+	if state == nil {
 		return ownPrefix
 	}
-	return ownPrefix + base64.RawURLEncoding.EncodeToString(rawjson.MustMarshal(r.Message.Vendor))
+	return ownPrefix + base64.RawURLEncoding.EncodeToString(rawjson.MustMarshal(state))
 }
 
 // thoughts collects the thinking blocks of an assistant message.

@@ -1,7 +1,9 @@
 package anthropic
 
 import (
+	"maps"
 	"regexp"
+	"slices"
 
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -20,23 +22,43 @@ func (x *exchange) decodeTools(o *strictjson.Object) {
 		return
 	}
 	names := make(map[string]bool, len(tools))
+	deferred := map[string]model.Tool{}
 	for _, tool := range tools {
+		var later bool
+		tool.Into("defer_loading", &later)
 		t := x.decodeTool(tool)
 		if names[t.Name] {
 			tool.Fail("name", "Two tools are named %q.", t.Name)
 		}
-		names[t.Name] = true
-		x.req.Tools = append(x.req.Tools, t)
+		if names[t.Name] = true; later {
+			deferred[t.Name] = t
+		} else {
+			x.req.Tools = append(x.req.Tools, t)
+		}
 	}
 	for i := range x.req.Messages {
 		for j := range x.req.Messages[i].ToolCalls {
 			if call := &x.req.Messages[i].ToolCalls[j]; names[call.Name] {
-				call.ToolID = call.Name
+				call.ToolID, x.referenced = call.Name, append(x.referenced, call.Name)
 			}
 		}
 	}
 	if o.Kind("tool_choice") != 0 {
 		x.decodeChoice(o.Object("tool_choice"), names)
+	}
+	x.load(deferred)
+}
+
+// load offers the deferred tools that the conversation has referred to or called, after the others.
+func (x *exchange) load(deferred map[string]model.Tool) {
+	if len(x.req.Tools) == 0 { // no tool could search for them
+		x.referenced = slices.Sorted(maps.Keys(deferred))
+	}
+	for _, name := range append(x.referenced, x.req.ToolChoice) {
+		if t, ok := deferred[name]; ok {
+			x.req.Tools = append(x.req.Tools, t)
+			delete(deferred, name)
+		}
 	}
 }
 

@@ -48,6 +48,8 @@ type RouteTaken struct {
 		Model   string `json:"model"`
 		Code    Code   `json:"code"`
 	} `json:"attempts"`
+	// Ignored names the request's parameters that the model didn't get.
+	Ignored []string `json:"ignored_fields,omitempty"`
 }
 
 // Message is one turn of a conversation, in OpenAI's form.

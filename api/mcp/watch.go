@@ -14,7 +14,7 @@ import (
 )
 
 // heartbeat is the longest time without a progress notification.
-const heartbeat = 5 * time.Second
+const heartbeat = 3 * time.Second
 
 // watch waits for a run during one tool call.
 type watch struct {

@@ -1,6 +1,8 @@
 package openai
 
 import (
+	"cmp"
+
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -29,8 +31,8 @@ func (Dialect) Chat(body *strictjson.Object) (api.Exchange, error) {
 }
 
 // Embeddings implements api.OpenAI.
-func (d Dialect) Embeddings(body *strictjson.Object) (api.OpenAIEmbed, error) {
-	e, err := ReadEmbed(body, d.Vocabulary)
+func (d Dialect) Embeddings(body *strictjson.Object, served func(modelRef string) string) (api.OpenAIEmbed, error) {
+	e, err := ReadEmbed(body, d.Vocabulary.behind(served))
 	if err != nil {
 		return nil, err
 	}
@@ -216,14 +218,24 @@ func (c *Chat) First(a api.AnswerInfo) []byte {
 	return c.frame([]pieceChoice{{Delta: delta{Role: "assistant", Content: &empty}}}, nil, extras{})
 }
 
-// Delta implements api.Exchange. Tool calls wait for the end: only then is it known what else clients have to return with them, and
-// clients read that from a call's first piece.
+// Delta implements api.Exchange. Tool calls that aren't early wait for the end: only then is it known what else clients have
+// to return with them, and clients read that from a call's first piece.
 func (c *Chat) Delta(d model.Delta) []byte {
 	w := delta{Reasoning: d.Reasoning}
 	if d.Text != "" {
 		w.Content = &d.Text
 	}
-	if w.Content == nil && w.Reasoning == "" {
+	c.state = cmp.Or(d.Vendor, c.state)
+	if call := d.ToolCall; call != nil && call.Early {
+		piece := toolCall{Index: &call.Index, Function: function{Name: call.Name, Arguments: call.Arguments}}
+		if call.Index == c.calls {
+			_, more := vendorFields(&model.Message{Vendor: c.state, ToolCalls: []model.ToolCall{{ID: call.ID}}}, &model.PolicyOutcome{})
+			piece.ID, piece.Type, piece.more = call.ID, "function", more[call.ID]
+			c.calls, c.state, c.carried = c.calls+1, nil, c.carried || piece.more != nil
+		}
+		w.ToolCalls = []toolCall{piece}
+	}
+	if w.Content == nil && w.Reasoning == "" && w.ToolCalls == nil {
 		return nil
 	}
 	return c.piece(w)
@@ -231,14 +243,22 @@ func (c *Chat) Delta(d model.Delta) []byte {
 
 func (c *Chat) piece(d delta) []byte { return c.frame([]pieceChoice{{Delta: d}}, nil, extras{}) }
 
-// calls returns the pieces with the tool calls, and with what the model's vendor adds to the message.
-func (c *Chat) calls(r *model.ChatResult) []byte {
+// lateCalls returns the pieces with the tool calls that weren't early, and with what the model's vendor adds to the message.
+func (c *Chat) lateCalls(r *model.ChatResult) []byte {
 	var b []byte
-	more, moreOfCalls := vendorFields(&r.Message, &r.PolicyOutcome)
-	if len(more) > 0 {
-		b = c.piece(delta{more: more})
+	late := r.Message
+	if c.state != nil && !c.carried && c.calls > 0 && len(late.ToolCalls) > 0 { // it came after the first call had begun
+		if _, more := vendorFields(&late, &r.PolicyOutcome); more[late.ToolCalls[0].ID] != nil {
+			b = c.piece(delta{ToolCalls: []toolCall{{Index: new(0), more: more[late.ToolCalls[0].ID]}}})
+		}
 	}
-	for i, call := range r.Message.ToolCalls {
+	late.ToolCalls = late.ToolCalls[min(c.calls, len(late.ToolCalls)):]
+	more, moreOfCalls := vendorFields(&late, &r.PolicyOutcome)
+	if len(more) > 0 {
+		b = append(b, c.piece(delta{more: more})...)
+	}
+	for i, call := range late.ToolCalls {
+		i += c.calls
 		begin := toolCall{Index: &i, ID: call.ID, Type: "function", Function: function{Name: call.Name}, more: moreOfCalls[call.ID]}
 		rest := toolCall{Index: &i, Function: function{Arguments: rawjson.TextOrRaw(call.Arguments)}}
 		b = append(append(b, c.piece(delta{ToolCalls: []toolCall{begin}})...), c.piece(delta{ToolCalls: []toolCall{rest}})...)
@@ -251,7 +271,7 @@ func (c *Chat) Last(r *model.ChatResult, a api.AnswerInfo) []byte {
 	reason := finish(r)
 	end := []pieceChoice{{FinishReason: &reason}}
 	x := newExtras(r.PolicyOutcome, r.Route, r.LatencyMS, a)
-	b := c.calls(r)
+	b := c.lateCalls(r)
 	if r.Message.Refused {
 		b = append(b, c.piece(delta{Refusal: r.Message.Content})...)
 	}

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/api/internal/draft"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
-	wire "github.com/nexixai/agentos/model/provider/openai"
 )
 
 const (
@@ -28,6 +27,12 @@ type Chat struct {
 	includeUsage bool
 	head         chunkHead
 	ignored      []string
+
+	// Of a stream: how many tool calls have begun, the vendor's state that waits for the next, and
+	// whether one has carried any.
+	calls   int
+	state   *model.VendorState
+	carried bool
 }
 
 // Request returns the request in the gateway's form.
@@ -35,6 +40,9 @@ func (c *Chat) Request() *model.ChatRequest { return &c.req }
 
 // Ignored implements api.Exchange.
 func (c *Chat) Ignored() []string { return c.ignored }
+
+// FieldName implements api.Exchange.
+func (*Chat) FieldName(parameter string) string { return parameter }
 
 // Streams reports whether the answer is to be streamed.
 func (c *Chat) Streams() bool { return c.stream }
@@ -50,6 +58,7 @@ func ReadChat(o *strictjson.Object) (*Chat, error) {
 	c.decodeBound(o)
 	c.decodeFormat(o)
 	c.decodeStream(o)
+	c.decodeHints(o)
 	refuseOthers(o)
 	if err := o.Err(); err != nil {
 		return nil, err
@@ -62,7 +71,7 @@ func (c *Chat) decodeMessages(o *object) {
 	messages := o.Objects("messages")
 	c.req.Messages = make([]model.Message, len(messages))
 	for i, m := range messages {
-		c.decodeMessage(m, &c.req.Messages[i])
+		c.req.Messages[i] = c.decodeMessage(m)
 	}
 	if len(c.req.Messages) == 0 {
 		if o.Kind("input") != 0 {
@@ -74,7 +83,8 @@ func (c *Chat) decodeMessages(o *object) {
 	markEnd(o, &c.req.Messages[len(c.req.Messages)-1])
 }
 
-func (c *Chat) decodeMessage(o *object, m *model.Message) {
+func (c *Chat) decodeMessage(o *object) model.Message {
+	var m draft.Message
 	m.Role = o.Text("role")
 	switch m.Role {
 	case "developer":
@@ -84,11 +94,11 @@ func (c *Chat) decodeMessage(o *object, m *model.Message) {
 		o.Fail("role", "%s is system, developer, user, assistant or tool.", o.Name("role"))
 	}
 	hasContent := o.Kind("content") != 0
-	c.decodeContent(o, m)
-	markEnd(o, m)
+	c.decodeContent(o, &m)
+	ttl := cacheTTL(o)
 	m.Name = o.Text("name")
 	if m.Role == "assistant" {
-		decodeAssistant(o, m)
+		decodeAssistant(o, &m)
 	} else if !hasContent {
 		o.Fail("content", "A message of the %s needs content.", m.Role)
 	}
@@ -98,22 +108,30 @@ func (c *Chat) decodeMessage(o *object, m *model.Message) {
 		}
 	}
 	o.Refuse("tool_calls", "tool_call_id", "function_call", "audio")
+	draft.Mark(&m.Message, ttl)
+	return m.Done()
 }
 
 // decodeAssistant reads the fields that only messages of the model have. Clients send its answers back as they received them.
-func decodeAssistant(o *object, m *model.Message) {
+func decodeAssistant(o *object, m *draft.Message) {
 	if refusal := o.Text("refusal"); m.Content == "" {
 		m.Content = refusal
 	}
-	more := map[string]wire.Members{}
+	var more []callMembers
 	for _, raw := range o.Objects("tool_calls") {
 		call := decodeCall(raw)
-		m.ToolCalls = append(m.ToolCalls, call)
-		markEnd(raw, m)
-		more[call.ID] = unread(raw)
+		if m.Empty() { // calls after a string need no parts
+			m.ToolCalls = append(m.ToolCalls, call)
+		} else {
+			m.AddCall(call)
+		}
+		markEnd(raw, &m.Message)
+		if members := unread(raw); members != nil {
+			more = append(more, callMembers{call.ID, members})
+		}
 	}
 	o.Refuse("tool_call_id", "function_call", "audio")
-	returned(o, m, more)
+	returned(o, &m.Message, more)
 }
 
 func decodeCall(o *object) (call model.ToolCall) {
@@ -137,27 +155,22 @@ func decodeCall(o *object) (call model.ToolCall) {
 }
 
 // decodeContent reads the content of m: a string, or a list of parts.
-func (c *Chat) decodeContent(o *object, m *model.Message) {
+func (c *Chat) decodeContent(o *object, m *draft.Message) {
 	if o.Kind("content") != '[' {
 		m.Content = o.Text("content")
 		return
 	}
-	var texts []string
-	size := 0
 	for _, part := range o.Objects("content") {
-		if kind := part.Text("type"); kind != "text" {
+		switch kind := part.Text("type"); {
+		case kind != "text":
 			c.decodeFilePart(part, kind, m)
-			continue
-		}
-		if part.Kind("text") == 0 {
+		case part.Kind("text") == 0:
 			part.Fail("text", "%s is missing.", part.Name("text"))
+		default:
+			m.AddText(part.Text("text"), "")
 		}
-		text := part.Text("text")
-		anchorMark(m, size, text)
-		markEnd(part, m)
-		texts, size = append(texts, text), size+len(text)
+		markEnd(part, &m.Message)
 	}
-	m.Content = strings.Join(texts, "")
 }
 
 func (c *Chat) decodeSampling(o *object) {
@@ -170,6 +183,8 @@ func (c *Chat) decodeSampling(o *object) {
 			o.Fail(f.member, "%s is a number from 0 to %v.", f.member, f.most)
 		}
 	}
+	c.req.FrequencyPenalty, c.req.PresencePenalty = draft.Penalty(o, "frequency_penalty"), draft.Penalty(o, "presence_penalty")
+	o.Into("top_k", &c.req.TopK)
 	o.Into("seed", &c.req.Seed)
 	c.req.ReasoningEffort = o.Text("reasoning_effort")
 	c.decodeStop(o)
@@ -240,6 +255,19 @@ func (c *Chat) decodeStream(o *object) {
 	options.Only("include_obfuscation", "false")
 }
 
+// decodeHints reads the fields that an answer can do without.
+func (c *Chat) decodeHints(o *object) {
+	c.req.Verbosity, c.req.PromptCacheKey = o.Text("verbosity"), o.Text("prompt_cache_key")
+	var store bool
+	var metadata map[string]json.RawMessage
+	if o.Into("metadata", &metadata); len(metadata) > 0 {
+		c.ignored = append(c.ignored, "metadata")
+	}
+	if o.Into("store", &store); store {
+		c.ignored = append(c.ignored, "store")
+	}
+}
+
 // refuseOthers rejects fields that have a meaning which the gateway doesn't support.
 func refuseOthers(o *object) {
 	for _, f := range []struct {
@@ -250,10 +278,6 @@ func refuseOthers(o *object) {
 		{"logprobs", []string{"false"}},
 		{"top_logprobs", []string{"0"}},
 		{"logit_bias", []string{"{}"}},
-		{"presence_penalty", []string{"0"}},
-		{"frequency_penalty", []string{"0"}},
-		{"store", []string{"false"}},
-		{"metadata", []string{"{}"}},
 		{"modalities", []string{`["text"]`}},
 		{"service_tier", []string{`"auto"`, `"default"`}},
 	} {
@@ -261,17 +285,14 @@ func refuseOthers(o *object) {
 	}
 	o.Instead("functions", "tools")
 	o.Instead("function_call", "tool_choice")
-	o.Refuse(
-		"audio", "prediction", "web_search_options", "verbosity",
-		"top_k", "top_a", "min_p", "repetition_penalty", // of other vendors that use this format
-	)
+	o.Refuse("audio", "prediction", "web_search_options")
 }
 
 // ignoredDetail names the resolution that a client asks for an image, which vendors don't get.
 const ignoredDetail = "messages.content.image_url.detail"
 
 // decodeFilePart adds a part that isn't a text to the files of m.
-func (c *Chat) decodeFilePart(part *object, kind string, m *model.Message) {
+func (c *Chat) decodeFilePart(part *object, kind string, m *draft.Message) {
 	switch {
 	case kind != "image_url" && kind != "file":
 		part.Fail("type", "A part of a message is text, image_url or file; %.64q is not supported.", kind)
@@ -287,8 +308,7 @@ func (c *Chat) decodeFilePart(part *object, kind string, m *model.Message) {
 	}
 	f, err := decode(part.Object(kind))
 	part.Record(err)
-	m.Files = append(m.Files, f)
-	markEnd(part, m)
+	m.AddFile(f)
 }
 
 func (c *Chat) decodeImage(o *object) (model.File, error) {
@@ -305,9 +325,6 @@ func decodeFile(o *object) (model.File, error) {
 	}
 	return file.Inline{Field: o.Name("file_data"), Name: o.Text("filename")}.FromData(o.Text("file_data"))
 }
-
-// cacheAnchor is how many bytes of the text after a cache mark identify its place.
-const cacheAnchor = 64
 
 // cacheTTL takes the member cache_control, which clients of Anthropic's models add to tools, messages
 // and their parts. It is only a hint, so one of another form is ignored.
@@ -328,20 +345,4 @@ func cacheTTL(o *object) model.CacheTTL {
 }
 
 // markEnd adds the cache mark of o, if it has one, at the end of the text that m has so far.
-func markEnd(o *object, m *model.Message) {
-	ttl, last := cacheTTL(o), len(m.Cache)-1
-	switch {
-	case ttl == "":
-	case last < 0 || m.Cache[last].Before != "":
-		m.Cache = append(m.Cache, model.CacheMark{TTL: ttl})
-	case ttl == model.CacheLong: // a second mark at the same place
-		m.Cache[last].TTL = ttl
-	}
-}
-
-// anchorMark keeps a mark at the end of m in its place when more text follows at offset.
-func anchorMark(m *model.Message, offset int, more string) {
-	if last := len(m.Cache) - 1; last >= 0 && m.Cache[last].Before == "" {
-		m.Cache[last].Offset, m.Cache[last].Before = offset, more[:min(len(more), cacheAnchor)]
-	}
-}
+func markEnd(o *object, m *model.Message) { draft.Mark(m, cacheTTL(o)) }

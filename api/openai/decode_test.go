@@ -35,7 +35,7 @@ func TestDecodeChat(t *testing.T) {
 		RequestID: "req_1", ModelRef: "tier:fast",
 		Messages: []model.Message{
 			{Role: "system", Content: "be kind"},
-			{Role: "user", Content: "ab", Name: "bob"},
+			{Role: "user", Content: "ab", Name: "bob", Parts: []model.Part{{End: 1}, {Start: 1, End: 2}}},
 			{Role: "assistant", ToolCalls: []model.ToolCall{
 				{ID: "1", ToolID: "f", Name: "f", Arguments: json.RawMessage(`{"x":1}`)}, {ID: "2", Name: "gone", Arguments: json.RawMessage(`{}`)},
 			}},
@@ -103,11 +103,11 @@ func TestDecodeChat_Refuses(t *testing.T) {
 		`{` + base + `,"logprobs":true}`:                                                            "logprobs",
 		`{` + base + `,"top_logprobs":3}`:                                                           "top_logprobs",
 		`{` + base + `,"logit_bias":{"50256":-100}}`:                                                "logit_bias",
-		`{` + base + `,"presence_penalty":0.5}`:                                                     "presence_penalty",
-		`{` + base + `,"frequency_penalty":-1}`:                                                     "frequency_penalty",
+		`{` + base + `,"presence_penalty":2.5}`:                                                     "presence_penalty",
+		`{` + base + `,"frequency_penalty":-3}`:                                                     "frequency_penalty",
 		`{` + base + `,"reasoning_effort":5}`:                                                       "reasoning_effort",
 		`{` + base + `,"functions":[]}`:                                                             "functions",
-		`{` + base + `,"top_k":5}`:                                                                  "top_k",
+		`{` + base + `,"top_k":"5"}`:                                                                "top_k",
 		`{` + base + `,"model":"x"}`:                                                                "model",
 		`{` + base + `,"max_tokens":0}`:                                                             "max_tokens",
 		`{` + base + `,"max_tokens":-1}`:                                                            "max_tokens",

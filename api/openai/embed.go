@@ -27,6 +27,23 @@ func (e *Embed) Ignored() []string { return e.ignored }
 // Vocabulary returns the text that tokens stand for at a model, or an error if it doesn't know the model's vocabulary or a token.
 type Vocabulary func(modelRef string, tokens []uint) (string, error)
 
+// behind returns v for one request. If v doesn't know the name, it tries the model that serves it.
+func (v Vocabulary) behind(served func(modelRef string) string) Vocabulary {
+	if v == nil {
+		return nil
+	}
+	var modelID *string
+	return func(modelRef string, tokens []uint) (string, error) {
+		if modelID == nil {
+			if text, err := v(modelRef, tokens); err == nil {
+				return text, nil
+			}
+			modelID = new(served(modelRef))
+		}
+		return v(*modelID, tokens)
+	}
+}
+
 // ReadEmbed reads the body of POST /v1/embeddings. Some clients send tokens in the place of texts.
 // They are turned back into text, so that policy applies to them and any model can embed them; v may be nil.
 func ReadEmbed(o *strictjson.Object, v Vocabulary) (*Embed, error) {

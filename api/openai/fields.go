@@ -18,15 +18,10 @@ func modelName(o *object) string {
 	return name
 }
 
-// bookkeeping are fields for a vendor's own records, which don't affect the answer.
-var bookkeeping = []string{"user", "safety_identifier", "prompt_cache_key"}
-
 // ignoredNames returns the names of the members that nobody has read, sorted.
 func ignoredNames(o *object) (names []string) {
 	for name := range o.Rest() {
-		if !slices.Contains(bookkeeping, name) {
-			names = append(names, name)
-		}
+		names = append(names, name)
 	}
 	slices.Sort(names)
 	return names

@@ -81,23 +81,29 @@ func carriedState(more wire.Members) *model.VendorState {
 	return &v
 }
 
+// callMembers are the members that a tool call has beside the usual ones.
+type callMembers struct {
+	id      string
+	members wire.Members
+}
+
 // returned takes what a client returns of an earlier answer beside the usual members: the model's thoughts, and what its vendor wants
-// back. calls has the members of tool calls by their ids.
-func returned(o *object, m *model.Message, calls map[string]wire.Members) {
+// back. In a stream, a later call may carry a later state.
+func returned(o *object, m *model.Message, calls []callMembers) {
 	for _, name := range []string{"reasoning", "reasoning_content"} {
 		o.Into(name, &m.Reasoning)
 	}
 	s := wire.State{Message: unread(o).Extra()}
-	for id, more := range calls {
-		if v := carriedState(more); v != nil {
+	for _, call := range slices.Backward(calls) {
+		if v := carriedState(call.members); v != nil {
 			m.Vendor = v
 			return
 		}
-		if more = more.Extra(); len(more) > 0 {
+		if more := call.members.Extra(); len(more) > 0 {
 			if s.Calls == nil {
 				s.Calls = map[string]wire.Members{}
 			}
-			s.Calls[id] = more
+			s.Calls[call.id] = more
 		}
 	}
 	if m.Reasoning != "" || len(s.Message) > 0 || len(s.Calls) > 0 {

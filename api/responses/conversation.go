@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/nexixai/agentos/api/internal/draft"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	wire "github.com/nexixai/agentos/model/provider/openai"
@@ -22,21 +23,14 @@ type conversation struct {
 
 // assistantTurn holds consecutive items of the model.
 type assistantTurn struct {
-	texts, thoughts []string
-	calls           []model.ToolCall
-	state           *model.VendorState
-}
-
-func (t *assistantTurn) addText(text string) {
-	if text != "" {
-		t.texts = append(t.texts, text)
-	}
+	draft.Message
+	thoughts []string
 }
 
 // assistant returns the model's current turn, which it begins if necessary.
 func (c *conversation) assistant() *assistantTurn {
 	if c.turn == nil {
-		c.turn = new(assistantTurn)
+		c.turn = &assistantTurn{Message: draft.Message{Separator: "\n\n"}}
 	}
 	return c.turn
 }
@@ -44,13 +38,11 @@ func (c *conversation) assistant() *assistantTurn {
 // endTurn adds the model's current turn as a message. Reasoning alone is none.
 func (c *conversation) endTurn() {
 	t := c.turn
-	if c.turn = nil; t == nil || len(t.texts) == 0 && len(t.calls) == 0 {
+	if c.turn = nil; t == nil || t.Empty() {
 		return
 	}
-	m := model.Message{
-		Role: "assistant", Content: strings.Join(t.texts, "\n\n"), Reasoning: strings.Join(t.thoughts, "\n\n"),
-		ToolCalls: t.calls, Vendor: t.state,
-	}
+	m := t.Done()
+	m.Role, m.Reasoning = "assistant", strings.Join(t.thoughts, "\n\n")
 	if m.Vendor == nil && m.Reasoning != "" { // for vendors that want only the text of their thoughts back
 		m.Vendor = &model.VendorState{Dialect: wire.FromClient, Data: json.RawMessage("{}")}
 	}

@@ -122,6 +122,7 @@ type storedMessage struct {
 	ToolCallID string             `json:"tool_call_id,omitempty"`
 	Vendor     *model.VendorState `json:"vendor_state,omitempty"`
 	Files      []storedFile       `json:"files,omitempty"`
+	Parts      []model.Part       `json:"parts,omitempty"`
 }
 
 type storedCall struct {
@@ -140,7 +141,10 @@ func encodeMessages(messages []model.Message) [][]byte {
 	lines := make([][]byte, len(messages))
 	for i := range messages {
 		m := &messages[i]
-		s := storedMessage{Role: m.Role, Content: m.Content, Reasoning: m.Reasoning, ToolCallID: m.ToolCallID, Vendor: m.Vendor}
+		s := storedMessage{
+			Role: m.Role, Content: m.Content, Reasoning: m.Reasoning, ToolCallID: m.ToolCallID, Vendor: m.Vendor,
+			Parts: m.Layout(),
+		}
 		for _, call := range m.ToolCalls {
 			s.ToolCalls = append(s.ToolCalls, storedCall{call.ID, call.Name, string(call.Arguments)})
 		}
@@ -153,7 +157,7 @@ func encodeMessages(messages []model.Message) [][]byte {
 }
 
 func (s *storedMessage) message() model.Message {
-	m := model.Message{Role: s.Role, Content: s.Content, Reasoning: s.Reasoning, ToolCallID: s.ToolCallID, Vendor: s.Vendor}
+	m := model.Message{Role: s.Role, Content: s.Content, Reasoning: s.Reasoning, ToolCallID: s.ToolCallID, Vendor: s.Vendor, Parts: s.Parts}
 	for _, call := range s.ToolCalls {
 		m.ToolCalls = append(m.ToolCalls, model.ToolCall{ID: call.ID, Name: call.Name, Arguments: json.RawMessage(call.Arguments)})
 	}

@@ -3,9 +3,9 @@ package responses
 import (
 	"cmp"
 	"encoding/json"
-	"strings"
 
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/api/internal/draft"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -101,7 +101,7 @@ func (d *inputDecoder) item(o *object) {
 }
 
 func (d *inputDecoder) message(o *object) {
-	m := model.Message{Role: o.Text("role")}
+	m := draft.Message{Message: model.Message{Role: o.Text("role")}, Separator: "\n"}
 	switch m.Role {
 	case "developer":
 		m.Role = "system"
@@ -109,11 +109,16 @@ func (d *inputDecoder) message(o *object) {
 	default:
 		o.Fail("role", "%s is system, developer, user or assistant.", o.Name("role"))
 	}
-	if d.content(o, "content", &m); m.Role == "assistant" {
-		d.assistant().addText(m.Content)
-	} else {
-		d.add(m)
+	if m.Role != "assistant" {
+		d.content(o, "content", &m, "")
+		d.add(m.Done())
+		return
 	}
+	phase := o.Text("phase")
+	if phase != "" && phase != commentary && phase != finalAnswer {
+		o.Fail("phase", "%s is commentary or final_answer.", o.Name("phase"))
+	}
+	d.content(o, "content", &d.assistant().Message, phase)
 }
 
 func (d *inputDecoder) toolCall(o *object, kind string) {
@@ -128,15 +133,14 @@ func (d *inputDecoder) toolCall(o *object, kind string) {
 	} else { // the model wrote it so, and the client returns it
 		call.Arguments = rawjson.MustMarshal(text)
 	}
-	turn := d.assistant()
-	turn.calls = append(turn.calls, call)
+	d.assistant().AddCall(call)
 }
 
 func (d *inputDecoder) toolOutput(o *object) {
-	m := model.Message{Role: "tool", ToolCallID: o.RequiredText("call_id")}
+	m := draft.Message{Message: model.Message{Role: "tool", ToolCallID: o.RequiredText("call_id")}, Separator: "\n"}
 	o.Take("name") // the call has it
-	d.content(o, "output", &m)
-	d.add(m)
+	d.content(o, "output", &m, "")
+	d.add(m.Done())
 }
 
 func (d *inputDecoder) reasoning(o *object) {
@@ -152,37 +156,36 @@ func (d *inputDecoder) reasoning(o *object) {
 	case !ok:
 		d.ignore(o, "encrypted_content")
 	case state != nil:
-		turn.state = state
+		turn.Vendor = state
 	}
 }
 
 // content reads a member that is a text or a list of parts into m.
-func (d *inputDecoder) content(o *object, member string, m *model.Message) {
+func (d *inputDecoder) content(o *object, member string, m *draft.Message, phase string) {
 	switch o.Kind(member) {
 	case 0:
 		o.Fail(member, "%s is missing.", o.Name(member))
 		return
 	case '"':
-		m.Content = o.Text(member)
+		m.AddText(o.Text(member), phase)
 		return
 	}
-	var texts []string
 	for _, part := range o.Objects(member) {
 		switch kind := part.Text("type"); kind {
 		case "input_text", "output_text", "text":
 			if part.Kind("text") == 0 {
 				part.Fail("text", "%s is missing.", part.Name("text"))
 			}
-			texts = append(texts, part.Text("text"))
+			m.AddText(part.Text("text"), phase)
 			d.hint(part, "annotations", "[]")
 			d.hint(part, "logprobs", "[]")
 		case "refusal":
-			texts = append(texts, part.Text("refusal"))
+			m.AddText(part.Text("refusal"), phase)
 		case "input_image", "input_file":
 			if m.Role != "user" && m.Role != "tool" {
 				part.Fail("type", "Only messages of the user and outputs of tools can have images and files.")
 			}
-			m.Files = append(m.Files, d.file(part, kind == "input_image"))
+			m.AddFile(d.file(part, kind == "input_image"))
 		default:
 			part.Fail("type", "A part is a text, input_image or input_file; %.64q is not supported.", kind)
 		}
@@ -190,7 +193,6 @@ func (d *inputDecoder) content(o *object, member string, m *model.Message) {
 			return
 		}
 	}
-	m.Content = strings.Join(texts, "\n")
 }
 
 // file reads a part with an image or a file.

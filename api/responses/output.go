@@ -5,20 +5,25 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 )
 
 // output is the part of a response that has been produced so far.
 type output struct {
-	items    []byte // the finished items, separated by commas
-	count    int    // of the finished items
-	open     *textItem
+	items []byte // the finished items, separated by commas
+	count int    // of the finished items
+	open  *textItem
+	call  *callItem // at most one item is open
+	calls int       // that have begun
+	// state is the vendor's state that waits for an item to carry it; carried says that one has.
+	state    *model.VendorState
+	carried  bool
 	finished time.Time
 	settings []byte // the result of appendSettings
 
 	// What the items have of the answer's text and reasoning.
 	said, thought strings.Builder
+	remarks       int // of the answer's commentary
 
 	events   []byte // those that haven't been handed out yet
 	sequence int64  // the number of the next event
@@ -47,10 +52,16 @@ var (
 	}
 )
 
+// The phases of a message.
+const (
+	commentary  = "commentary"
+	finalAnswer = "final_answer"
+)
+
 // textItem is a message or a reasoning item that isn't finished yet.
 type textItem struct {
 	*textKind
-	id         string
+	id, phase  string
 	place      []byte // the members by which events refer to the item's part; nil until it has one
 	deltaEvent string
 	all        *strings.Builder // output.said or output.thought
@@ -60,6 +71,9 @@ type textItem struct {
 // json returns the item with the given part, which may be nil. Only reasoning has a state.
 func (it *textItem) json(status string, part []byte, state *model.VendorState) []byte {
 	b := text(text(make([]byte, 0, len(part)+192), `{"type":`, it.itemType), `,"id":`, it.id)
+	if it.phase != "" {
+		b = text(b, `,"phase":`, it.phase)
+	}
 	if it.textKind == messageKind {
 		b = append(text(b, `,"status":`, status), `,"role":"assistant","content":[`...)
 	} else {
@@ -78,12 +92,21 @@ func (x *exchange) openItem(kind *textKind) *textItem {
 	if o.open != nil && o.open.textKind == kind {
 		return o.open
 	}
+	switch {
+	case kind == reasoningKind:
+		return x.beginItem(kind, &o.thought, "")
+	case o.remarks > 0:
+		return x.beginItem(kind, &o.said, finalAnswer)
+	}
+	return x.beginItem(kind, &o.said, "")
+}
+
+// beginItem finishes the open item, and begins one whose text is added to all.
+func (x *exchange) beginItem(kind *textKind, all *strings.Builder, phase string) *textItem {
+	o := &x.output
 	x.closeItem(completed, nil)
 	it := &textItem{
-		textKind: kind, id: itemID(kind.idPrefix, x.info.ID, o.count), deltaEvent: kind.textEvent + "delta", all: &o.said,
-	}
-	if kind == reasoningKind {
-		it.all = &o.thought
+		textKind: kind, id: itemID(kind.idPrefix, x.info.ID, o.count), phase: phase, deltaEvent: kind.textEvent + "delta", all: all,
 	}
 	it.start, o.open = it.all.Len(), it
 	x.itemEvent("response.output_item.added", it.json(inProgress, nil, nil))
@@ -103,8 +126,27 @@ func (x *exchange) addText(kind *textKind, fragment string) {
 	}
 }
 
+// addCommentary adds a whole message with the phase commentary.
+func (x *exchange) addCommentary(remark string) {
+	x.addState()
+	x.beginItem(messageKind, new(strings.Builder), commentary)
+	x.addText(messageKind, remark)
+	x.closeItem(completed, nil)
+	x.output.remarks++
+}
+
+// addState puts the state that waits into the open reasoning item, or into a new one.
+func (x *exchange) addState() {
+	if o := &x.output; o.state != nil {
+		x.openItem(reasoningKind)
+		x.closeItem(completed, o.state)
+		o.state, o.carried = nil, true
+	}
+}
+
 // closeItem finishes the open item, if there is one.
 func (x *exchange) closeItem(status string, state *model.VendorState) {
+	x.closeCall(status)
 	it := x.output.open
 	if it == nil {
 		return
@@ -131,8 +173,8 @@ func (x *exchange) addItem(item []byte) {
 
 // finish completes the output with what hasn't been streamed. Only its first call has an effect.
 //
-// A vendor's state is known only at the end. If text has been streamed by then, the state follows it
-// in a reasoning item of its own, because clients expect one item to end before the next begins.
+// If a vendor's state is known only after text has been streamed, it follows the text in a reasoning
+// item of its own, because clients expect one item to end before the next begins.
 func (x *exchange) finish(r *model.ChatResult) {
 	o, m := &x.output, &r.Message
 	if !o.finished.IsZero() {
@@ -140,33 +182,48 @@ func (x *exchange) finish(r *model.ChatResult) {
 	}
 	o.finished = time.Now()
 	x.begin()
-	state, status := r.ReturnableState(), resultOf(r).status
-	thought, said := unsent(m.Reasoning, &o.thought), unsent(m.Content, &o.said)
+	if !o.carried && o.calls == 0 || o.state != nil {
+		o.state = r.ReturnableState()
+	}
+	status := resultOf(r).status
 	reason := func() {
-		if thought != "" {
+		if thought := unsent(m.Reasoning, &o.thought); thought != "" {
 			x.addText(reasoningKind, thought)
 		}
-		if state != nil {
-			x.openItem(reasoningKind)
-			x.closeItem(completed, state)
-		}
+		x.addState()
 	}
-	textBegun := o.said.Len() > 0
-	if !textBegun {
+	begun := o.said.Len() > 0 || o.calls > 0
+	if !begun {
 		reason()
 	}
-	if said != "" || !textBegun && len(m.ToolCalls) == 0 { // without any message, clients would ask again
+	for _, remark := range m.Commentary[min(o.remarks, len(m.Commentary)):] {
+		x.addCommentary(remark)
+	}
+	switch said := unsent(m.Content, &o.said); {
+	case !begun && m.Layout() != nil:
+		x.addParts(m, status)
+	case said != "" || !begun && len(m.ToolCalls)+o.remarks == 0: // without any message, clients would ask again
 		x.addText(messageKind, said)
 	}
-	if o.open != nil && o.open.textKind == messageKind {
+	if o.open == nil || o.open.textKind == messageKind {
 		x.closeItem(status, nil)
 	}
-	if textBegun {
-		reason()
-	}
+	reason()
 	x.closeItem(completed, nil)
-	for i := range m.ToolCalls {
-		x.addCall(&m.ToolCalls[i], status)
+	for o.calls < len(m.ToolCalls) {
+		x.addCall(&m.ToolCalls[o.calls], status)
+	}
+}
+
+// addParts adds the texts and calls of an answer in the order of its layout.
+func (x *exchange) addParts(m *model.Message, status string) {
+	for _, p := range m.Layout() {
+		if p.Kind == model.CallPart {
+			x.addCall(&m.ToolCalls[x.output.calls], status)
+		} else if p.End > p.Start {
+			x.closeItem(completed, nil)
+			x.addText(messageKind, m.Content[p.Start:p.End])
+		}
 	}
 }
 
@@ -176,30 +233,4 @@ func unsent(whole string, sent *strings.Builder) string {
 		return rest
 	}
 	return ""
-}
-
-// addCall adds the item of a tool call, under the name and the type that the client knows.
-func (x *exchange) addCall(call *model.ToolCall, status string) {
-	origin := toolOrigin{name: call.Name}
-	if i := x.findTool(call.Name); i >= 0 {
-		origin = x.tools[i]
-	}
-	prefix, kind, member, events := "fc", "function_call", `,"arguments":`, "response.function_call_arguments."
-	input := rawjson.TextOrRaw(call.Arguments)
-	if origin.custom {
-		prefix, kind, member, events = "ctc", "custom_tool_call", `,"input":`, "response.custom_tool_call_input."
-		input = customInput(call.Arguments)
-	}
-	id, quoted := itemID(prefix, x.info.ID, x.output.count), text(nil, "", input)
-	item := func(status string, input []byte) []byte {
-		b := text(text(text(text(nil, `{"type":`, kind), `,"id":`, id), `,"status":`, status), `,"call_id":`, call.ID)
-		return append(append(append(origin.appendName(b), member...), input...), '}')
-	}
-	if x.stream {
-		place := x.placeOf(id)
-		x.itemEvent("response.output_item.added", item(inProgress, []byte(`""`)))
-		x.event(events+"delta", place, `,"delta":`, quoted, "")
-		x.event(events+"done", text(place, `,"name":`, origin.name), member, quoted, "")
-	}
-	x.addItem(item(status, quoted))
 }

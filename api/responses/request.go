@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/nexixai/agentos/api/internal/draft"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
@@ -35,6 +36,7 @@ func (x *exchange) decode(o *object, stored *history) {
 	x.decodeTools(o)
 	x.decodeSampling(o)
 	x.decodeText(o)
+	x.req.KeepCommentary = x.req.ResponseFormat == nil // libraries join all messages before they parse JSON
 	x.decodeMetadata(o)
 	x.decodeHints(o)
 	x.decodeInput(o, stored)
@@ -49,8 +51,6 @@ func (x *exchange) decode(o *object, stored *history) {
 func refuseUnsupported(o *object) {
 	o.Only("background", "false")
 	o.Only("top_logprobs", "0")
-	o.Only("presence_penalty", "0")
-	o.Only("frequency_penalty", "0")
 	o.Refuse("conversation", "prompt")
 	o.Instead("messages", "input")
 }
@@ -80,6 +80,7 @@ func (x *exchange) hint(o *object, member string, honoured ...string) {
 }
 
 func (x *exchange) decodeHints(o *object) {
+	x.req.PromptCacheKey = o.Text("prompt_cache_key")
 	x.hint(o, "truncation", `"disabled"`)
 	x.hint(o, "service_tier", `"auto"`, `"default"`)
 	var include []string
@@ -95,6 +96,7 @@ func (x *exchange) decodeHints(o *object) {
 func (x *exchange) decodeSampling(o *object) {
 	o.Into("temperature", &x.req.Temperature)
 	o.Into("top_p", &x.req.TopP)
+	x.req.FrequencyPenalty, x.req.PresencePenalty = draft.Penalty(o, "frequency_penalty"), draft.Penalty(o, "presence_penalty")
 	o.Into("max_output_tokens", &x.req.MaxOutputTokens)
 	o.Into("parallel_tool_calls", &x.req.ParallelToolCalls)
 	o.Record(model.CheckGeneration(x.req.Temperature, x.req.TopP, x.req.MaxOutputTokens))
@@ -102,8 +104,7 @@ func (x *exchange) decodeSampling(o *object) {
 		return
 	}
 	reasoning := o.Object("reasoning")
-	x.req.ReasoningEffort = reasoning.Text("effort")
-	x.hint(reasoning, "summary", `"auto"`)
+	x.req.ReasoningEffort, x.req.ReasoningSummary = reasoning.Text("effort"), reasoning.Text("summary")
 	x.ignoreRest(reasoning)
 }
 
@@ -125,6 +126,7 @@ func (x *exchange) decodeText(o *object) {
 		return
 	}
 	text := o.Object("text")
+	x.req.Verbosity = text.Text("verbosity")
 	if text.Kind("format") != 0 {
 		x.decodeFormat(text.Object("format"))
 	}

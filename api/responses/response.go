@@ -140,7 +140,7 @@ func (x *exchange) appendResult(b []byte, s result) []byte {
 
 // fixedSettings are members that the format requires, and whose only possible values here are these.
 const fixedSettings = `,"background":false,"truncation":"disabled","service_tier":"default","top_logprobs":0,` +
-	`"presence_penalty":0,"frequency_penalty":0,"max_tool_calls":null,"safety_identifier":null,"prompt_cache_key":null`
+	`"max_tool_calls":null,"safety_identifier":null`
 
 // appendSettings appends the members that repeat the request. req is x.req, or its redacted copy.
 func (x *exchange) appendSettings(b []byte, req *model.ChatRequest) []byte {
@@ -165,8 +165,14 @@ func (x *exchange) appendSettings(b []byte, req *model.ChatRequest) []byte {
 	b = optional(b, `,"temperature":`, req.Temperature, "1")
 	b = optional(b, `,"top_p":`, req.TopP, "1")
 	b = optional(b, `,"max_output_tokens":`, req.MaxOutputTokens, "null")
-	b = append(textOrNull(b, `,"reasoning":{"effort":`, req.ReasoningEffort), `,"summary":null},"text":{"format":`...)
-	return append(append(appendFormat(b, req.ResponseFormat), '}'), fixedSettings...)
+	b = optional(b, `,"presence_penalty":`, req.PresencePenalty, "0")
+	b = optional(b, `,"frequency_penalty":`, req.FrequencyPenalty, "0")
+	b = textOrNull(b, `,"prompt_cache_key":`, req.PromptCacheKey)
+	b = textOrNull(textOrNull(b, `,"reasoning":{"effort":`, req.ReasoningEffort), `,"summary":`, req.ReasoningSummary)
+	if b = appendFormat(append(b, `},"text":{"format":`...), req.ResponseFormat); req.Verbosity != "" {
+		b = text(b, `,"verbosity":`, req.Verbosity)
+	}
+	return append(append(b, '}'), fixedSettings...)
 }
 
 // appendReference appends the beginning of an object with the tool's type and name.

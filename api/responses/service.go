@@ -2,6 +2,7 @@ package responses
 
 import (
 	"context"
+	"strings"
 
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
@@ -61,6 +62,14 @@ func (x *exchange) Request() *model.ChatRequest { return &x.req }
 
 // Ignored implements api.Exchange.
 func (x *exchange) Ignored() []string { return x.ignored }
+
+// FieldName implements api.Exchange.
+func (*exchange) FieldName(parameter string) string {
+	if parameter == "verbosity" {
+		return "text.verbosity"
+	}
+	return strings.Replace(parameter, "reasoning_", "reasoning.", 1)
+}
 
 // Streams implements api.Exchange.
 func (x *exchange) Streams() bool { return x.stream }

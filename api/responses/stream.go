@@ -1,6 +1,8 @@
 package responses
 
 import (
+	"cmp"
+
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -20,14 +22,31 @@ func (x *exchange) begin() {
 	}
 }
 
-// Delta implements api.Exchange. Tool calls wait for the end: the vendor's state has to precede
-// them, and a custom tool's input is known only when its arguments are complete.
+// Delta implements api.Exchange. Tool calls that aren't early wait for the end, because the vendor's
+// state has to precede them. So do those of custom tools, whose input is known only when their
+// arguments are complete, and all calls after one.
 func (x *exchange) Delta(d model.Delta) []byte {
+	o := &x.output
 	if d.Reasoning != "" {
 		x.addText(reasoningKind, d.Reasoning)
 	}
+	o.state = cmp.Or(d.Vendor, o.state)
+	if d.Commentary != "" {
+		x.addCommentary(d.Commentary)
+	}
 	if d.Text != "" {
+		if x.addState(); d.NewPart {
+			x.closeItem(completed, nil)
+		}
 		x.addText(messageKind, d.Text)
+	}
+	if call := d.ToolCall; call != nil && call.Early {
+		if call.Index == o.calls && call.Name != "" && !x.originOf(call.Name).custom {
+			x.beginCall(call.ID, call.Name)
+		}
+		if call.Index == o.calls-1 && o.call != nil {
+			x.addArguments(call.Arguments)
+		}
 	}
 	return x.takeEvents()
 }
@@ -37,11 +56,13 @@ func (x *exchange) Delta(d model.Delta) []byte {
 func (x *exchange) KeepAlive() []byte {
 	o := &x.output
 	finished := o.items
+	if o.count > 0 && (o.open != nil || o.call != nil) {
+		o.items = append(o.items, ',')
+	}
 	if it := o.open; it != nil {
-		if o.count > 0 {
-			o.items = append(o.items, ',')
-		}
 		o.items = append(o.items, it.json(inProgress, it.part(text(nil, "", it.all.String()[it.start:])), nil)...)
+	} else if o.call != nil {
+		o.items = append(o.items, o.call.json(inProgress)...)
 	}
 	x.responseEvent("response.in_progress", result{status: inProgress})
 	o.items = finished

@@ -47,8 +47,9 @@ type Meter struct {
 }
 
 var (
-	_ model.Meter     = (*Meter)(nil)
-	_ model.Estimator = (*Meter)(nil)
+	_ model.Meter        = (*Meter)(nil)
+	_ model.Estimator    = (*Meter)(nil)
+	_ model.Approximator = (*Meter)(nil)
 )
 
 // New returns a Meter.
@@ -151,9 +152,13 @@ func (m *Meter) CountMessage(backend, name string, msg *model.Message) (int64, b
 	if backend == wordBackend {
 		return WordsOf(msg), true
 	}
-	c := m.counter(name)
-	n := c.message(msg)
-	return n, c.codec != nil && !c.cut && len(msg.ToolCalls) == 0
+	c := m.approximating(name)
+	n := c.message(msg) + c.text(msg.Reasoning)
+	for _, text := range msg.Commentary {
+		n += c.text(text)
+	}
+	// Vendors frame tool calls in their own ways, and may show only a summary of the reasoning.
+	return n, c.codec != nil && !c.cut && len(msg.ToolCalls) == 0 && msg.Reasoning == ""
 }
 
 // counter counts texts for one model.
@@ -161,23 +166,28 @@ type counter struct {
 	codec *codec.Codec // nil: estimate
 	cut   bool         // some text was estimated
 	memo  *memo.Memo   // has the counts of earlier requests; only requests, which ignore cut, set it
+	// standIn returns the vocabulary that approximates an unknown one. If it is nil, texts are estimated by their bytes.
+	standIn func() *codec.Codec
 }
 
 // countKey is the memo key of a number of tokens.
-type countKey struct{ codec *codec.Codec }
+type countKey struct {
+	codec        *codec.Codec
+	approximates bool
+}
 
 func (c *counter) text(s string) int64 {
-	if c.codec == nil {
+	if c.codec == nil && c.standIn == nil {
 		return c.count(s)
 	}
-	return memo.Text(c.memo, countKey{c.codec}, s, func() int64 { return c.count(s) })
+	return memo.Text(c.memo, countKey{c.codec, c.standIn != nil}, s, func() int64 { return c.count(s) })
 }
 
 func (c *counter) bytes(b []byte) int64 {
-	if c.codec == nil {
+	if c.codec == nil && c.standIn == nil {
 		return estimate(len(b))
 	}
-	return memo.Bytes(c.memo, countKey{c.codec}, b, func() int64 { return c.count(string(b)) })
+	return memo.Bytes(c.memo, countKey{c.codec, c.standIn != nil}, b, func() int64 { return c.count(string(b)) })
 }
 
 func (c *counter) count(s string) int64 {
@@ -185,7 +195,9 @@ func (c *counter) count(s string) int64 {
 		return 0
 	}
 	if c.codec == nil || len(s) > maxExact {
-		c.cut = true
+		if c.cut = true; c.standIn != nil {
+			return approximate(c.standIn(), s)
+		}
 		return Estimate(s)
 	}
 	n, err := c.codec.Count(s)

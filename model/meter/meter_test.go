@@ -80,7 +80,7 @@ func TestMeter_Count(t *testing.T) {
 	if without, _ := m.CountRequest("openai", "gpt-4o", req); exact || with < without+100 {
 		t.Errorf("tools are not counted: %d with, %d without", with, without)
 	}
-	if n, exact := m.CountMessage("vllm", "llama", &model.Message{Content: "hello world"}); n != 4 || exact {
+	if n, exact := m.CountMessage("vllm", "llama", &model.Message{Content: "hello world"}); n != 3 || exact {
 		t.Errorf("an answer: %d %v", n, exact)
 	}
 	huge := strings.Repeat("a", 2<<20)

@@ -55,8 +55,12 @@ func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	restore := restorer{vault: r.vault}
-	m.Content = restore.push(m.Content, true)
-	m.Restored, m.ToolCalls = restore.take(), slices.Clone(m.ToolCalls)
+	m.Content, m.Parts = restore.blocks(&m)
+	m.Restored, m.ToolCalls, m.Commentary = restore.take(), slices.Clone(m.ToolCalls), slices.Clone(m.Commentary)
+	for i, text := range m.Commentary {
+		m.Commentary[i] = restore.push(text, true)
+		restore.take()
+	}
 	for i := range m.ToolCalls {
 		if call := &m.ToolCalls[i]; r.restoresInto(call.Name) {
 			call.Arguments = restore.arguments(call.Arguments, r.tool(call.Name).InputSchema)
@@ -71,6 +75,23 @@ func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome
 		outcome.Reasons = append(slices.Clip(outcome.Reasons), ReasonRestored)
 	}
 	return m, outcome, err
+}
+
+// blocks returns the restored text of m, and its parts.
+func (r *restorer) blocks(m *model.Message) (string, []model.Part) {
+	parts := slices.Clone(m.Layout())
+	if parts == nil {
+		return r.push(m.Content, true), nil
+	}
+	var text strings.Builder
+	for i, p := range parts {
+		if p.Kind == model.TextPart {
+			parts[i].Start = text.Len()
+			text.WriteString(r.push(m.Content[p.Start:p.End], true))
+			parts[i].End = text.Len()
+		}
+	}
+	return text.String(), parts
 }
 
 // tool returns the offered tool with this name, or the zero value.
@@ -93,7 +114,9 @@ func (r *reversible) restoresInto(name string) bool {
 
 // Stream implements model.Rules.
 func (r *reversible) Stream() model.Filter {
-	return &restoringFilter{rules: r, restore: restorer{vault: r.vault}, next: r.filter(r.Answer)}
+	next := r.filter(r.Answer)
+	next.args.vault = r.vault
+	return &restoringFilter{rules: r, restore: restorer{vault: r.vault}, next: next}
 }
 
 // restoringFilter restores the text of a stream before the rules for answers see it.
@@ -101,10 +124,16 @@ type restoringFilter struct {
 	rules   *reversible
 	restore restorer
 	next    model.Filter
+	newPart bool // waits for a text that isn't held back
 }
 
 // Push implements model.Filter.
 func (f *restoringFilter) Push(d model.Delta, emit func(model.Delta) error) error {
+	if d.NewPart || d.ToolCall != nil || d.Commentary != "" { // a placeholder doesn't go on in another block
+		if err := f.push(model.Delta{}, true, emit); err != nil {
+			return err
+		}
+	}
 	return f.push(d, false, emit)
 }
 
@@ -123,6 +152,8 @@ func (f *restoringFilter) push(d model.Delta, final bool, emit func(model.Delta)
 	if err := f.restore.err(); err != nil {
 		return err
 	}
+	begins := f.newPart || d.NewPart
+	d.NewPart, f.newPart = begins && d.Text != "", begins && d.Text == ""
 	return f.next.Push(d, emit)
 }
 

@@ -229,6 +229,9 @@ func (p *pass) settings(req, out *model.ChatRequest) {
 			out.Stop[i] = got
 		}
 	}
+	if req.PromptCacheKey != "" {
+		out.PromptCacheKey = p.text(req.PromptCacheKey, func() string { return "prompt_cache_key" })
+	}
 	out.FinalFormat = p.jsonField(req.FinalFormat, func() string { return "response_format" })
 	out.ResponseFormat = p.jsonField(req.ResponseFormat, func() string { return "response_format" })
 }
@@ -239,7 +242,15 @@ func (p *pass) message(m model.Message, path func() string) model.Message {
 		p.recall(m.Restored)
 		m.Restored = nil
 	}
+	earlier := len(p.redactions)
 	m.Content = p.field(m.Content, m.Role == "tool", func() string { return path() + ".content" })
+	if len(m.Parts) > 0 && len(p.redactions) > earlier {
+		m.Parts = model.ShiftParts(m.Parts, p.redactions[earlier:])
+	}
+	m.Commentary = slices.Clone(m.Commentary)
+	for i, text := range m.Commentary {
+		m.Commentary[i] = p.field(text, false, func() string { return path() + ".commentary[" + strconv.Itoa(i) + "]" })
+	}
 	if m.Reasoning != "" {
 		sent := m.Reasoning
 		m.Reasoning = p.field(sent, false, func() string { return path() + ".reasoning_content" })

@@ -74,8 +74,22 @@ func TestBlame(t *testing.T) {
 		{403, "This model requires moderation. Your input was flagged for violence", fault.InvalidRequest, model.ScopeRequest, false},
 		{403, "Request blocked by guardrail", fault.InvalidRequest, model.ScopeRequest, false},
 		{403, "Your account has been suspended under our usage policies", fault.Unavailable, model.ScopeBackend, false},
-		{403, "User is not authorized to perform bedrock:ApplyGuardrail", fault.Unavailable, model.ScopeBackend, false},
-		{403, "Forbidden", fault.Unavailable, model.ScopeBackend, false},
+		{403, "User is not authorized to perform bedrock:ApplyGuardrail", fault.Unavailable, model.ScopeModel, false},
+		{403, "Forbidden", fault.Unavailable, model.ScopeModel, false},
+		{403, "The security token included in the request is expired", fault.Unavailable, model.ScopeBackend, false},
+		{403, "You don't have access to the model with the specified model ID.", fault.NotFound, model.ScopeModel, false},
+		{400, "Your credit balance is too low", fault.Unavailable, model.ScopeBackend, false},
+		{400, "Invalid value 'your credit balance' for stop", fault.InvalidRequest, model.ScopeRequest, false},
+		{400, "max_tokens is too large: 50000", fault.InvalidRequest, model.ScopeRequest, false},
+		{400, "Prompt exceeds max length", fault.InvalidRequest, model.ScopeRequest, true},
+		{400, "prompt_cache_key is invalid", fault.InvalidRequest, model.ScopeRequest, false},
+		{400, "Unknown voice: your credit balance", fault.InvalidRequest, model.ScopeRequest, false},
+		{400, "Invalid value 'model access' for stop", fault.InvalidRequest, model.ScopeRequest, false},
+		{401, "key not allowed to access model", fault.NotFound, model.ScopeModel, false},
+		{400, "tools[0].description exceeds maximum length of 1024", fault.InvalidRequest, model.ScopeRequest, false},
+		{500, "Context size has been exceeded.", fault.InvalidRequest, model.ScopeRequest, true},
+		{413, "No", fault.InvalidRequest, model.ScopeRequest, true},
+		{429, "Request too large for gpt-4o on tokens per min", fault.InvalidRequest, model.ScopeRequest, true},
 		{500, "model runner has unexpectedly stopped", fault.Unavailable, model.ScopeModel, false},
 		{503, "Loading model", fault.Unavailable, model.ScopeModel, false},
 	} {
@@ -100,9 +114,9 @@ func TestBlame_Forbidden(t *testing.T) {
 	for body, scope := range map[string]model.Scope{
 		`{"error":{"message":"Rejected.","code":"moderation_blocked"}}`:                    model.ScopeRequest,
 		`{"error":{"message":"The prompt breaks our rules.","type":"permission_error"}}`:   model.ScopeRequest,
-		`{"error":{"message":"This key may not send input to the model."}}`:                model.ScopeBackend,
+		`{"error":{"message":"This key may not send input to the model."}}`:                model.ScopeModel,
 		`{"error":{"message":"Country, region, or territory not supported"}}`:              model.ScopeBackend,
-		`<html><meta content="text/html"><body>Denied by the proxy's policy</body></html>`: model.ScopeBackend,
+		`<html><meta content="text/html"><body>Denied by the proxy's policy</body></html>`: model.ScopeModel,
 	} {
 		_, err := canned{403, body}.adapter(t, "openai").Chat(t.Context(), "m", modeltest.Say("hi"), nil)
 		if model.ScopeOf(err) != scope {

@@ -47,7 +47,7 @@ for (const model of ["anthropic/claude-sonnet-4-5", "openai/gpt-4o"]) {
       .withResponse();
     assert.deepEqual([data.content, data.stop_reason, data.model], [[{ type: "text", text: "hello" }], "end_turn", model]);
     assert.ok(data.usage.output_tokens > 0 && request_id);
-    assert.equal(response.headers.get("x-agentos-ignored-fields"), "metadata");
+    assert.equal(response.headers.get("x-agentos-ignored-fields"), model.includes("claude") ? "metadata" : "metadata, cache_control");
     assert.equal((await client.messages.create(ask(model, "/words 50", { max_tokens: 5 }))).stop_reason, "max_tokens");
     assert.equal((await client.messages.create(ask(model, "/filtered"))).stop_reason, "refusal");
   });

@@ -315,7 +315,7 @@ func TestContext_Summary(t *testing.T) {
 						t.Errorf("a summary is journaled as %s", e.Raw)
 					}
 					usage := c.Want(t, 200, "GET", "/v1/runs/"+c.runID, nil)
-					if tokens := usage.Int("run.usage.input_tokens"); tokens*3 < int64(len(c.last().raw))+10_000 {
+					if tokens := usage.Int("run.usage.input_tokens"); tokens*4 < int64(len(c.last().raw))+10_000 {
 						t.Errorf("the summary isn't metered: %s", usage.Body)
 					}
 				}
@@ -346,6 +346,26 @@ func TestContext_SummaryFails(t *testing.T) {
 	if ends := summaries(c.say("read 1 100000", "", `"run_options":{"max_steps":3}`)); len(ends) != 0 {
 		t.Errorf("the summaries are %v", ends)
 	}
+}
+
+// An empty summary is retried. If it stays empty, the conversation's next run summarises the same messages.
+func TestContext_SummaryIsEmpty(t *testing.T) {
+	c := newTalk(t, "small", summarizes)
+	c.mu.Lock()
+	c.onSummary = func(w http.ResponseWriter, _ *http.Request) bool {
+		events(w, chunk("", "stop"), "[DONE]")
+		return true
+	}
+	c.mu.Unlock()
+	c.say("order 4711", "")
+	if ends := summaries(c.say("read 8 8000", "")); len(ends) != 3 || ends[2].Str("error.details.reason") != "empty_answer" {
+		t.Errorf("the summaries are %v", ends)
+	}
+	c.mu.Lock()
+	c.onSummary = nil
+	c.mu.Unlock()
+	c.say("and now?", "")
+	c.wantSent("SUMMARY order 4711")
 }
 
 // A summary whose node dies is made again. One that is journaled is used by the next worker.

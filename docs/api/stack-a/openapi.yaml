@@ -6318,6 +6318,7 @@ components:
             model: {type: string}
             node: {type: string}
             fallback_used: {type: boolean}
+            ignored_fields: {type: array, items: {type: string}, description: "The parameters that the model did not get."}
             attempts:
               type: array
               description: Tries that did not give the answer.

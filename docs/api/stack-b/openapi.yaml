@@ -1019,6 +1019,10 @@ components:
           type: array
           description: The tries that gave no answer, in order; absent when there were none.
           items: {$ref: "#/components/schemas/Attempt"}
+        ignored_fields:
+          type: array
+          description: The request's parameters that the model didn't get, as chat completions name them; absent when there are none.
+          items: {type: string}
     Attempt:
       type: object
       required: [backend, model, code]
@@ -1030,13 +1034,13 @@ components:
     ChatRequest:
       type: object
       description: >-
-        OpenAI's chat format. Translated: `model` is a model_ref, `developer` is the role `system`, the parts of a message are
-        joined to one text, `max_tokens` is the old name of `max_completion_tokens` (both sent, they must agree), a function's
+        OpenAI's chat format. Translated: `model` is a model_ref, `developer` is the role `system`,
+        `max_tokens` is the old name of `max_completion_tokens` (both sent, they must agree), a function's
         name is the id of the tool. Refused by name, whatever they say: the fields listed in `x-agentos-refused`. Taken only
         with the values that stand here, which ask for what is the case anyway: `n`, `logprobs`, `top_logprobs`, `logit_bias`,
-        `presence_penalty`, `frequency_penalty`, `store`, `metadata`, `modalities`, `service_tier`. Ignored, as unknown fields
-        are: marks for a vendor's own bookkeeping (`user`, `safety_identifier`, `prompt_cache_key`).
-      x-agentos-refused: [functions, function_call, audio, prediction, web_search_options, verbosity, top_k, top_a, min_p, repetition_penalty]
+        `modalities`, `service_tier`. Dropped and named in `X-AgentOS-Ignored-Fields`: `store`, `metadata`, `user`, unknown
+        fields, and tuning parameters that the model lacks.
+      x-agentos-refused: [functions, function_call, audio, prediction, web_search_options]
       x-agentos-example: [examples/chat-stream.request.json, examples/chat-tools.request.json]
       required: [model, messages]
       properties:
@@ -1094,10 +1098,13 @@ components:
         logprobs: {type: boolean, enum: [false], nullable: true}
         top_logprobs: {type: integer, enum: [0], nullable: true}
         logit_bias: {type: object, maxProperties: 0, additionalProperties: true, nullable: true}
-        presence_penalty: {type: number, enum: [0], nullable: true}
-        frequency_penalty: {type: number, enum: [0], nullable: true}
-        store: {type: boolean, enum: [false], nullable: true}
-        metadata: {type: object, maxProperties: 0, additionalProperties: true, nullable: true}
+        presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
+        frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
+        top_k: {type: integer, format: int64, nullable: true}
+        verbosity: {type: string, nullable: true}
+        prompt_cache_key: {type: string, nullable: true}
+        store: {type: boolean, nullable: true, description: "Nothing is stored."}
+        metadata: {type: object, additionalProperties: true, nullable: true}
         modalities:
           type: array
           nullable: true
@@ -1510,6 +1517,7 @@ components:
               name: {type: string, pattern: "^[a-zA-Z0-9_-]{1,128}$"}
               description: {type: string, nullable: true}
               input_schema: {type: object, additionalProperties: true}
+              defer_loading: {type: boolean, nullable: true, description: "The tool is offered once a `tool_reference` or a call names it."}
               strict: {type: boolean, nullable: true}
               cache_control: {$ref: "#/components/schemas/MessageCacheMark"}
         tool_choice:
@@ -1683,16 +1691,19 @@ components:
           nullable: true
           properties:
             effort: {type: string, nullable: true, description: "How long the model should think, in its vendor's words, such as `low`."}
+            summary: {type: string, nullable: true, description: "Asks the model to show its thoughts: `auto`, `concise` or `detailed`."}
+        prompt_cache_key: {type: string, nullable: true}
         text:
           type: object
           nullable: true
           properties:
+            verbosity: {type: string, nullable: true}
             format: {$ref: "#/components/schemas/ResponseFormat"}
         include: {type: array, nullable: true, items: {type: string}, description: "`reasoning.encrypted_content` is always included."}
         background: {type: boolean, enum: [false], nullable: true}
         top_logprobs: {type: integer, enum: [0], nullable: true}
-        presence_penalty: {type: number, enum: [0], nullable: true}
-        frequency_penalty: {type: number, enum: [0], nullable: true}
+        presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
+        frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
         request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}

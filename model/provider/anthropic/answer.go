@@ -35,6 +35,7 @@ type event struct {
 type answer struct {
 	turns.Answer
 	client *transport.Client
+	trace  *model.Trace
 	open   block // the block that is being received
 	stop   string
 	usage  *model.Usage
@@ -80,7 +81,10 @@ func (a *answer) read(resp *transport.Response) error {
 func (a *answer) add(e *event) (bool, error) {
 	switch e.Type {
 	case "message_start":
-		a.count(e.Message.Usage)
+		e.Message.Usage.Output = nil // a placeholder, which would pass for the count of an answer that breaks off
+		if a.count(e.Message.Usage); turns.Plausible(a.usage) != nil {
+			a.trace.Input = new(*a.usage)
+		}
 	case "content_block_start":
 		return false, a.begin(e.ContentBlock)
 	case "content_block_delta":
@@ -148,6 +152,7 @@ func (a *answer) end() error {
 	defer func() { a.open = block{} }()
 	switch open.kind {
 	case "", "text":
+		a.EndText()
 		return nil
 	case "tool_use":
 		return a.EndCall(open.input)

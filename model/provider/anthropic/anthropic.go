@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/jsonbody"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/quirks"
+	"github.com/nexixai/agentos/model/provider/toolnames"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
@@ -160,19 +161,29 @@ func (p *Provider) Embed(context.Context, string, *model.EmbedRequest) (*model.E
 
 // Chat implements model.Provider.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
-	var names turns.Names
+	return toolnames.Rules{Properties: true}.Chat(ctx, name, req, sink, p.chat)
+}
+
+func (p *Provider) chat(
+	ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error,
+) (*model.ChatResponse, error) {
 	resp, _, err := p.forms.Send(ctx, p.client, name, req, func(f quirks.Form) transport.Request {
-		return transport.Request{Path: "/v1/messages", Body: encode(name, req, p.outputLimit(name), f, &names), Memo: req.Memo}
+		body := encode(name, req, p.outputLimit(name), f)
+		body.dropped.Report(ctx, req)
+		return transport.Request{Path: "/v1/messages", Body: body, Memo: req.Memo}
 	}, func(r *transport.Refusal) string { return errorOf(r).Message })
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Close()
-	a := answer{client: p.client, Answer: turns.Answer{Names: &names, Odd: p.client.Odd, Sink: sink}}
-	if err = a.read(resp); err != nil && (sink == nil || !a.Begun()) {
-		return nil, err // the caller has seen nothing, and may ask another backend
+	a := answer{
+		client: p.client, trace: model.TraceOf(ctx),
+		Answer: turns.Answer{Dialect: dialect, Early: true, Odd: p.client.Odd, Sink: sink},
 	}
-	result := a.Response(dialect, a.stop, a.usage)
-	result.Message.StopSequence = a.sequence
+	err = a.read(resp)
+	result, err := a.End(ctx, a.stop, a.usage, err)
+	if result != nil {
+		result.Message.StopSequence = a.sequence
+	}
 	return result, err
 }

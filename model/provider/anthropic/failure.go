@@ -3,7 +3,6 @@ package anthropic
 import (
 	"cmp"
 	"encoding/json"
-	"strings"
 
 	"github.com/nexixai/agentos/model/provider/transport"
 )
@@ -35,31 +34,9 @@ func explain(r *transport.Refusal) transport.Failure {
 	return e.refine(f)
 }
 
-// refine says what the error means, given what the status says.
+// refine adds the error to what the status says.
 func (e apiError) refine(f transport.Failure) transport.Failure {
 	f.Reason = cmp.Or(f.Reason, e.Message)
-	switch e.Type {
-	case "billing_error":
-		f.Kind = transport.NoCredit
-	case "authentication_error", "permission_error":
-		f.Kind = transport.KeyRefused
-	case "not_found_error":
-		f.Kind = transport.NoModel
-	case "rate_limit_error":
-		f.Kind = transport.Limited
-	case "timeout_error":
-		f.Kind = transport.TimedOut
-	case "overloaded_error", "api_error":
-		f.Kind = transport.Failed
-	case "invalid_request_error", "request_too_large":
-		f.Kind = transport.Invalid
-	}
-	text := strings.ToLower(e.Message)
-	if e.Type == "request_too_large" || f.Kind == transport.Invalid && (strings.Contains(text, "prompt is too long") || strings.Contains(text, "exceed context limit")) {
-		f.Kind = transport.TooLong
-	}
-	if e.Details.ErrorCode == "enforced_spend_limit_reached" || strings.Contains(text, "credit balance") || strings.Contains(text, "usage limits") {
-		f.Kind = transport.NoCredit // also with status 400 and 429
-	}
+	f.Codes = []string{e.Details.ErrorCode, e.Type}
 	return f
 }

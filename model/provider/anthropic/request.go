@@ -3,9 +3,11 @@ package anthropic
 import (
 	"cmp"
 	"encoding/json"
+	"regexp"
 	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/params"
 	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/schema"
 	"github.com/nexixai/agentos/model/provider/turns"
@@ -23,10 +25,13 @@ type request struct {
 	ToolChoice    *toolChoice      `json:"tool_choice,omitempty"`
 	Temperature   *float64         `json:"temperature,omitempty"`
 	TopP          *float64         `json:"top_p,omitempty"`
+	TopK          *int64           `json:"top_k,omitempty"`
 	StopSequences []string         `json:"stop_sequences,omitempty"`
 	OutputConfig  *outputConfig    `json:"output_config,omitempty"`
 	Thinking      *quirks.Thinking `json:"thinking,omitempty"`
 	Stream        bool             `json:"stream"`
+
+	dropped params.Set
 }
 
 type message struct {
@@ -73,9 +78,26 @@ type toolUse struct {
 type toolResult struct {
 	Type      string              `json:"type"`
 	ToolUseID string              `json:"tool_use_id"`
-	Content   string              `json:"content,omitempty"`
+	Content   any                 `json:"content,omitempty"` // a *string, or text blocks
 	IsError   bool                `json:"is_error,omitempty"`
 	Cache     *turns.CacheControl `json:"cache_control,omitempty"`
+}
+
+func newToolResult(r *turns.Result, cache *turns.CacheControl) *toolResult {
+	sent := &toolResult{Type: "tool_result", ToolUseID: r.ID, IsError: r.Missing || r.Failed, Cache: cache}
+	switch {
+	case len(r.Texts) > 1:
+		blocks := make([]*textBlock, len(r.Texts))
+		for i, text := range r.Texts {
+			blocks[i] = say(text)
+		}
+		sent.Content = blocks
+	case len(r.Texts) == 1:
+		sent.Content = &r.Texts[0]
+	case r.Text != "":
+		sent.Content = &r.Text
+	}
+	return sent
 }
 
 type tool struct {
@@ -102,52 +124,55 @@ type outputFormat struct {
 	Schema json.RawMessage `json:"schema"`
 }
 
+// takesLateSystem matches the models that take system messages within a conversation.
+var takesLateSystem = regexp.MustCompile(`claude-[a-z]+-(4[-.][89]|[5-9])\b`)
+
 // encode translates a request into the form that the model wants. limit is the model's longest answer, 0 if it isn't known.
-func encode(name string, req *model.ChatRequest, limit int64, f quirks.Form, names *turns.Names) *request {
-	plan := f.CachePlan(req, true)
-	system, list := plan.Arrange(req, dialect)
+func encode(name string, req *model.ChatRequest, limit int64, f quirks.Form) *request {
+	o := turns.Options{Dialect: dialect, Cache: f.CachePlan(req, true)}
+	if !f.NoLateSystem && takesLateSystem.MatchString(name) {
+		o.LateSystem = turns.BeforeAnswer
+	}
+	system, list := turns.Arrange(req, o)
 	if limit <= 0 {
 		limit = fallbackOutput
 	}
-	most := cmp.Or(req.MaxOutputTokens, &limit) // the service wants a bound in every request
-	body := &request{Model: name, Stream: true, MaxTokens: *f.Bound(most), StopSequences: quirks.Stops(req.Stop)}
+	most := f.Bound(cmp.Or(req.MaxOutputTokens, &limit)) // the service wants a bound in every request
+	tuning := f.Tuning(req, most)
+	body := &request{
+		Model: name, Stream: true, MaxTokens: *most, StopSequences: quirks.Stops(req.Stop),
+		Temperature: tuning.Temperature, TopP: tuning.TopP, TopK: tuning.TopK, Thinking: tuning.Thinking,
+		dropped: tuning.Dropped | params.CacheControl.If(f.NoCaching),
+	}
 	if closed, ok := f.AnswerOf(name, req, &system); ok {
 		body.OutputConfig = &outputConfig{Format: &outputFormat{"json_schema", closed}}
 	}
-	for _, p := range plan.System(req.Messages, system) {
+	if tuning.Effort != "" {
+		body.OutputConfig = cmp.Or(body.OutputConfig, &outputConfig{})
+		body.OutputConfig.Effort = tuning.Effort
+	}
+	for _, p := range system {
 		body.System = append(body.System, &textBlock{"text", p.Text, turns.NewCacheControl(p.Cache)})
 	}
-	body.Temperature, body.TopP = f.Sampling(req)
-	body.think(req, f)
 	for _, t := range list {
-		body.add(t, f, names)
+		body.add(t, f)
 	}
 	body.end(f)
-	body.offer(req, list, f, names)
+	body.offer(req, list, f)
 	for i := range req.Tools {
-		body.Tools[i].Cache = turns.NewCacheControl(plan.Tool(i))
+		body.Tools[i].Cache = turns.NewCacheControl(o.Cache.Tool(i))
 	}
 	return body
 }
 
-// think says how long the model should think. Many models only do so if they are asked to.
-func (r *request) think(req *model.ChatRequest, f quirks.Form) {
-	var effort string
-	if r.Thinking, effort = f.Thinking(req, r.MaxTokens); r.Thinking.On() {
-		r.Temperature, r.TopP = nil, nil
-	}
-	if effort != "" {
-		r.OutputConfig = cmp.Or(r.OutputConfig, &outputConfig{})
-		r.OutputConfig.Effort = effort
-	}
-}
-
 func say(text string) *textBlock { return &textBlock{Type: "text", Text: text} }
 
-func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
+func (r *request) add(t turns.Turn, f quirks.Form) {
 	m := message{Role: "user"}
 	if t.Assistant {
 		m.Role = "assistant"
+	} else if t.System {
+		m.Role = "system"
 	}
 	for _, p := range t.Parts {
 		switch cache := turns.NewCacheControl(p.Cache); {
@@ -156,9 +181,9 @@ func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
 				m.Content = append(m.Content, p.Own)
 			}
 		case p.Call != nil:
-			m.Content = append(m.Content, &toolUse{"tool_use", p.Call.ID, names.Sent(p.Call.Name), p.Call.Arguments, cache})
+			m.Content = append(m.Content, &toolUse{"tool_use", p.Call.ID, p.Call.Name, p.Call.Arguments, cache})
 		case p.Result != nil:
-			m.Content = append(m.Content, &toolResult{Type: "tool_result", ToolUseID: p.Result.ID, Content: p.Result.Text, IsError: p.Result.Missing, Cache: cache})
+			m.Content = append(m.Content, newToolResult(p.Result, cache))
 		case p.File != nil:
 			m.Content = append(m.Content, attach(p.File, cache))
 		default:
@@ -187,15 +212,15 @@ func (r *request) end(f quirks.Form) {
 }
 
 // offer adds the tools and how the model may use them. The service wants to know all tools in the conversation.
-func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form, names *turns.Names) {
+func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form) {
 	for _, t := range req.Tools {
-		sent := tool{Name: names.Sent(t.Name), Description: t.Description}
+		sent := tool{Name: t.Name, Description: t.Description}
 		sent.InputSchema, sent.Strict = f.Arguments(req.Memo, &t)
-		r.Tools = append(r.Tools, sent)
+		r.Tools, r.dropped = append(r.Tools, sent), r.dropped|params.Strict.If(sent.Strict != t.Strict)
 	}
 	if len(r.Tools) == 0 {
 		for _, name := range turns.Called(list) {
-			r.Tools = append(r.Tools, tool{Name: names.Sent(name), Description: "No longer available.", InputSchema: schema.Arguments(nil)})
+			r.Tools = append(r.Tools, tool{Name: name, Description: "No longer available.", InputSchema: schema.Arguments(nil)})
 			r.ToolChoice = &toolChoice{Type: "none"}
 		}
 		return
@@ -211,7 +236,7 @@ func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form
 	case req.ToolChoice == "required":
 		choice.Type = "any"
 	default:
-		choice.Type, choice.Name = "tool", names.Sent(req.ToolChoice)
+		choice.Type, choice.Name = "tool", req.ToolChoice
 	}
 	r.ToolChoice = &choice
 }

@@ -159,7 +159,8 @@ func (a *answer) end() error {
 		}
 		return a.Own(raw)
 	}
-	return a.EndCall(nil)
+	a.EndText()
+	return nil
 }
 
 // judge returns an error if the end reason means that the model failed.

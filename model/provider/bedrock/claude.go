@@ -56,19 +56,23 @@ func newCachePoint(ttl model.CacheTTL) *cachePoint {
 
 // claudeFields are parameters in the format of Anthropic's models.
 type claudeFields struct {
-	Thinking *quirks.Thinking `json:"thinking"`
+	Thinking *quirks.Thinking `json:"thinking,omitempty"`
+	TopK     *int64           `json:"top_k,omitempty"`
 	Output   struct {
 		Effort string `json:"effort"`
 	} `json:"output_config,omitzero"`
 }
 
-// think says how long one of Anthropic's models should think. The request has a bound.
-func (r *request) think(req *model.ChatRequest, f quirks.Form) {
-	var fields claudeFields
-	if fields.Thinking, fields.Output.Effort = f.Thinking(req, *r.InferenceConfig.MaxTokens); fields.Thinking != nil {
-		r.Additional = &fields
+// tune sets the parameters that tune the answer. A request for one of Anthropic's models has a bound.
+func (r *request) tune(name string, req *model.ChatRequest, f quirks.Form) {
+	var claudeBound *int64
+	if isClaude(name) {
+		claudeBound = r.InferenceConfig.MaxTokens
 	}
-	if fields.Thinking.On() {
-		r.InferenceConfig.Temperature, r.InferenceConfig.TopP = nil, nil
+	t := f.Tuning(req, claudeBound)
+	r.InferenceConfig.Temperature, r.InferenceConfig.TopP, r.dropped = t.Temperature, t.TopP, r.dropped|t.Dropped
+	if t.Thinking != nil || t.TopK != nil {
+		r.Additional = &claudeFields{Thinking: t.Thinking, TopK: t.TopK}
+		r.Additional.Output.Effort = t.Effort
 	}
 }

@@ -30,34 +30,8 @@ func explain(r *transport.Refusal) transport.Failure {
 	return refine(f, kind, messageOf(r))
 }
 
-// refine says what an exception means, given what the status says. Its name begins with a small letter in streams.
+// refine adds an exception to what the status says.
 func refine(f transport.Failure, exception, message string) transport.Failure {
-	f.Reason = cmp.Or(f.Reason, message)
-	text := strings.ToLower(message)
-	switch strings.ToLower(exception) {
-	case "throttlingexception", "servicequotaexceededexception":
-		f.Kind = transport.Limited
-	case "modelnotreadyexception", "modelerrorexception", "modelstreamerrorexception", "internalserverexception", "serviceunavailableexception":
-		f.Kind = transport.Failed
-	case "modeltimeoutexception":
-		f.Kind = transport.TimedOut
-	case "resourcenotfoundexception":
-		f.Kind = transport.NoModel
-	case "accessdeniedexception":
-		f.Kind = transport.KeyRefused
-		if strings.Contains(text, "access to the model") {
-			f.Kind = transport.NoModel
-		} else if strings.Contains(text, "prompt caching") {
-			f.Kind = transport.Invalid
-		}
-	case "validationexception":
-		f.Kind = transport.Invalid
-		switch {
-		case strings.Contains(text, "too long"), strings.Contains(text, "context length"):
-			f.Kind = transport.TooLong
-		case strings.Contains(text, "model identifier"), strings.Contains(text, "on-demand throughput"):
-			f.Kind = transport.NoModel
-		}
-	}
+	f.Reason, f.Codes = cmp.Or(f.Reason, message), []string{exception}
 	return f
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/params"
 	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
@@ -23,7 +24,8 @@ type request struct {
 	// Additional are parameters in the model's own format.
 	Additional *claudeFields `json:"additionalModelRequestFields,omitempty"`
 
-	files int // in Messages
+	files   int // in Messages
+	dropped params.Set
 }
 
 type inference struct {
@@ -90,6 +92,22 @@ type toolResult struct {
 	Content []block `json:"content"`
 }
 
+// newToolResult says in words that a tool has failed: only some models take a status.
+func newToolResult(r *turns.Result) *toolResult {
+	texts := r.Texts
+	switch {
+	case strings.TrimSpace(r.Text) == "":
+		texts = []string{"(no output)"} // blank texts are refused
+	case r.Failed || len(texts) == 0:
+		texts = []string{r.Text}
+	}
+	sent := &toolResult{ID: r.ID}
+	for _, text := range texts {
+		sent.Content = append(sent.Content, block{Text: text})
+	}
+	return sent
+}
+
 type reasoning struct {
 	Text     *reasoningText `json:"reasoningText,omitempty"`
 	Redacted string         `json:"redactedContent,omitempty"` // in base64
@@ -131,30 +149,27 @@ type outputConfig struct {
 }
 
 // encode translates a request into the form that the model wants. limit is the bound for a request without one.
-func encode(name string, req *model.ChatRequest, limit *int64, f quirks.Form, names *turns.Names) *request {
+func encode(name string, req *model.ChatRequest, limit *int64, f quirks.Form) *request {
 	plan := cachePlan(name, req, f)
-	system, list := plan.Arrange(req, dialect)
-	body := &request{}
+	system, list := turns.Arrange(req, turns.Options{Dialect: dialect, Cache: plan})
+	body := &request{dropped: params.Parallel | params.CacheControl.If(plan.Empty())}
 	if closed, ok := f.AnswerOf(name, req, &system); ok {
 		body.OutputConfig = &outputConfig{}
 		format := &body.OutputConfig.TextFormat
 		format.Type, format.Structure.JSONSchema.Name, format.Structure.JSONSchema.Schema = "json_schema", "answer", string(closed)
 	}
-	for _, p := range plan.System(req.Messages, system) {
+	for _, p := range system {
 		if body.System = append(body.System, block{Text: p.Text}); p.Cache != "" {
 			body.System = append(body.System, block{Cache: newCachePoint(p.Cache)})
 		}
 	}
 	body.InferenceConfig = inference{MaxTokens: f.Bound(cmp.Or(req.MaxOutputTokens, limit)), StopSequences: quirks.Stops(req.Stop)}
-	body.InferenceConfig.Temperature, body.InferenceConfig.TopP = f.Sampling(req)
-	if isClaude(name) {
-		body.think(req, f)
-	}
+	body.tune(name, req, f)
 	if last := list[len(list)-1]; last.Assistant { // the model continues this text, so nothing may follow it
 		last.Parts[len(last.Parts)-1].Cache = ""
 	}
 	for _, t := range list {
-		body.add(t, f, names)
+		body.add(t, f)
 	}
 	if last := &body.Messages[len(body.Messages)-1]; last.Role == "assistant" {
 		if text, ok := last.Content[len(last.Content)-1].(block); ok && text.Text != "" { // white space at the end is refused
@@ -164,11 +179,11 @@ func encode(name string, req *model.ChatRequest, limit *int64, f quirks.Form, na
 			body.Messages = append(body.Messages, message{"user", []any{block{Text: "Continue."}}})
 		}
 	}
-	body.offer(req, list, f, plan, names)
+	body.offer(req, list, f, plan)
 	return body
 }
 
-func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
+func (r *request) add(t turns.Turn, f quirks.Form) {
 	m := message{Role: "user"}
 	if t.Assistant {
 		m.Role = "assistant"
@@ -182,13 +197,9 @@ func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
 				m.Content = append(m.Content, p.Own)
 			}
 		case p.Call != nil:
-			m.Content = append(m.Content, block{ToolUse: &toolUse{p.Call.ID, names.Sent(p.Call.Name), p.Call.Arguments}})
+			m.Content = append(m.Content, block{ToolUse: &toolUse{p.Call.ID, p.Call.Name, p.Call.Arguments}})
 		case p.Result != nil:
-			text := p.Result.Text
-			if strings.TrimSpace(text) == "" {
-				text = "(no output)" // blank texts are refused
-			}
-			m.Content = append(m.Content, block{ToolResult: &toolResult{p.Result.ID, []block{{Text: text}}}})
+			m.Content = append(m.Content, block{ToolResult: newToolResult(p.Result)})
 		case p.File != nil:
 			r.files++
 			m.Content = append(m.Content, attach(p.File, r.files))
@@ -211,7 +222,7 @@ func (r *request) add(t turns.Turn, f quirks.Form, names *turns.Names) {
 
 // offer adds the tools and how the model may use them. The service wants to know all tools in the conversation, and has no way to forbid
 // their use, but to say so in words.
-func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form, plan turns.CachePlan, names *turns.Names) {
+func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form, plan turns.CachePlan) {
 	tools := req.Tools
 	if len(tools) == 0 || req.ToolChoice == "none" {
 		tools, plan = nil, turns.CachePlan{}
@@ -225,9 +236,9 @@ func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form
 	r.ToolConfig = &toolConfig{}
 	for i, t := range tools {
 		var sent tool
-		sent.Spec.Name, sent.Spec.Description = names.Sent(t.Name), t.Description
+		sent.Spec.Name, sent.Spec.Description = t.Name, t.Description
 		sent.Spec.InputSchema.JSON, sent.Spec.Strict = f.Arguments(req.Memo, &t)
-		r.ToolConfig.Tools = append(r.ToolConfig.Tools, sent)
+		r.ToolConfig.Tools, r.dropped = append(r.ToolConfig.Tools, sent), r.dropped|params.Strict.If(sent.Spec.Strict != t.Strict)
 		if ttl := plan.Tool(i); ttl != "" {
 			r.ToolConfig.Tools = append(r.ToolConfig.Tools, tool{Cache: newCachePoint(ttl)})
 		}
@@ -237,6 +248,6 @@ func (r *request) offer(req *model.ChatRequest, list []turns.Turn, f quirks.Form
 	case choice == "required":
 		r.ToolConfig.Choice = map[string]any{"any": struct{}{}}
 	default:
-		r.ToolConfig.Choice = map[string]any{"tool": map[string]string{"name": names.Sent(choice)}}
+		r.ToolConfig.Choice = map[string]any{"tool": map[string]string{"name": choice}}
 	}
 }

@@ -7,9 +7,10 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/params"
+	"github.com/nexixai/agentos/model/provider/toolnames"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
@@ -19,8 +20,16 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 	if err := p.client.RefusePDFs(name, req); err != nil {
 		return nil, err
 	}
-	var names turns.Names
-	body := encode(name, req, &names)
+	return toolnames.Rules{}.Chat(ctx, name, req, sink, p.chat)
+}
+
+// lacks are the parameters that the format doesn't have.
+const lacks = params.Summary | params.Verbosity | params.CacheKey | params.Parallel | params.Strict | params.CacheControl
+
+func (p *Provider) chat(
+	ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error,
+) (*model.ChatResponse, error) {
+	body := encode(name, req)
 	if err := p.fit(body); err != nil {
 		return nil, err
 	}
@@ -32,11 +41,9 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 		return nil, p.shrink(body, err)
 	}
 	defer resp.Close()
-	a := answer{client: p.client, Answer: turns.Answer{Names: &names, Odd: p.client.Odd, Sink: sink}}
-	if err = a.read(resp); err != nil && (sink == nil || !a.Begun()) {
-		return nil, err // the caller has seen nothing, and may ask another backend
-	}
-	return a.response(), err
+	(lacks | params.Effort.If(body.Think == nil)).Report(ctx, req)
+	a := answer{client: p.client, Answer: turns.Answer{Dialect: dialect, Odd: p.client.Odd, Sink: sink}}
+	return a.response(ctx, a.read(resp))
 }
 
 // send requests an answer. Models that can't think refuse the request to do so, which is remembered.
@@ -92,7 +99,7 @@ func (a *answer) read(resp *transport.Response) error {
 			return err
 		}
 		if next.Error != "" {
-			return a.client.Error(failure(transport.Failure{}, next.Error))
+			return a.client.Error(transport.Failure{Reason: next.Error})
 		}
 		if err := a.add(&next.Message); err != nil {
 			return err
@@ -125,21 +132,24 @@ func (a *answer) add(m *message) error {
 	return nil
 }
 
-func (a *answer) response() *model.ChatResponse {
+func (a *answer) response(ctx context.Context, err error) (*model.ChatResponse, error) {
 	stop := a.last.DoneReason
 	if a.last.Done {
 		stop = cmp.Or(stop, "stop") // older servers don't say why
 	}
 	// Older servers leave out the input if they have the prompt in their cache; the gateway then counts.
 	input, output := int64(a.last.Input), int64(a.last.Output)
-	resp := a.Response(dialect, stop, &model.Usage{InputTokens: input, OutputTokens: output, TotalTokens: input + output})
+	resp, err := a.End(ctx, stop, &model.Usage{InputTokens: input, OutputTokens: output, TotalTokens: input + output}, err)
+	if resp == nil {
+		return nil, err
+	}
 	m := &resp.Message
 	if m.Reasoning != "" && len(m.ToolCalls) > 0 { // after a plain answer nobody needs it any more
 		if own, err := json.Marshal(thoughts{m.Reasoning}); err == nil {
 			m.Vendor = turns.State(dialect, []turns.Block{{Own: own}, {Text: len(m.Content)}})
 		}
 	}
-	return resp
+	return resp, err
 }
 
 // messageOf returns the message in the body of a refusal.
@@ -156,23 +166,8 @@ func explain(r *transport.Refusal) transport.Failure {
 	if message == "" && f.Kind == transport.NoModel {
 		return transport.Failure{Reason: "it has nothing at this path; its URL may be wrong"}
 	}
-	return failure(f, message)
-}
-
-// failure says what a message of the server means, given what the status says.
-func failure(f transport.Failure, message string) transport.Failure {
-	if message != "" {
-		f.Reason = message
-	}
-	if exceedsContext(message) {
-		f.Kind = transport.TooLong
-	}
+	f.Reason = cmp.Or(message, f.Reason)
 	return f
-}
-
-func exceedsContext(message string) bool {
-	return strings.Contains(message, "exceeds the context") || strings.Contains(message, "exceeds maximum context") ||
-		strings.Contains(message, "exceeds the available context")
 }
 
 // Scan implements transport.Scannable.

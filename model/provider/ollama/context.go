@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/jsonbody"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
 )
 
@@ -20,8 +21,8 @@ const (
 	usualOutput = 2048
 	// mostOutput limits the room for answers with a generous bound, which they rarely use.
 	mostOutput = 16_384
-	// Of a token, fewBytes is the least that texts have on average, and manyBytes the most.
-	fewBytes, manyBytes = 3, 6
+	// fewBytes is the least that the tokens of a text have on average.
+	fewBytes = 3
 )
 
 // staying is how long the server keeps a model in memory after its last use, unless it is told otherwise.
@@ -80,10 +81,12 @@ func (p *Provider) fit(body *request) error {
 	defer p.mu.Unlock()
 	sizes := p.contexts[body.Model]
 	limit := sizes.limit
-	if least := int64(size / manyBytes); limit > 0 && least > limit {
-		return p.client.Error(transport.Failure{
-			Kind: transport.TooLong, Reason: fmt.Sprintf("it has at least %d tokens, and the model's context %d", least, limit), Field: "messages",
-		})
+	if limit > 0 && int64(size) > limit {
+		if least := model.LeastTokens(body.asked); least > limit {
+			return p.client.Error(transport.Failure{
+				Kind: transport.TooLong, Reason: fmt.Sprintf("it has at least %d tokens, and the model's context %d", least, limit), Field: "messages",
+			})
+		}
 	}
 	need := sizes.unasked()
 	for need < int64(size/fewBytes)+min(output, mostOutput) {
@@ -116,8 +119,7 @@ func (p *Provider) useWindow(body *request, need int64) {
 // grow doubles the context of a request that the server has refused as too long, up to the model's
 // limit, and reports whether it did. The estimate of fit is too low for digits and some scripts.
 func (p *Provider) grow(body *request, err error) bool {
-	refusal, refused := errors.AsType[*transport.Refusal](err)
-	if !refused || !exceedsContext(messageOf(refusal)) {
+	if !model.Overflows(err) {
 		return false
 	}
 	size, err := body.size()

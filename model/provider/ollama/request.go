@@ -27,12 +27,16 @@ type request struct {
 	Truncate bool `json:"truncate"`
 	Shift    bool `json:"shift"`
 
-	memo *memo.Memo
+	memo  *memo.Memo
+	asked []model.Message
 }
 
 type options struct {
 	Temperature *float64 `json:"temperature,omitempty"`
 	TopP        *float64 `json:"top_p,omitempty"`
+	TopK        *int64   `json:"top_k,omitempty"`
+	Frequency   *float64 `json:"frequency_penalty,omitempty"`
+	Presence    *float64 `json:"presence_penalty,omitempty"`
 	NumPredict  *int64   `json:"num_predict,omitempty"`
 	NumCtx      int64    `json:"num_ctx,omitempty"`
 	Stop        []string `json:"stop,omitempty"`
@@ -73,17 +77,22 @@ type thoughts struct {
 }
 
 // encode translates a request. The size of the context is set later, because it depends on the result.
-func encode(name string, req *model.ChatRequest, names *turns.Names) *request {
-	system, list := turns.Arrange(req, dialect)
-	body := &request{Model: name, Stream: true, memo: req.Memo, Options: options{
+func encode(name string, req *model.ChatRequest) *request {
+	instructions, list := turns.Arrange(req, turns.Options{Dialect: dialect})
+	var system []string
+	for _, p := range instructions {
+		system = append(system, p.Text)
+	}
+	body := &request{Model: name, Stream: true, memo: req.Memo, asked: req.Messages, Options: options{
 		Temperature: req.Temperature, TopP: req.TopP, NumPredict: req.MaxOutputTokens, Stop: req.Stop, Seed: req.Seed,
+		TopK: req.TopK, Frequency: req.FrequencyPenalty, Presence: req.PresencePenalty,
 	}}
 	if want, isJSON := schema.Answer(req.ResponseFormat); isJSON {
 		if body.Format = schema.ForLlamaCpp(want); want == nil {
 			body.Format = json.RawMessage(`"json"`)
 		}
 	}
-	if body.offer(req, names); req.ToolChoice == "required" || len(body.Tools) == 1 && body.Tools[0].Function.Name == names.Sent(req.ToolChoice) {
+	if body.offer(req); req.ToolChoice == "required" || len(body.Tools) == 1 && body.Tools[0].Function.Name == req.ToolChoice {
 		system = append(system, "Don't answer in text now: call a tool.") // there is no other way to ask for it
 	}
 	if len(system) > 0 { // the templates of some models allow only one
@@ -91,37 +100,42 @@ func encode(name string, req *model.ChatRequest, names *turns.Names) *request {
 	}
 	for _, t := range list {
 		if t.Assistant {
-			body.Messages = append(body.Messages, body.answered(t, names))
+			body.Messages = append(body.Messages, body.answered(t))
 			continue
 		}
-		body.Messages = append(body.Messages, asked(t, names)...)
+		body.Messages = append(body.Messages, asked(t)...)
 	}
 	return body
 }
 
-// asked returns the user's turn, with the results of tools. Images belong to the text after them.
-func asked(t turns.Turn, names *turns.Names) (list []message) {
-	var images [][]byte
-	for _, p := range t.Parts {
-		switch r := p.Result; {
-		case r != nil:
-			list = append(list, message{Role: "tool", Content: r.Text, ToolName: names.Sent(r.Name), ToolCallID: r.ID})
-		case p.File != nil:
-			images = append(images, p.File.Data)
-		default:
-			list = append(list, message{Role: "user", Content: p.Text, Images: images})
-			images = nil
+// asked returns the user's turn, with the results of tools. The format has no blocks, so those of
+// a message are joined.
+func asked(t turns.Turn) (list []message) {
+	var texts []string
+	for i, p := range t.Parts {
+		if r := p.Result; r != nil {
+			list = append(list, message{Role: "tool", Content: r.Text, ToolName: r.Name, ToolCallID: r.ID})
+			continue
 		}
-	}
-	if images != nil {
-		list = append(list, message{Role: "user", Images: images})
+		if p.First {
+			list, texts = append(list, message{Role: "user"}), nil
+		}
+		m := &list[len(list)-1]
+		if p.File != nil {
+			m.Images = append(m.Images, p.File.Data)
+		} else {
+			texts = append(texts, p.Text)
+		}
+		if i+1 == len(t.Parts) || t.Parts[i+1].First {
+			m.Content = strings.Join(texts, "\n\n")
+		}
 	}
 	return list
 }
 
 // answered returns the assistant's turn as one message.
-func (r *request) answered(t turns.Turn, names *turns.Names) message {
-	m := message{Role: "assistant"}
+func (r *request) answered(t turns.Turn) message {
+	m, texts := message{Role: "assistant"}, []string(nil)
 	for _, p := range t.Parts {
 		switch {
 		case p.Own != nil:
@@ -133,23 +147,24 @@ func (r *request) answered(t turns.Turn, names *turns.Names) message {
 			})
 		case p.Call != nil:
 			c := toolCall{ID: p.Call.ID}
-			c.Function.Index, c.Function.Name, c.Function.Arguments = len(m.ToolCalls), names.Sent(p.Call.Name), p.Call.Arguments
+			c.Function.Index, c.Function.Name, c.Function.Arguments = len(m.ToolCalls), p.Call.Name, p.Call.Arguments
 			m.ToolCalls = append(m.ToolCalls, c)
 		default:
-			m.Content += p.Text
+			texts = append(texts, p.Text)
 		}
 	}
+	m.Content = strings.Join(texts, "")
 	return m
 }
 
 // offer adds the tools that the model may use now. The server has no parameter for the choice.
-func (r *request) offer(req *model.ChatRequest, names *turns.Names) {
+func (r *request) offer(req *model.ChatRequest) {
 	for _, t := range req.Tools {
 		if c := req.ToolChoice; c == "none" || c != "" && c != "auto" && c != "required" && c != t.Name {
 			continue
 		}
 		sent := tool{Type: "function"}
-		sent.Function.Name, sent.Function.Description = names.Sent(t.Name), t.Description
+		sent.Function.Name, sent.Function.Description = t.Name, t.Description
 		sent.Function.Parameters, _ = quirks.Form{NoStrict: true}.Arguments(r.memo, &t)
 		r.Tools = append(r.Tools, sent)
 	}

@@ -3,6 +3,7 @@ package openai
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -144,6 +145,9 @@ type chatAnswer struct {
 type builder struct {
 	d        *dialect
 	client   *transport.Client
+	trace    *model.Trace
+	early    bool               // see model.ToolCallDelta
+	passed   *model.VendorState // the latest that the sink has got
 	text     strings.Builder
 	cut      *stopper
 	thoughts strings.Builder
@@ -227,6 +231,7 @@ func (b *builder) place(c *receivedCall) int {
 // partial returns what had been received when a stream broke off, or nil if that was nothing.
 func (b *builder) partial() *model.ChatResponse {
 	if b.text.Len() == 0 && len(b.calls) == 0 && b.thoughts.Len() == 0 {
+		b.trace.Partial = b.whole()
 		return nil
 	}
 	return b.whole()
@@ -241,14 +246,16 @@ func (b *builder) whole() *model.ChatResponse {
 
 // state returns what the service wants back with the message.
 func (b *builder) state() *model.VendorState {
+	more := maps.Clone(b.more)
 	if len(b.parts) > 0 {
-		b.more.add(Members{thinkingParts: encode([]json.RawMessage{joined("", b.parts)})})
+		delete(more, thinkingParts)
+		more.add(Members{thinkingParts: encode([]json.RawMessage{joined("", b.parts)})})
 	}
-	if b.d.thoughts == "" || b.more[reasoningDetails] != nil { // the latter have the text as well
-		delete(b.more, reasoning)
-		delete(b.more, reasoningContent)
+	if b.d.thoughts == "" || more[reasoningDetails] != nil { // the latter have the text as well
+		delete(more, reasoning)
+		delete(more, reasoningContent)
 	}
-	s := State{Message: b.more.joined()}
+	s := State{Message: more.joined()}
 	for i, more := range b.callMore {
 		if len(more) > 0 {
 			if s.Calls == nil {
@@ -285,7 +292,8 @@ func (b *builder) response() (*model.ChatResponse, error) {
 		if b.calls[i].Name == "" {
 			return b.partial(), b.client.Odd("a tool call without a name")
 		}
-		if len(bytes.TrimSpace(b.calls[i].Arguments)) == 0 {
+		cutOff := i == len(b.calls)-1 && turns.FinishReason(reason, true) == "length"
+		if len(bytes.TrimSpace(b.calls[i].Arguments)) == 0 && !cutOff {
 			b.calls[i].Arguments = json.RawMessage("{}")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/jsonbody"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/params"
 )
 
 // dialect is how a service differs from the format that all share. Its zero fields are what most servers do.
@@ -26,6 +27,12 @@ type dialect struct {
 	bound, seed string
 	// without lists parameters that it refuses.
 	without []string
+	// lacks are the tuning parameters that it refuses or ignores. Others are left out after a refusal.
+	lacks params.Set
+	// joinsTexts means that a message's content can't be a list of texts.
+	joinsTexts bool
+	// hoistsSystem means that it moves later system messages to the beginning, which voids its prompt cache.
+	hoistsSystem bool
 	// callID converts the id of a tool call that another service made.
 	callID func(string) string
 	// thoughts is where an assistant's message returns the model's thoughts. thoughtsAlways means that no message may lack it.
@@ -79,51 +86,62 @@ const (
 // Compatible is the dialect of a server that speaks OpenAI's format, of which nothing else is known.
 const Compatible = "compatible"
 
+// openAIs are the parameters that few but OpenAI have, and hosted is what most hosted services lack.
+const (
+	openAIs = params.Verbosity | params.CacheKey
+	hosted  = openAIs | params.TopK
+)
+
 // dialects returns the table of services. What it says follows their documentation and client libraries.
 func dialects() []dialect {
 	return []dialect{
-		{name: Compatible, thoughts: reasoningContent, documents: fileParts},
+		{name: Compatible, lacks: params.TopK, thoughts: reasoningContent, documents: fileParts},
 		{
 			name: "openai", hosts: []string{"api.openai.com"}, bound: "max_completion_tokens", returns: []string{},
-			callID: shorterThan(40), documents: fileParts,
+			callID: shorterThan(40), documents: fileParts, lacks: params.TopK,
 		},
 		{
 			name: "azure", hosts: []string{"openai.azure.com", "cognitiveservices.azure.com", "services.ai.azure.com"}, bound: "max_completion_tokens",
-			returns: []string{}, callID: shorterThan(40), authorize: azureKey, documents: fileParts,
+			returns: []string{}, callID: shorterThan(40), authorize: azureKey, documents: fileParts, lacks: params.TopK,
 		},
 		{
 			name: "gemini", hosts: []string{"generativelanguage.googleapis.com"}, without: []string{"parallel_tool_calls", "strict", "name"},
 			returns: []string{"extra_content"}, signature: "skip_thought_signature_validator", documents: imageParts,
+			lacks: hosted | params.Penalties, hoistsSystem: true,
 		},
 		{
 			name: "mistral", hosts: []string{"api.mistral.ai"}, owner: "mistralai", seed: "random_seed", without: []string{"stream_options", "name"},
 			callID: nineLetters, thoughts: thinkingParts, returns: []string{thinkingParts}, alternates: true, documents: documentParts,
-			noNamedChoice: true,
+			noNamedChoice: true, lacks: hosted,
 		},
 		{
 			name: "deepseek", hosts: []string{"api.deepseek.com"}, owner: "deepseek", thoughts: reasoningContent, thoughtsAlways: true,
-			returns: []string{reasoningContent}, formats: []string{"json_object"},
+			returns: []string{reasoningContent}, formats: []string{"json_object"}, lacks: hosted, joinsTexts: true, hoistsSystem: true,
 		},
 		{
 			name: "xai", hosts: []string{"api.x.ai"}, owner: "xai", bound: "max_completion_tokens", thoughts: reasoningContent, returns: []string{reasoningContent},
-			openSchemas: true, thoughtsBeside: true,
+			openSchemas: true, thoughtsBeside: true, lacks: hosted,
 		},
-		{name: "groq", hosts: []string{"api.groq.com"}, thoughts: reasoning, returns: []string{}},
+		{name: "groq", hosts: []string{"api.groq.com"}, thoughts: reasoning, returns: []string{}, lacks: hosted, joinsTexts: true},
 		{name: "openrouter", hosts: []string{"openrouter.ai"}, thoughts: reasoning, returns: []string{reasoning, reasoningDetails}, documents: fileParts},
-		{name: "together", hosts: []string{"api.together.xyz", "api.together.ai"}, thoughts: reasoning, returns: []string{reasoning}},
-		{name: "vllm", owner: "vllm", thoughts: reasoning, returns: []string{reasoning}, oneSystem: true},
+		{
+			name: "together", hosts: []string{"api.together.xyz", "api.together.ai"}, thoughts: reasoning, returns: []string{reasoning},
+			lacks: openAIs, joinsTexts: true,
+		},
+		{name: "vllm", owner: "vllm", thoughts: reasoning, returns: []string{reasoning}, oneSystem: true, lacks: openAIs},
 		{
 			name: "llamacpp", owner: llamaCppOwner, thoughts: reasoningContent, returns: []string{reasoningContent},
-			formats: []string{"json_schema"}, grammar: true, noNamedChoice: true, oneSystem: true,
+			formats: []string{"json_schema"}, grammar: true, noNamedChoice: true, oneSystem: true, lacks: openAIs,
 		},
 		{
 			name: "lmstudio", owner: "organization_owner", thoughts: reasoningContent, returns: []string{reasoningContent},
 			formats: []string{"json_schema"}, grammar: true, noNamedChoice: true, oneSystem: true, emptyIsTooLong: true,
+			lacks: openAIs, joinsTexts: true,
 		},
-		{name: "tgi", returns: []string{}, oneSystem: true},
+		{name: "tgi", returns: []string{}, oneSystem: true, lacks: hosted, joinsTexts: true},
 		{
 			name: "ollama", owner: "library", thoughts: reasoning, returns: []string{reasoning},
-			grammar: true, noNamedChoice: true, oneSystem: true,
+			grammar: true, noNamedChoice: true, oneSystem: true, lacks: hosted, joinsTexts: true,
 		},
 	}
 }
@@ -207,6 +225,8 @@ func digest(id string, length int) string {
 
 // ownModel matches OpenAI's hosted models, also behind a proxy or as a deployment's name.
 var ownModel = regexp.MustCompile(`(^|[-/:])gpt-[4-9]|^(openai/|ft:)?o\d`)
+
+func isClaude(name string) bool { return strings.Contains(name, "claude") }
 
 // withFinalFormat has the service enforce req.FinalFormat if the model can still call tools then.
 // Other servers refuse the combination, or apply the schema to every answer.

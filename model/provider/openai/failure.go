@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,101 +107,38 @@ func textOf(raw []byte) string {
 	return string(raw)
 }
 
-// cause is a row of the table that says what a failure is, where its status alone says it wrongly or not at all.
-type cause struct {
+// ownKinds has the statuses by which a service means something else than others do. The first row that fits counts.
+var ownKinds = []struct {
 	dialect string // "" means any
-	status  int    // 0 means any
-	// code is the code or type of the error, and text a part of its message in small letters; "" means any.
-	code, text string
-	kind       transport.Kind
+	status  int
+	words   string // a part of the error's codes and message, in small letters
+	kind    transport.Kind
+}{
+	{"gemini", http.StatusBadRequest, "enable billing", transport.NoCredit},
+	{"together", http.StatusForbidden, "", transport.TooLong},
+	{"openrouter", http.StatusForbidden, "key limit", transport.NoCredit},
+	{"openrouter", http.StatusForbidden, "", transport.Filtered},
+	{"xai", http.StatusForbidden, "safety check", transport.Filtered},
+	{"xai", http.StatusForbidden, "usage guidelines", transport.Filtered},
+	{"xai", http.StatusForbidden, "model", transport.Denied},
+	{"xai", http.StatusForbidden, "", transport.NoCredit},
+	{"", http.StatusNotImplemented, "not_supported_error", transport.NoModel}, // llama.cpp
 }
-
-// causes is that table. The first row that fits counts.
-var causes = []cause{
-	{code: "tool_use_failed", kind: transport.Garbled},
-
-	{code: "insufficient_quota", kind: transport.NoCredit},
-	{code: "credit_balance_exhausted", kind: transport.NoCredit},
-	{code: "project_spend_limit_exceeded", kind: transport.NoCredit},
-	{code: "billing_hard_limit_reached", kind: transport.NoCredit},
-	{code: "billing_not_active", kind: transport.NoCredit},
-	{code: "credit_limit", kind: transport.NoCredit},
-	{dialect: "gemini", code: "FAILED_PRECONDITION", text: "billing", kind: transport.NoCredit},
-
-	{code: "invalid_api_key", kind: transport.KeyRefused},
-	{code: "API_KEY_INVALID", kind: transport.KeyRefused},
-	{status: http.StatusBadRequest, text: "api key provided", kind: transport.KeyRefused},
-	{status: http.StatusBadRequest, text: "invalid api key", kind: transport.KeyRefused},
-
-	{code: "context_length_exceeded", kind: transport.TooLong},
-	{code: "exceed_context_size_error", kind: transport.TooLong},
-	{dialect: "together", status: http.StatusForbidden, kind: transport.TooLong},
-	{text: "maximum context length", kind: transport.TooLong},
-	{text: "prompt is too long", kind: transport.TooLong},
-	{text: "maximum prompt length", kind: transport.TooLong},
-	{text: "exceeds the maximum number of tokens", kind: transport.TooLong},
-	{text: "`inputs` tokens", kind: transport.TooLong},
-	{text: "too large for model", kind: transport.TooLong},
-
-	{code: "content_filter", kind: transport.Filtered},
-	{code: "content_policy_violation", kind: transport.Filtered},
-	{status: http.StatusInternalServerError, code: "invalid_request_error", kind: transport.Invalid},
-	{status: http.StatusInternalServerError, code: "BadRequestError", kind: transport.Invalid},
-	{dialect: "openrouter", status: http.StatusForbidden, kind: transport.Filtered},
-	{dialect: "xai", status: http.StatusForbidden, code: "The content was refused by the safety check", kind: transport.Filtered},
-	{dialect: "xai", status: http.StatusForbidden, text: "usage guidelines", kind: transport.Filtered},
-	{dialect: "xai", status: http.StatusForbidden, kind: transport.NoCredit},
-
-	{code: "model_not_found", kind: transport.NoModel},
-	{status: http.StatusNotImplemented, code: "not_supported_error", kind: transport.NoModel}, // llama.cpp
-	{code: "model_not_available", kind: transport.NoModel},
-	{code: "invalid_model", kind: transport.NoModel},
-	{status: http.StatusBadRequest, text: "model not exist", kind: transport.NoModel},
-	{status: http.StatusBadRequest, text: "not a valid model", kind: transport.NoModel},
-	{text: "does not exist or you do not have access", kind: transport.NoModel},
-
-	{code: "rate_limit_exceeded", kind: transport.Limited},
-	{code: "rate_limited", kind: transport.Limited},
-	{code: "slow_down", kind: transport.Limited},
-	{status: http.StatusFailedDependency, kind: transport.Failed}, // TGI
-	{status: 498, kind: transport.Failed},                         // Groq
-	{code: "timeout", kind: transport.TimedOut},
-}
-
-// kind returns what a failure is.
-func (d *dialect) kind(status int, e *apiError) transport.Kind {
-	text := strings.ToLower(e.Message)
-	said := strings.ToLower(e.Code+" "+e.Type+" ") + text
-	if status == http.StatusForbidden && transport.Moderated(said) {
-		return transport.Filtered
-	}
-	i := slices.IndexFunc(causes, func(c cause) bool {
-		return (c.dialect == "" || c.dialect == d.name) && (c.status == 0 || c.status == status) &&
-			(c.code == "" || c.code == e.Code || c.code == e.Type) && strings.Contains(text, c.text)
-	})
-	switch {
-	case i >= 0:
-		return causes[i].kind
-	case status == http.StatusForbidden && aboutContent.MatchString(text) && !aboutAccess.MatchString(said):
-		return transport.Filtered
-	}
-	return transport.KindOf(status)
-}
-
-// A 403 that speaks of the request's content, and not of the operator's access, is the caller's error.
-var (
-	aboutContent = regexp.MustCompile(`\b(content|prompt|input|message|text|violat|polic)`)
-	aboutAccess  = regexp.MustCompile(
-		`<html|<!doctype|key|token|auth|credential|account|billing|credit|quota|region|country|\bip\b|network|firewall|\biam\b`)
-)
 
 // explain says what a refusal means.
 func (d *dialect) explain(r *transport.Refusal) transport.Failure {
 	e := parseError(r.Body)
 	f := r.Failure()
-	f.Kind, f.Field, f.Wait = d.kind(r.Status, e), e.Param, max(f.Wait, e.Wait)
+	f.Codes, f.Field, f.Wait = []string{e.Code, e.Type}, e.Param, max(f.Wait, e.Wait)
 	if e.Message != "" && !strings.HasPrefix(e.Message, "<") { // not a web page
 		f.Reason = e.Message
+	}
+	said := newRefused(e).text
+	for _, row := range ownKinds {
+		if (row.dialect == "" || row.dialect == d.name) && row.status == r.Status && strings.Contains(said, row.words) {
+			f.Kind = row.kind
+			break
+		}
 	}
 	return f
 }
@@ -212,13 +148,16 @@ func (p *Provider) inside(answer *chatAnswer, d *dialect) error {
 	if len(answer.Error) == 0 || slices.Contains(nothing, string(answer.Error)) {
 		return nil
 	}
-	e := parseError(encode(map[string]json.RawMessage{"error": answer.Error, "code": answer.Code}))
-	status, err := strconv.Atoi(e.Code)
-	if err != nil || status < 400 || status > 599 {
-		status = http.StatusServiceUnavailable
+	r := &transport.Refusal{Body: encode(map[string]json.RawMessage{"error": answer.Error, "code": answer.Code})}
+	e := parseError(r.Body)
+	var err error
+	if r.Status, err = strconv.Atoi(e.Code); err != nil || r.Status < 400 || r.Status > 599 {
+		r.Status = http.StatusServiceUnavailable
 		if strings.HasPrefix(e.Type, "invalid_request") || strings.HasPrefix(e.Code, "invalid_request") {
-			status = http.StatusBadRequest
+			r.Status = http.StatusBadRequest
 		}
 	}
-	return p.client.Error(transport.Failure{Kind: d.kind(status, e), Reason: e.Message, Field: e.Param, Wait: e.Wait})
+	f := d.explain(r)
+	f.Cause = r
+	return p.client.Error(f)
 }

@@ -1,6 +1,7 @@
 package openai
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/params"
 )
 
 // form is how a model wants its requests where that differs from its service's dialect. It is learned from refusals.
@@ -23,9 +25,15 @@ type form struct {
 	dialect *dialect
 	// oneSystem means that the model's template allows only one system message, at the beginning.
 	oneSystem bool
+	// alternate means that it allows no two messages of the user in a row.
+	alternate bool
+	// joinsTexts means that a message's content can't be a list of texts.
+	joinsTexts bool
+	// refused are the tuning parameters that the model refuses with these values.
+	refused params.Set
 	// plainJSON means that answers in JSON can't follow a schema.
 	plainJSON bool
-	// without has the parameters, and members of messages, that the model refuses.
+	// without has the other parameters, and members of messages, that the model refuses.
 	without map[string]bool
 	// api is the API that serves the request, "" if no refusal has shown that.
 	api string
@@ -56,14 +64,15 @@ func (f form) omit(param string) (form, bool) {
 }
 
 // mayLearn reports whether a refusal with this status can be about the form of a request.
-func mayLearn(status int) bool {
-	return status >= 400 && status < 500 && status != http.StatusUnauthorized && status != http.StatusTooManyRequests
+func mayLearn(status int, err error) bool {
+	return status >= 400 && status < 500 && status != http.StatusUnauthorized && status != http.StatusTooManyRequests ||
+		status >= 500 && params.MayBeAtFault(err)
 }
 
-// optional are the parameters that may be left out, because they only tune an answer, say what the service also knows otherwise, or can be
-// made up for (stop).
+// optional are the parameters that may be left out beside those that tune an answer, because they say
+// what the service also knows otherwise, or can be made up for (stop).
 var optional = []string{
-	"stop", "reasoning_effort", "temperature", "top_p", "seed", "parallel_tool_calls", "stream_options", "strict", "name",
+	"stop", "parallel_tool_calls", "stream_options", "strict", "name",
 	reasoningContent, reasoningDetails, reasoning, "extra_content", cacheParam,
 }
 
@@ -90,7 +99,7 @@ var mistralCodes = []string{"3280", "3230"}
 // learn returns the form that a refusal asks for, and false if it asks for none.
 func (f form) learn(err error, body *chatRequest) (form, bool) {
 	status, said := refusalOf(err)
-	if !mayLearn(status) {
+	if !mayLearn(status, err) {
 		return f, false
 	}
 	if next, ok := f.learnBound(said, status, body); ok {
@@ -98,6 +107,10 @@ func (f form) learn(err error, body *chatRequest) (form, bool) {
 	}
 	if !f.oneSystem && refusesSystem(said) {
 		f.oneSystem = true
+		return f, true
+	}
+	if !f.alternate && refusesSystem(said) && said.any([]string{"alternate"}) {
+		f.alternate = true
 		return f, true
 	}
 	for _, sign := range signs {
@@ -110,6 +123,29 @@ func (f form) learn(err error, body *chatRequest) (form, bool) {
 		f.dialect, _ = dialectOf("mistral", "")
 		return f, true
 	}
+	if next, ok := f.learnUnsupported(said, body); ok {
+		return next, true
+	}
+	return f.learnOptional(err, said, body.tuned, body.lists)
+}
+
+// learnOptional leaves out the tuning parameter that a refusal names. If it names none, lists of
+// texts or hints may be at fault: servers word that in too many ways.
+func (f form) learnOptional(err error, said refused, sent *model.ChatRequest, lists bool) (form, bool) {
+	named, hints := params.Refused(sent, said.whole()), params.Of(sent)&params.Hints
+	switch {
+	case !params.MayBeAtFault(err):
+		return f, false
+	case named == 0 && lists && !f.joinsTexts:
+		f.joinsTexts = true
+		return f, true
+	}
+	f.refused |= cmp.Or(named, hints)
+	return f, named|hints != 0
+}
+
+// learnUnsupported learns from a refusal that names a parameter which the model doesn't have.
+func (f form) learnUnsupported(said refused, body *chatRequest) (form, bool) {
 	if !said.any(refusing) {
 		return f, false
 	}
@@ -165,6 +201,9 @@ type refused struct{ text, param, code string }
 func newRefused(e *apiError) refused {
 	return refused{strings.ToLower(e.Code + " " + e.Type + " " + e.Message), e.Param, e.Code}
 }
+
+// whole returns the field at fault and the message.
+func (r refused) whole() string { return r.param + ": " + strings.TrimSpace(r.text) }
 
 func (r refused) any(words []string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(r.text, w) })

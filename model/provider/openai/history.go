@@ -2,6 +2,7 @@ package openai
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 type calledFunction struct {
@@ -27,7 +29,7 @@ type sentCall struct {
 
 type sentMessage struct {
 	Role string `json:"role"`
-	// Content is a *string, a list of parts as []markedPart or jsonbody.Encoded, or nil.
+	// Content is a *string, a list of parts as jsonbody.Encoded, or nil.
 	Content    any        `json:"content"`
 	Name       string     `json:"name,omitempty"`
 	ToolCalls  []sentCall `json:"tool_calls,omitempty"`
@@ -39,9 +41,10 @@ type sentMessage struct {
 }
 
 // history returns a conversation as the service wants it, also if other vendors' models took part.
-func (d *dialect) history(req *model.ChatRequest, has func(string) bool) []sentMessage {
-	messages := req.Messages
-	list := make([]sentMessage, 0, len(messages)+2)
+// lists says whether a message's texts were kept apart.
+func (d *dialect) history(req *model.ChatRequest, plan turns.CachePlan, f form) (list []sentMessage, lists bool) {
+	messages, has := req.Messages, d.has(f)
+	list = make([]sentMessage, 0, len(messages)+2)
 	for i := range messages {
 		m := &messages[i]
 		sent := sentMessage{Role: m.Role, Content: &m.Content, text: m.Content, ToolCallID: d.id(m.ToolCallID)}
@@ -51,8 +54,14 @@ func (d *dialect) history(req *model.ChatRequest, has func(string) bool) []sentM
 		if m.Role == "assistant" {
 			d.addAssistant(req.Memo, &sent, m, has)
 		}
-		if len(m.Files) > 0 {
-			sent.Content = d.parts(req.Memo, m)
+		if _, isList := sent.Content.(jsonbody.Encoded); !isList && (len(m.Files)+len(m.Parts) > 0 || plan.Message(i) != "") {
+			plain := *m
+			if d.joinsTexts || f.joinsTexts {
+				plain.Parts = nil
+			}
+			if parts := contentOf(plan.Parts(i, &plain)); parts != nil {
+				sent.Content, lists = d.parts(req.Memo, parts), lists || len(plain.Parts) > 0
+			}
 		}
 		if d.alternates {
 			if m.Role == "assistant" && sent.text == "" && len(sent.ToolCalls) == 0 {
@@ -65,42 +74,23 @@ func (d *dialect) history(req *model.ChatRequest, has func(string) bool) []sentM
 		}
 		list = append(list, sent)
 	}
-	return list
+	return list, lists
 }
 
-// withOneSystem returns req with its leading system messages joined into one. If everywhere is set,
-// later ones are moved there too.
-func withOneSystem(req *model.ChatRequest, everywhere bool) *model.ChatRequest {
-	isSystem := func(m model.Message) bool { return m.Role == "system" }
-	end := len(req.Messages)
-	if !everywhere {
-		end = 0
-		for end < len(req.Messages) && isSystem(req.Messages[end]) {
-			end++
+// contentOf returns the texts and files among the parts of a message, or nil if a string will do.
+func contentOf(parts []turns.Part) []turns.Part {
+	kept := parts[:0]
+	for _, p := range parts {
+		if p.File != nil || strings.TrimSpace(p.Text) != "" { // services refuse blank ones
+			kept = append(kept, p)
+		} else if last := len(kept) - 1; last >= 0 {
+			kept[last].Cache = cmp.Or(kept[last].Cache, p.Cache)
 		}
 	}
-	if end < 2 || !slices.ContainsFunc(req.Messages[1:end], isSystem) {
-		return req
+	if len(kept) == 0 || len(kept) == 1 && kept[0].File == nil && kept[0].Cache == "" {
+		return nil
 	}
-	joined := *req
-	joined.Messages = append(make([]model.Message, 0, len(req.Messages)), model.Message{Role: "system"})
-	var texts []string
-	for i, m := range req.Messages {
-		if i >= end || !isSystem(m) {
-			joined.Messages = append(joined.Messages, m)
-			continue
-		}
-		texts = append(texts, m.Content)
-		joined.Messages[0].Files = append(joined.Messages[0].Files, m.Files...)
-	}
-	joined.Messages[0].Content = strings.Join(texts, "\n\n")
-	return &joined
-}
-
-// refusesSystem reports whether a refusal is about the number or the position of system messages.
-func refusesSystem(said refused) bool {
-	return said.any([]string{"system message", "system prompt", "system role", "role 'system'", "roles must alternate"}) &&
-		said.any([]string{"beginning", "first", "only", "multiple", "more than one", "after", "alternate"})
+	return kept
 }
 
 func (d *dialect) id(id string) string {
@@ -192,38 +182,48 @@ func asObject(arguments json.RawMessage) []byte {
 	return encode(map[string]string{"invalid_arguments": text})
 }
 
-// parts returns the content of a message with images or PDFs, which come before the text. It is written piece by piece, because the files may
+// parts returns a list of texts, images and PDFs. It is written piece by piece, because the files may
 // be large, and each way around would be another copy of them.
-func (d *dialect) parts(cache *memo.Memo, m *model.Message) jsonbody.Encoded {
-	size := 2*len(m.Content) + 64
-	for i := range m.Files {
-		size += base64.StdEncoding.EncodedLen(len(m.Files[i].Data)) + 2*len(m.Files[i].Name) + 256
+func (d *dialect) parts(cache *memo.Memo, parts []turns.Part) jsonbody.Encoded {
+	size := 0
+	for _, p := range parts {
+		if size += len(p.Text)*9/8 + 96; p.File != nil {
+			size += base64.StdEncoding.EncodedLen(len(p.File.Data)) + 2*len(p.File.Name) + 256
+		}
 	}
 	b := append(make([]byte, 0, size), '[')
-	for i := range m.Files {
-		f := &m.Files[i]
-		kind := imageParts
-		if f.Input() == model.InputFile {
-			kind = d.documents
+	for _, p := range parts {
+		if p.File != nil {
+			b = d.appendFile(b, p.File)
+		} else {
+			b = append(append(b, `{"type":"text","text":`...), jsonbody.Quote(cache, p.Text)...)
 		}
-		before, after := `{"url":"`, `"}`
-		switch {
-		case kind == fileParts:
-			before = `{"filename":` + string(encode(f.Name)) + `,"file_data":"`
-		case d.name == "mistral":
-			before, after = `"`, `"`
+		if p.Cache != "" {
+			b = append(append(b, `,"`+cacheParam+`":`...), encode(turns.NewCacheControl(p.Cache))...)
 		}
-		b = append(b, `{"type":"`+kind+`","`+kind+`":`+before+"data:"...)
-		mediaType := encode(f.MediaType) // nothing checks the result, so all texts in it are escaped
-		b = append(append(b, mediaType[1:len(mediaType)-1]...), ";base64,"...)
-		b = append(append(base64.StdEncoding.AppendEncode(b, f.Data), after...), "},"...)
-	}
-	if m.Content != "" {
-		b = append(append(b, `{"text":`...), jsonbody.Quote(cache, m.Content)...)
-		b = append(b, `,"type":"text"},`...)
+		b = append(b, "},"...)
 	}
 	b[len(b)-1] = ']'
 	return b
+}
+
+// appendFile appends the part for a file, without its closing brace.
+func (d *dialect) appendFile(b []byte, f *model.File) []byte {
+	kind := imageParts
+	if f.Input() == model.InputFile {
+		kind = d.documents
+	}
+	before, after := `{"url":"`, `"}`
+	switch {
+	case kind == fileParts:
+		before = `{"filename":` + string(encode(f.Name)) + `,"file_data":"`
+	case d.name == "mistral":
+		before, after = `"`, `"`
+	}
+	b = append(b, `{"type":"`+kind+`","`+kind+`":`+before+"data:"...)
+	mediaType := encode(f.MediaType) // nothing checks the result, so all texts in it are escaped
+	b = append(append(b, mediaType[1:len(mediaType)-1]...), ";base64,"...)
+	return append(base64.StdEncoding.AppendEncode(b, f.Data), after...)
 }
 
 // unsupported returns what a model doesn't take, as far as the service or its list says so.

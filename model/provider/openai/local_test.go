@@ -13,27 +13,29 @@ import (
 	"github.com/nexixai/agentos/model/provider/transport"
 )
 
-// System messages are joined where templates may need it. A server that isn't known for that gets
-// later ones in their place until it refuses them.
+// Leading system messages are joined where templates may need it. Later ones keep their place, as
+// the user's if the server is known to refuse them, or does.
 func TestChat_SystemMessages(t *testing.T) {
 	t.Parallel()
-	const apart, leading, joined = "a|b|hi|c", "a\n\nb|hi|c", "a\n\nb\n\nc|hi"
+	const apart, leading, joined = "a|b|user hi|c", "a\n\nb|user hi|c", "a\n\nb|user hi|user c"
 	for dialect, want := range map[string][]string{
 		"llamacpp": {joined}, "vllm": {joined}, "lmstudio": {joined}, "compatible": {leading, joined}, "together": {apart, joined},
 	} {
 		var sent []string
 		server := roundTripper(func(r *http.Request) (*http.Response, error) {
-			var body struct{ Messages []struct{ Content string } }
+			var body struct {
+				Messages []struct{ Role, Content string }
+			}
 			if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
 				return nil, err
 			}
 			var texts []string
 			for _, m := range body.Messages {
-				texts = append(texts, m.Content)
+				texts = append(texts, strings.TrimPrefix(m.Role+" "+m.Content, "system "))
 			}
 			sent = append(sent, strings.Join(texts, "|"))
 			status, answer := 200, `{"choices":[{"message":{"content":"hello"},"finish_reason":"stop"}]}`
-			if len(texts) > 2 {
+			if texts[len(texts)-1] == "c" {
 				status, answer = 400, `{"error":{"message":"System message must be at the beginning."}}`
 			}
 			return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(answer))}, nil

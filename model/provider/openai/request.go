@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/params"
 	"github.com/nexixai/agentos/model/provider/schema"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
@@ -33,6 +34,11 @@ type chatRequest struct {
 	ParallelToolCalls   *bool           `json:"parallel_tool_calls,omitempty"`
 	Temperature         *float64        `json:"temperature,omitempty"`
 	TopP                *float64        `json:"top_p,omitempty"`
+	TopK                *int64          `json:"top_k,omitempty"`
+	FrequencyPenalty    *float64        `json:"frequency_penalty,omitempty"`
+	PresencePenalty     *float64        `json:"presence_penalty,omitempty"`
+	Verbosity           string          `json:"verbosity,omitempty"`
+	PromptCacheKey      string          `json:"prompt_cache_key,omitempty"`
 	MaxTokens           *int64          `json:"max_tokens,omitempty"`
 	MaxCompletionTokens *int64          `json:"max_completion_tokens,omitempty"`
 	ReasoningEffort     string          `json:"reasoning_effort,omitempty"`
@@ -44,7 +50,10 @@ type chatRequest struct {
 	StreamOptions       *streamOptions  `json:"stream_options,omitempty"`
 
 	memo      *memo.Memo
-	longCache bool // a cache mark has the long lifetime
+	longCache bool               // a cache mark has the long lifetime
+	lists     bool               // a message has several texts
+	tuned     *model.ChatRequest // the request without the tuning parameters in dropped
+	dropped   params.Set
 }
 
 type streamOptions struct {
@@ -60,32 +69,34 @@ func encode(v any) json.RawMessage {
 	return raw
 }
 
+// has returns whether a model takes a parameter that doesn't tune its answer, or a member of messages.
+func (d *dialect) has(f form) func(string) bool {
+	return func(param string) bool { return !slices.Contains(d.without, param) && !f.without[param] }
+}
+
 // newRequest returns the body of a call, in the form that the service and the model want.
 func (d *dialect) newRequest(name string, req *model.ChatRequest, f form, stream bool) *chatRequest {
-	has := func(param string) bool { return !slices.Contains(d.without, param) && !f.without[param] }
-	// An unknown server may have such a template too. Messages with cache marks stay apart there.
-	if everywhere := d.oneSystem || f.oneSystem; everywhere || d.name == Compatible && d.cachePlan(name, req, f).Empty() {
-		req = withOneSystem(req, everywhere)
+	has, dropped := d.has(f), d.lacks|f.refused|params.Summary
+	req = dropped.Omit(req)
+	body := &chatRequest{
+		Model: name, Temperature: req.Temperature, TopP: req.TopP, TopK: req.TopK, Seed: req.Seed,
+		FrequencyPenalty: req.FrequencyPenalty, PresencePenalty: req.PresencePenalty,
+		ReasoningEffort: req.ReasoningEffort, Verbosity: req.Verbosity, PromptCacheKey: req.PromptCacheKey,
+		memo: req.Memo, tuned: req,
 	}
-	body := &chatRequest{Model: name, Messages: d.history(req, has), memo: req.Memo}
+	req = d.withSystem(name, req, f)
+	if instruction := d.addFormat(body, req.ResponseFormat, f); instruction != "" {
+		req = withInstruction(req, instruction)
+	}
+	plan := d.cachePlan(name, req, f)
+	body.Messages, body.lists = d.history(req, plan, f)
+	body.longCache = plan.Long()
+	body.dropped = dropped | params.CacheControl.If(plan.Empty()) | params.Parallel.If(!has("parallel_tool_calls"))
 	if has("stop") {
 		body.Stop = req.Stop
 	}
-	if has("reasoning_effort") {
-		body.ReasoningEffort = req.ReasoningEffort
-	}
-	if has("temperature") {
-		body.Temperature = req.Temperature
-	}
-	if has("top_p") {
-		body.TopP = req.TopP
-	}
-	switch {
-	case !has("seed"):
-	case d.seed == "random_seed":
-		body.RandomSeed = req.Seed
-	default:
-		body.Seed = req.Seed
+	if d.seed == "random_seed" {
+		body.Seed, body.RandomSeed = nil, req.Seed
 	}
 	if bound := req.MaxOutputTokens; bound != nil && !f.noBound && (f.tooMuch == 0 || *bound < f.tooMuch) {
 		if d.boundName(name, f) == "max_tokens" {
@@ -100,9 +111,7 @@ func (d *dialect) newRequest(name string, req *model.ChatRequest, f form, stream
 			body.StreamOptions = &streamOptions{IncludeUsage: true}
 		}
 	}
-	d.addTools(body, req, has)
-	d.addFormat(body, req.ResponseFormat, f)
-	body.addCacheMarks(req, d.cachePlan(name, req, f))
+	d.addTools(body, req, plan, has)
 	return body
 }
 
@@ -123,11 +132,12 @@ func (d *dialect) boundName(model string, f form) string {
 	return "max_tokens"
 }
 
-func (d *dialect) addTools(body *chatRequest, req *model.ChatRequest, has func(string) bool) {
-	for _, t := range req.Tools {
-		f := function{Name: t.Name, Description: t.Description, Strict: t.Strict && has("strict")}
+func (d *dialect) addTools(body *chatRequest, req *model.ChatRequest, plan turns.CachePlan, has func(string) bool) {
+	for i, t := range req.Tools {
+		f := function{Name: t.Name, Description: t.Description, Strict: t.Strict && has("strict") && !needsFlattening(t.InputSchema)}
 		f.Parameters = schemaForm{d.openSchemas, d.grammar}.of(req.Memo, t.InputSchema)
-		body.Tools = append(body.Tools, offeredTool{Type: "function", Function: f})
+		body.Tools = append(body.Tools, offeredTool{Type: "function", Function: f, Cache: turns.NewCacheControl(plan.Tool(i))})
+		body.dropped |= params.Strict.If(f.Strict != t.Strict)
 	}
 	if len(body.Tools) == 0 { // without tools, OpenAI refuses these fields
 		return
@@ -151,8 +161,8 @@ func (d *dialect) addTools(body *chatRequest, req *model.ChatRequest, has func(s
 	}
 }
 
-// addFormat requests an answer in JSON, in a form that the service has.
-func (d *dialect) addFormat(body *chatRequest, format json.RawMessage, f form) {
+// addFormat requests an answer in JSON, in a form that the service has. It returns what the model has to be told in words.
+func (d *dialect) addFormat(body *chatRequest, format json.RawMessage, f form) (instruction string) {
 	body.ResponseFormat = format
 	var asked struct {
 		Type       string `json:"type"`
@@ -163,7 +173,7 @@ func (d *dialect) addFormat(body *chatRequest, format json.RawMessage, f form) {
 		} `json:"json_schema"`
 	}
 	if len(format) == 0 || json.Unmarshal(format, &asked) != nil || asked.Type == "text" {
-		return
+		return ""
 	}
 	if d.grammar && len(asked.JSONSchema.Schema) > 0 {
 		sent := asked
@@ -175,17 +185,12 @@ func (d *dialect) addFormat(body *chatRequest, format json.RawMessage, f form) {
 		formats = []string{"json_object"}
 	}
 	if formats == nil || slices.Contains(formats, asked.Type) {
-		return
+		return ""
 	}
 	if asked.Type == "json_object" {
 		body.ResponseFormat = json.RawMessage(`{"type":"json_schema","json_schema":{"name":"answer","schema":{"type":"object"}}}`)
-		return
+		return ""
 	}
 	body.ResponseFormat = json.RawMessage(`{"type":"json_object"}`)
-	text := "Answer with a JSON object that follows this JSON Schema: " + string(asked.JSONSchema.Schema)
-	if first := &body.Messages[0]; first.Role == "system" && first.Content != nil {
-		first.Content = new(first.text + "\n\n" + text)
-		return
-	}
-	body.Messages = append([]sentMessage{{Role: "system", Content: &text}}, body.Messages...)
+	return "Answer with a JSON object that follows this JSON Schema: " + string(asked.JSONSchema.Schema)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/params"
 	"github.com/nexixai/agentos/model/provider/responses"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/provider/turns"
@@ -89,7 +90,8 @@ func (p *Provider) respond(
 			Client: p.client, Explain: p.explain,
 			NoInclude: f.without["include"], NoStream: f.without["stream"], NoReasoning: f.noReasoning,
 		}
-		sent := p.forResponses(req, f)
+		sent, dropped := p.forResponses(req, f)
+		dropped.Report(ctx, req)
 		resp, err := withStops(req.Stop, sink, func(sink func(model.Delta) error) (*model.ChatResponse, error) {
 			return adapter.Chat(ctx, name, sent, sink)
 		})
@@ -107,20 +109,12 @@ func (p *Provider) respond(
 	}
 }
 
-// forResponses returns a copy of a request in the given form.
-func (p *Provider) forResponses(req *model.ChatRequest, f form) *model.ChatRequest {
-	sent := *req
-	if f.without["temperature"] {
-		sent.Temperature = nil
-	}
-	if f.without["top_p"] {
-		sent.TopP = nil
-	}
+// forResponses returns a copy of a request in the given form, and the parameters that the model doesn't get.
+func (p *Provider) forResponses(req *model.ChatRequest, f form) (*model.ChatRequest, params.Set) {
+	dropped := f.refused | params.TopK | params.Penalties | params.Seed | params.CacheControl
+	sent := *dropped.Omit(req)
 	if f.without["parallel_tool_calls"] {
-		sent.ParallelToolCalls = nil
-	}
-	if f.without["reasoning.effort"] {
-		sent.ReasoningEffort = ""
+		sent.ParallelToolCalls, dropped = nil, dropped|params.Parallel
 	}
 	switch bound := req.MaxOutputTokens; {
 	case bound == nil:
@@ -129,17 +123,29 @@ func (p *Provider) forResponses(req *model.ChatRequest, f form) *model.ChatReque
 	case *bound < f.leastBound:
 		sent.MaxOutputTokens = &f.leastBound
 	}
+	if f.joinsTexts {
+		sent.Messages = slices.Clone(req.Messages)
+		for i := range sent.Messages {
+			if m := &sent.Messages[i]; m.Role == "tool" {
+				m.Parts = nil
+			}
+		}
+	}
 	sent.Tools = slices.Clone(req.Tools)
 	for i := range sent.Tools {
-		sent.Tools[i].InputSchema = schemaForm{open: p.dialect.Load().openSchemas}.of(req.Memo, sent.Tools[i].InputSchema)
+		t := &sent.Tools[i]
+		if t.Strict && needsFlattening(t.InputSchema) {
+			t.Strict, dropped = false, dropped|params.Strict
+		}
+		t.InputSchema = schemaForm{open: p.dialect.Load().openSchemas}.of(req.Memo, t.InputSchema)
 	}
-	return &sent
+	return &sent, dropped
 }
 
 // learnResponses is learn for a refusal of the Responses API.
 func (f form) learnResponses(err error, sent *model.ChatRequest) (form, bool) {
 	status, said := refusalOf(err)
-	if !mayLearn(status) {
+	if !mayLearn(status, err) {
 		return f, false
 	}
 	if bound := sent.MaxOutputTokens; bound != nil && said.names("max_output_tokens") {
@@ -157,18 +163,13 @@ func (f form) learnResponses(err error, sent *model.ChatRequest) (form, bool) {
 		f.noReasoning = true
 		return f, true
 	}
-	if !said.any(refusing) {
-		return f, false
-	}
-	if said.param == "reasoning" || said.names("reasoning_effort") {
-		return f.omit("reasoning.effort")
-	}
-	for _, param := range []string{"reasoning.effort", "temperature", "top_p", "parallel_tool_calls", "stream", "include"} {
-		if said.names(param) && !f.without[param] {
+	for _, param := range []string{"parallel_tool_calls", "stream", "include"} {
+		if said.any(refusing) && said.names(param) && !f.without[param] {
 			return f.omit(param)
 		}
 	}
-	return f, false
+	lists := slices.ContainsFunc(sent.Messages, func(m model.Message) bool { return m.Role == "tool" && len(m.Parts) > 1 })
+	return f.learnOptional(err, said, sent, lists)
 }
 
 // explain says what a refusal means. It names the field as callers know it, whichever API refused.

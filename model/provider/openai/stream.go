@@ -1,23 +1,34 @@
 package openai
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/toolnames"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 const chatPath = "/chat/completions"
 
 // maxTries limits the forms in which one call is sent to an API. Services name one parameter at a time.
-const maxTries = 8
+const maxTries = 12
 
 // Chat implements model.Provider. If the service refuses a parameter by name, the call is repeated in the form that it wants, which
 // may be through the Responses API.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
+	rules := toolnames.Rules{LetterFirst: p.dialect.Load().name == "gemini" || strings.Contains(name, "gemini"), Properties: isClaude(name)}
+	return rules.Chat(ctx, name, req, sink, p.negotiate)
+}
+
+// negotiate sends a request until it has a form that the model takes.
+func (p *Provider) negotiate(
+	ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error,
+) (*model.ChatResponse, error) {
 	req = p.dialect.Load().withFinalFormat(name, req)
 	f := p.forms.Of(ctx, name, req)
 	api, forced := p.apiOf(name, req, f)
@@ -39,6 +50,7 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 		if f.effortNone {
 			body.ReasoningEffort = "none"
 		}
+		body.dropped.Report(ctx, req)
 		var cut *stopper
 		if body.Stop == nil && len(req.Stop) > 0 {
 			cut = &stopper{words: req.Stop}
@@ -72,7 +84,8 @@ func (p *Provider) chat(ctx context.Context, d *dialect, body *chatRequest, cut 
 		return nil, err
 	}
 	defer resp.Close()
-	b := &builder{d: d, client: p.client, cut: cut}
+	// OpenRouter sends the signed thoughts of other models after their tool calls.
+	b := &builder{d: d, client: p.client, cut: cut, trace: model.TraceOf(ctx), early: d.name != "openrouter" || isClaude(body.Model)}
 	if sink == nil || resp.IsJSON() { // some send a failure like this, or can't stream
 		err = p.whole(resp, b, sink)
 	} else {
@@ -80,6 +93,11 @@ func (p *Provider) chat(ctx context.Context, d *dialect, body *chatRequest, cut 
 	}
 	if rest := cut.rest(); err == nil && rest != "" {
 		err = b.say(rest, sink)
+	}
+	if err == nil && sink != nil && b.early && len(b.calls) > 0 {
+		if state := b.state(); state != nil && (b.passed == nil || !bytes.Equal(state.Data, b.passed.Data)) {
+			err = sink(model.Delta{Vendor: state}) // it came after the calls had begun
+		}
 	}
 	if err != nil {
 		return b.partial(), err
@@ -131,7 +149,7 @@ func (p *Provider) stream(resp *transport.Response, b *builder, sink func(model.
 		}
 		for _, u := range []*usage{chunk.Usage, chunk.Groq.Usage} {
 			if u != nil {
-				b.usage = u
+				b.usage, b.trace.Input = u, turns.Plausible(b.d.count(u))
 			}
 		}
 		for i := range chunk.Choices {
@@ -170,7 +188,14 @@ func (b *builder) pass(m *message, whole bool, sink func(model.Delta) error) err
 		return err
 	}
 	for i := range pieces {
-		if err := sink(model.Delta{ToolCall: &pieces[i]}); err != nil {
+		d := model.Delta{ToolCall: &pieces[i]}
+		if d.ToolCall.Name != "" && b.early {
+			if d.ToolCall.Early = true; d.ToolCall.Index == 0 || len(b.callMore[d.ToolCall.Index]) > 0 {
+				d.Vendor = b.state()
+				b.passed = d.Vendor
+			}
+		}
+		if err := sink(d); err != nil {
 			return err
 		}
 	}

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
-	"net/http"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/transport"
 )
@@ -81,8 +80,11 @@ func hashParameters(seed maphash.Seed, req *model.ChatRequest) uint64 {
 	writeOptional(&h, req.TopP)
 	writeOptional(&h, req.Seed)
 	writeOptional(&h, req.ParallelToolCalls)
-	maphash.WriteComparable(&h, [...]string{req.ReasoningEffort, req.ToolChoice})
-	maphash.WriteComparable(&h, [...]int{len(req.Stop), min(len(req.Tools), 1), len(req.ResponseFormat)})
+	writeOptional(&h, req.TopK)
+	writeOptional(&h, req.FrequencyPenalty)
+	writeOptional(&h, req.PresencePenalty)
+	maphash.WriteComparable(&h, [...]string{req.ReasoningEffort, req.ToolChoice, req.ReasoningSummary, req.Verbosity})
+	maphash.WriteComparable(&h, [...]int{len(req.PromptCacheKey), len(req.Stop), min(len(req.Tools), 1), len(req.ResponseFormat)})
 	for _, stop := range req.Stop {
 		maphash.WriteComparable(&h, stop)
 	}
@@ -105,7 +107,7 @@ func writeOptional[T comparable](h *maphash.Hash, value *T) {
 }
 
 // maxForms limits how often one call is repeated in another form.
-const maxForms = 6
+const maxForms = 8
 
 // Memory remembers the forms of a backend's requests. The zero value is ready for use.
 type Memory struct{ Cache[Form] }
@@ -127,7 +129,7 @@ func (m *Memory) Send(
 			return resp, form, nil
 		}
 		var refusal *transport.Refusal
-		if !errors.As(err, &refusal) || !aboutForm(refusal.Status, reason(refusal)) {
+		if !errors.As(err, &refusal) || !fault.Is(err, fault.InvalidRequest) {
 			return nil, form, err
 		}
 		next, learned := form.Learn(reason(refusal))
@@ -137,10 +139,4 @@ func (m *Memory) Send(
 		form = next
 	}
 	return nil, form, c.Odd("a new refusal for every form of the request")
-}
-
-// aboutForm reports whether a refusal can be about the form of a request. Bedrock answers 403 to cache
-// points for a model without a cache.
-func aboutForm(status int, reason string) bool {
-	return status == http.StatusBadRequest || status == http.StatusForbidden && strings.Contains(reason, "prompt caching")
 }

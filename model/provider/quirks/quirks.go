@@ -18,6 +18,9 @@ type Form struct {
 	UserLast     bool // the conversation has to end with the user
 	NoStream     bool // answers come in one piece
 	NoCaching    bool // the service isn't asked to keep the conversation in its cache
+	NoLateSystem bool // instructions within the conversation are sent as the user's text
+	NoTopK       bool
+	NoDisplay    bool // the model decides whether it shows its thoughts
 	ShortCache   bool // cache marks have no lifetime of their own
 	// ThinkingBudget means that the model takes a number of tokens to think, instead of an effort.
 	ThinkingBudget bool
@@ -72,13 +75,19 @@ func (f Form) Learn(reason string) (Form, bool) {
 		}
 	case has("expected `thinking`", "expected thinking"):
 		f.NotThinking = true
+	case (has("role") || has("system message")) && !f.NoLateSystem:
+		f.NoLateSystem = true
+	case has("display") && has("thinking") && !f.NoDisplay:
+		f.NoDisplay = true
 	case has("streaming"):
 		f.NoStream = true
 	case has("signature", "thinking` blocks", "thinking blocks", "reasoningcontent", "reasoning content"):
 		f.NoReasoning = true
 	case has("temperature` and `top_p", "temperature and top_p") && !f.OneSampling:
 		f.OneSampling = true
-	case has("temperature", "top_p", "topp"):
+	case has("top_k", "topk", "top-k") && !f.NoTopK:
+		f.NoTopK = true
+	case has("temperature", "top_p", "topp", "top-p"):
 		f.NoSampling = true
 	case has("prefill", "must end with a user"):
 		f.UserLast = true

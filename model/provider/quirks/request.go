@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/internal/memo"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/schema"
+	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 // Sampling returns the temperature and top_p to send to a service that allows temperatures up to 1; others allow up to 2.
@@ -46,13 +47,13 @@ func Stops(list []string) (kept []string) {
 
 // Answer returns the schema that the service has to follow in its answer. If the request asks for JSON and the service can't check the schema,
 // it is described in words instead, as a further system message.
-func (f Form) Answer(format json.RawMessage, system *[]string) (closed json.RawMessage, ok bool) {
+func (f Form) Answer(format json.RawMessage, system *[]turns.Part) (closed json.RawMessage, ok bool) {
 	want, isJSON := schema.Answer(format)
 	if !isJSON {
 		return nil, false
 	}
 	if closed, ok = schema.Closed(want); !ok || f.NoFormat || f.NoGrammar {
-		*system = append(*system, schema.Instruction(want))
+		*system = append(*system, turns.Part{Text: schema.Instruction(want)})
 		return nil, false
 	}
 	return closed, true

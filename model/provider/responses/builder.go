@@ -21,13 +21,16 @@ const (
 // the pieces of several items to be interleaved.
 type builder struct {
 	adapter Adapter
-	names   *turns.Names
 	sink    func(model.Delta) error
+	// keepCommentary is that of the request.
+	keepCommentary bool
 
 	items   []*item
 	calls   int
 	begun   bool // the sink has received something
 	refused bool
+	saying  *item  // the message of the latest text
+	unsent  bool   // the sink hasn't got the state with the latest reasoning or phase
 	finish  string // "" until the response has ended
 	usage   *model.Usage
 }
@@ -38,7 +41,22 @@ type item struct {
 	kept  keptItem
 	text  strings.Builder      // of a message, of reasoning, or the arguments of a call
 	call  *model.ToolCallDelta // the first fragment of a call
+	shown showing
 }
+
+// showing says what becomes of a message's text.
+type showing uint8
+
+const (
+	asText showing = iota
+	// undecided is commentary that waits for its end, or for the next item.
+	undecided
+	// asReasoning is commentary that a final answer follows.
+	asReasoning
+	asCommentary
+)
+
+const commentary = "commentary"
 
 func (b *builder) odd(what string) error { return b.adapter.Client.Odd(what) }
 
@@ -84,12 +102,43 @@ func (b *builder) push(d model.Delta) error {
 	if b.sink == nil {
 		return nil
 	}
-	b.begun = true
+	if b.begun = true; b.unsent && d.Reasoning == "" {
+		d.Vendor, b.unsent = state(b.items), false
+	}
 	return b.sink(d)
 }
 
-// begin announces a call. Other items need no announcement.
+// say passes on a piece of a message.
+func (b *builder) say(it *item, piece string) error {
+	d := model.Delta{Text: piece, NewPart: b.saying != nil && b.saying != it}
+	b.saying = it
+	return b.push(d)
+}
+
+// decide passes on the commentary that is undecided. It becomes as, unless the caller takes commentary.
+func (b *builder) decide(as showing) (err error) {
+	for _, it := range b.items {
+		if it.shown != undecided || it.text.Len() == 0 || err != nil {
+			continue
+		}
+		switch it.shown, b.unsent = as, b.unsent || !b.keepCommentary; {
+		case b.keepCommentary:
+			it.shown, err = asCommentary, b.push(model.Delta{Commentary: it.text.String()})
+		case as == asReasoning:
+			err = b.push(model.Delta{Reasoning: it.text.String()})
+		default:
+			err = b.say(it, it.text.String())
+		}
+	}
+	return err
+}
+
+// begin notes the phase of a message, and announces a call.
 func (b *builder) begin(it *item, out *outputItem) error {
+	it.kept.Phase = cmp.Or(out.Phase, it.kept.Phase)
+	if out.Type == messageType && out.Phase == commentary && it.text.Len() == 0 {
+		it.shown = undecided
+	}
 	switch {
 	case out.Type != callType || it.call != nil:
 		return nil
@@ -98,7 +147,10 @@ func (b *builder) begin(it *item, out *outputItem) error {
 	case b.calls == maxCalls:
 		return b.odd("an answer with too many tool calls")
 	}
-	it.call = &model.ToolCallDelta{Index: b.calls, ID: out.CallID, Name: b.names.Original(out.Name)}
+	if err := b.decide(asText); err != nil {
+		return err
+	}
+	it.call = &model.ToolCallDelta{Index: b.calls, ID: out.CallID, Name: out.Name, Early: true}
 	if it.call.ID == "" {
 		it.call.ID = id.New(id.ToolCall)
 	}
@@ -112,8 +164,17 @@ func (b *builder) write(it *item, piece string) error {
 	switch {
 	case piece == "":
 		return nil
+	case it.shown != asText:
+		it.text.WriteString(piece)
+		return nil
 	case it.kept.Type == messageType:
-		d.Text = piece
+		if it.text.Len() == 0 {
+			if err := b.decide(asReasoning); err != nil {
+				return err
+			}
+		}
+		it.text.WriteString(piece)
+		return b.say(it, piece)
 	case it.kept.Type == reasoningType:
 		d.Reasoning = piece
 	case it.call != nil:
@@ -130,12 +191,13 @@ func (b *builder) complete(it *item, out *outputItem) error {
 	if err := b.begin(it, out); err != nil {
 		return err
 	}
-	it.kept.ID, it.kept.Phase = cmp.Or(out.ID, it.kept.ID), cmp.Or(out.Phase, it.kept.Phase)
+	it.kept.ID = cmp.Or(out.ID, it.kept.ID)
 	text := out.Arguments
 	switch out.Type {
 	case reasoningType:
 		if !it.kept.replayable() {
 			it.kept.Encrypted, it.kept.Summary, it.kept.Content = out.Encrypted, texts(out.Summary), texts(out.Content)
+			b.unsent = true
 		}
 		text = strings.Join(texts(slices.Concat(out.Content, out.Summary)), "")
 	case messageType:
@@ -143,7 +205,12 @@ func (b *builder) complete(it *item, out *outputItem) error {
 		text = strings.Join(texts(out.Content), "")
 	}
 	if rest, ok := strings.CutPrefix(text, it.text.String()); ok {
-		return b.write(it, rest)
+		if err := b.write(it, rest); err != nil {
+			return err
+		}
+	}
+	if b.keepCommentary && it.shown == undecided {
+		return b.decide(asCommentary)
 	}
 	return nil
 }
@@ -158,8 +225,9 @@ func texts(parts []outputPart) (list []string) {
 }
 
 // completeAll takes the output of the final response. The nth item of a type there is the nth of
-// that type in the stream, which may lack some items or their ends.
-func (b *builder) completeAll(output []outputItem) (err error) {
+// that type in the stream, which may lack some items or their ends. cutOff means that the last
+// call may lack its arguments for that reason.
+func (b *builder) completeAll(output []outputItem, cutOff bool) (err error) {
 	streamed := slices.Clone(b.items)
 	for i := range output {
 		out := &output[i]
@@ -175,13 +243,13 @@ func (b *builder) completeAll(output []outputItem) (err error) {
 		}
 	}
 	for _, it := range b.items {
-		if it.call != nil && it.text.Len() == 0 {
+		if it.call != nil && it.text.Len() == 0 && !(cutOff && it.call.Index == b.calls-1) {
 			if err := b.write(it, "{}"); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	return b.decide(asText)
 }
 
 // response returns the answer so far.
@@ -191,17 +259,22 @@ func (b *builder) response() *model.ChatResponse {
 	if b.calls > 0 {
 		m.ToolCalls = make([]model.ToolCall, b.calls)
 	}
+	var order []turns.Block
 	for _, it := range b.items {
 		switch c := it.call; {
 		case c != nil:
-			m.ToolCalls[c.Index] = model.ToolCall{ID: c.ID, Name: c.Name, Arguments: json.RawMessage(it.text.String())}
-		case it.kept.Type == reasoningType:
+			m.ToolCalls[c.Index] = model.ToolCall{ID: c.ID, Name: c.Name, Arguments: append(json.RawMessage(nil), it.text.String()...)}
+			order = append(order, turns.Block{Call: true})
+		case it.shown == asCommentary:
+			m.Commentary = append(m.Commentary, it.text.String())
+		case it.kept.Type == reasoningType || it.shown != asText:
 			reasoning.WriteString(it.text.String())
 		default:
 			text.WriteString(it.text.String())
+			order = append(order, turns.Block{Text: it.text.Len()})
 		}
 	}
-	m.Content, m.Reasoning = text.String(), reasoning.String()
+	m.Content, m.Reasoning, m.Parts = text.String(), reasoning.String(), turns.Layout(order)
 	resp := &model.ChatResponse{Message: m, Usage: b.usage}
 	if b.finish != "" {
 		resp.FinishReason = turns.FinishReason(b.finish, b.calls > 0)

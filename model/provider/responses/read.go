@@ -144,7 +144,7 @@ func (b *builder) end(r *response) error {
 	case r.Status != "completed" && r.Status != "incomplete":
 		return b.adapter.Client.Error(transport.Failure{Reason: "its answer has the status " + r.Status})
 	}
-	if err := b.completeAll(r.Output); err != nil {
+	if err := b.completeAll(r.Output, r.Status != "completed"); err != nil {
 		return err
 	}
 	switch {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"strings"
 
 	"github.com/nexixai/agentos/internal/jsonbody"
 	"github.com/nexixai/agentos/internal/memo"
@@ -30,26 +29,26 @@ type Adapter struct {
 	NoStream bool
 }
 
-// Chat is like model.Provider's Chat. The API has neither a seed nor stop sequences, so those of
-// req are ignored.
+// Chat is like model.Provider's Chat. It ignores the parameters that the API lacks, such as
+// stop sequences. The names of tools have to be ones that it allows.
 func (a Adapter) Chat(
 	ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error,
 ) (*model.ChatResponse, error) {
-	var names turns.Names
-	body := a.encode(name, req, &names)
+	body := a.encode(name, req)
 	body.Stream = sink != nil && !a.NoStream
 	resp, err := a.Client.Do(ctx, transport.Request{Path: "/responses", Body: body, Memo: req.Memo})
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Close()
-	b := &builder{adapter: a, names: &names, sink: sink}
+	b := &builder{adapter: a, sink: sink, keepCommentary: req.KeepCommentary}
 	if body.Stream && !resp.IsJSON() {
 		err = b.readStream(resp)
 	} else {
 		err = b.readWhole(resp)
 	}
 	if err != nil && (sink == nil || !b.begun) {
+		model.TraceOf(ctx).Partial = b.response()
 		return nil, err // the caller has seen nothing, and may ask another backend
 	}
 	if limit := req.MaxOutputTokens; b.finish == "stop" && limit != nil && b.usage != nil && b.usage.OutputTokens == *limit {
@@ -79,6 +78,7 @@ type request struct {
 	MaxOutputTokens   *int64           `json:"max_output_tokens,omitempty"`
 	Reasoning         reasoningOptions `json:"reasoning,omitzero"`
 	Text              textOptions      `json:"text,omitzero"`
+	PromptCacheKey    string           `json:"prompt_cache_key,omitempty"`
 	Stream            bool             `json:"stream,omitempty"`
 
 	memo *memo.Memo
@@ -97,7 +97,7 @@ type inputItem struct {
 	CallID    string           `json:"call_id,omitempty"`
 	Name      string           `json:"name,omitempty"`
 	Arguments jsonbody.Encoded `json:"arguments,omitempty"`
-	Output    *string          `json:"output,omitempty"`
+	Output    any              `json:"output,omitzero"` // like Content
 }
 
 // part is a text, an image or a file in the content of an input item.
@@ -134,11 +134,13 @@ type namedChoice struct {
 }
 
 type reasoningOptions struct {
-	Effort string `json:"effort"`
+	Effort  string `json:"effort,omitempty"`
+	Summary string `json:"summary,omitempty"`
 }
 
 type textOptions struct {
-	Format *format `json:"format"`
+	Format    *format `json:"format,omitempty"`
+	Verbosity string  `json:"verbosity,omitempty"`
 }
 
 type format struct {
@@ -149,47 +151,59 @@ type format struct {
 	Strict      *bool           `json:"strict,omitempty"`
 }
 
-func (a Adapter) encode(name string, req *model.ChatRequest, names *turns.Names) *request {
+func (a Adapter) encode(name string, req *model.ChatRequest) *request {
 	body := &request{
 		Model: name, Temperature: req.Temperature, TopP: req.TopP, MaxOutputTokens: req.MaxOutputTokens,
-		Reasoning: reasoningOptions{req.ReasoningEffort}, Text: textOptions{formatOf(req.ResponseFormat)},
-		memo: req.Memo,
+		Reasoning: reasoningOptions{Effort: req.ReasoningEffort}, Text: textOptions{formatOf(req.ResponseFormat), req.Verbosity},
+		PromptCacheKey: req.PromptCacheKey, memo: req.Memo,
+	}
+	if req.ReasoningSummary != "none" {
+		body.Reasoning.Summary = req.ReasoningSummary
 	}
 	if !a.NoInclude {
 		body.Include = []string{"reasoning.encrypted_content"}
 	}
-	system, list := turns.Arrange(req, dialect)
-	if len(system) > 0 { // not as instructions, where the json_object format doesn't look for the word "JSON"
-		text := part{Type: "input_text", Text: strings.Join(system, "\n\n")}
-		body.Input = append(body.Input, inputItem{Type: messageType, Role: "system", Content: []part{text}})
-	}
+	system, list := turns.Arrange(req, turns.Options{Dialect: dialect, LateSystem: turns.Anywhere})
+	body.addInput("system", system) // not as instructions, where the json_object format doesn't look for the word "JSON"
 	for _, t := range list {
-		if t.Assistant {
-			body.addAssistant(t.Parts, names, a.NoReasoning)
-		} else {
-			body.addUser(t.Parts)
+		switch {
+		case t.Assistant:
+			body.addAssistant(t.Parts, a.NoReasoning)
+		case t.System:
+			body.addInput("system", t.Parts)
+		default:
+			body.addInput("user", t.Parts)
 		}
 	}
-	body.addTools(req, names)
+	body.addTools(req)
 	return body
 }
 
-// addUser adds the results of tool calls, and then what the user says as one message.
-func (r *request) addUser(parts []turns.Part) {
-	var content []part
+// addInput adds the results of tool calls, and the messages of a role other than the assistant's.
+func (r *request) addInput(role string, parts []turns.Part) {
+	var content *[]part
 	for _, p := range parts {
-		switch {
-		case p.Result != nil:
-			r.Input = append(r.Input, inputItem{Type: resultType, CallID: p.Result.ID, Output: &p.Result.Text})
-		case p.File != nil:
-			content = append(content, filePart(p.File))
-		default:
-			content = append(content, part{Type: "input_text", Text: p.Text})
+		if p.Result != nil {
+			r.Input = append(r.Input, inputItem{Type: resultType, CallID: p.Result.ID, Output: outputOf(p.Result)})
+			continue
+		}
+		if p.First {
+			content = new([]part)
+			r.Input = append(r.Input, inputItem{Type: messageType, Role: role, Content: content})
+		}
+		if p.File != nil {
+			*content = append(*content, filePart(p.File))
+		} else {
+			*content = append(*content, part{Type: "input_text", Text: p.Text})
 		}
 	}
-	if len(content) > 0 {
-		r.Input = append(r.Input, inputItem{Type: messageType, Role: "user", Content: content})
+}
+
+func outputOf(r *turns.Result) any {
+	if len(r.Texts) > 1 && !r.Failed {
+		return textParts("input_text", r.Texts)
 	}
+	return &r.Text
 }
 
 func filePart(f *model.File) part {
@@ -201,22 +215,28 @@ func filePart(f *model.File) part {
 
 // addAssistant adds the items of an earlier answer. The API refuses reasoning without the item that
 // it led to, and that item's id without the reasoning, so either both are sent or neither is.
-func (r *request) addAssistant(parts []turns.Part, names *turns.Names, noReasoning bool) {
+func (r *request) addAssistant(parts []turns.Part, noReasoning bool) {
 	var reasoning []inputItem // waiting for their item
 	var label keptItem        // of the next text or call
 	reasoned := false
 	for _, p := range parts {
 		if p.Own != nil {
-			if kept := readKept(r.memo, p.Own); kept.Type != reasoningType {
+			switch kept := readKept(r.memo, p.Own); {
+			case kept.Type == reasoningType:
+				if kept.replayable() && !noReasoning {
+					reasoning, label = append(reasoning, kept.reasoning()), keptItem{}
+				}
+				continue
+			case kept.Type == messageType && len(kept.Content) > 0: // commentary that isn't in the message
+				label, p = kept, turns.Part{Text: kept.Content[0]}
+			default:
 				label = kept
-			} else if kept.replayable() && !noReasoning {
-				reasoning, label = append(reasoning, kept.reasoning()), keptItem{}
+				continue
 			}
-			continue
 		}
-		item := r.assistantItem(p, names)
+		item := r.assistantItem(p)
 		if label.Type == item.Type {
-			item.Phase = label.Phase
+			item.Phase = cmp.Or(label.Phase, item.Phase)
 			if reasoned = reasoned || len(reasoning) > 0; reasoned {
 				item.ID = label.ID
 			}
@@ -229,21 +249,21 @@ func (r *request) addAssistant(parts []turns.Part, names *turns.Names, noReasoni
 	}
 }
 
-func (r *request) assistantItem(p turns.Part, names *turns.Names) inputItem {
+func (r *request) assistantItem(p turns.Part) inputItem {
 	if c := p.Call; c != nil {
 		arguments := jsonbody.QuoteBytes(r.memo, c.Arguments)
-		return inputItem{Type: callType, CallID: c.ID, Name: names.Sent(c.Name), Arguments: arguments}
+		return inputItem{Type: callType, CallID: c.ID, Name: c.Name, Arguments: arguments}
 	}
-	return inputItem{Type: messageType, Role: "assistant", Content: p.Text}
+	return inputItem{Type: messageType, Role: "assistant", Content: p.Text, Phase: p.Phase}
 }
 
-func (r *request) addTools(req *model.ChatRequest, names *turns.Names) {
+func (r *request) addTools(req *model.ChatRequest) {
 	if len(req.Tools) == 0 {
 		return
 	}
 	for _, t := range req.Tools {
 		r.Tools = append(r.Tools, tool{
-			Type: "function", Name: names.Sent(t.Name), Description: t.Description,
+			Type: "function", Name: t.Name, Description: t.Description,
 			Parameters: t.InputSchema, Strict: t.Strict,
 		})
 	}
@@ -253,7 +273,7 @@ func (r *request) addTools(req *model.ChatRequest, names *turns.Names) {
 	case "auto", "none", "required":
 		r.ToolChoice = req.ToolChoice
 	default:
-		r.ToolChoice = namedChoice{"function", names.Sent(req.ToolChoice)}
+		r.ToolChoice = namedChoice{"function", req.ToolChoice}
 	}
 }
 

@@ -20,7 +20,7 @@ type keptItem struct {
 	Phase     string   `json:"phase,omitempty"`
 	Encrypted string   `json:"encrypted_content,omitempty"`
 	Summary   []string `json:"summary,omitempty"`
-	Content   []string `json:"content,omitempty"` // the reasoning of open models, in plain text
+	Content   []string `json:"content,omitempty"` // the reasoning of open models, or commentary that is no part of the answer
 }
 
 // readKept decodes a block of a vendor state. The state may come from a client, so nothing but the
@@ -62,9 +62,13 @@ func state(items []*item) *model.VendorState {
 	}
 	var blocks []turns.Block
 	for _, it := range items {
-		own, _ := json.Marshal(it.kept) // it has only strings
+		kept := it.kept
+		if it.shown == asReasoning {
+			kept.Content = []string{it.text.String()}
+		}
+		own, _ := json.Marshal(kept) // it has only strings
 		switch {
-		case it.kept.replayable():
+		case kept.replayable():
 			blocks = append(blocks, turns.Block{Own: own})
 		case it.call != nil:
 			blocks = append(blocks, turns.Block{Own: own}, turns.Block{Call: true})

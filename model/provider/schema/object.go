@@ -44,6 +44,14 @@ func (o object) text(name string) (s string) {
 	return s
 }
 
+// members returns a member that is an object, and nil for any other.
+func (o object) members(name string) (inner object) {
+	if json.Unmarshal(o.get(name), &inner) != nil {
+		return nil
+	}
+	return inner
+}
+
 func (o *object) set(name string, value json.RawMessage) {
 	for i := range *o {
 		if (*o)[i].Name == name {

@@ -17,16 +17,21 @@ func Arguments(raw json.RawMessage) json.RawMessage {
 		o.take("type")
 		o = append(object{{Name: "type", Value: encode("object")}}, o...)
 	}
+	var all []object
 	for _, keyword := range []string{"anyOf", "oneOf", "allOf"} {
-		alternatives := o.take(keyword)
-		if alternatives == nil {
-			continue
+		if alternatives := o.take(keyword); alternatives != nil {
+			o.note(keyword, alternatives)
+			var list []object
+			_ = json.Unmarshal(alternatives, &list) // an invalid list has no properties
+			all = append(all, list...)
 		}
-		o.note(keyword, alternatives)
-		var list []object
-		_ = json.Unmarshal(alternatives, &list) // an invalid list has no properties
-		for _, a := range list {
-			o.add(a.get("properties"))
+	}
+	if len(all) > 0 {
+		o.merge(all)
+	}
+	for _, keyword := range []string{"enum", "const", "not"} {
+		if value := o.take(keyword); value != nil {
+			o.note(keyword, value)
 		}
 	}
 	if o.get("properties") == nil {
@@ -35,21 +40,34 @@ func Arguments(raw json.RawMessage) json.RawMessage {
 	return encode(o)
 }
 
-// add adds the properties that o doesn't have yet.
-func (o *object) add(properties json.RawMessage) {
-	var own, more object
-	if json.Unmarshal(properties, &more) != nil {
-		return
-	}
-	if raw := o.get("properties"); raw != nil && json.Unmarshal(raw, &own) != nil {
-		return
-	}
-	for _, m := range more {
-		if own.get(m.Name) == nil {
-			own = append(own, m)
+// NotAtTop reports whether services refuse a keyword at the top of a tool's schema. Arguments removes these.
+func NotAtTop(keyword string) bool {
+	return slices.Contains([]string{"anyOf", "oneOf", "allOf", "enum", "const", "not"}, keyword)
+}
+
+// merge adds the properties of alternatives, or of the definitions that they refer to, that o doesn't have yet.
+func (o *object) merge(alternatives []object) {
+	definitions := map[string]json.RawMessage{}
+	for _, section := range []string{"$defs", "definitions"} {
+		for _, m := range o.members(section) {
+			definitions["#/"+section+"/"+m.Name] = m.Value
 		}
 	}
-	o.set("properties", encode(own))
+	var merged object
+	known := map[string]bool{}
+	for _, a := range append([]object{*o}, alternatives...) {
+		if ref := a.text("$ref"); definitions[ref] != nil {
+			a = nil
+			_ = json.Unmarshal(definitions[ref], &a) // an invalid one has no properties
+			delete(definitions, ref)
+		}
+		for _, m := range a.members("properties") {
+			if !known[m.Name] {
+				merged, known[m.Name] = append(merged, m), true
+			}
+		}
+	}
+	o.set("properties", encode(merged))
 }
 
 // unchecked are the keywords that services with a grammar for their answers refuse.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,24 +42,35 @@ const (
 	KeyUnreadable
 	// NoCredit means that the account is empty or has reached its own spending limit.
 	NoCredit
+	// Denied means that the server forbids the call without saying why: the key may only lack this model.
+	Denied
 )
+
+// ErrFiltered is in the chain of the error for a Filtered failure.
+var ErrFiltered = errors.New("refused by a content filter")
 
 // Failure is why a call failed.
 type Failure struct {
 	Kind Kind
 	// Reason is what the server says. Callers see it, except where the operator's account is at fault.
 	Reason string
+	// Status is that of the refusal, or 0.
+	Status int
+	// Codes are the server's names for the error, such as its code and its type.
+	Codes []string
 	// Field is the request's field at fault, if the server names one.
 	Field string
 	// Wait is how long the server asks to wait before the next call.
 	Wait time.Duration
 	// Cause is for logs.
 	Cause error
+
+	classified bool
 }
 
 // Error converts a failure into the error that the gateway expects, with its code, its scope and a message that names the backend.
 func (c *Client) Error(f Failure) error {
-	f = f.reclassified()
+	f = f.Classified()
 	if f.Reason != "" {
 		reason := strings.ToValidUTF8(strings.TrimSpace(c.withoutSecrets(f.Reason)), "")
 		f.Reason = truncate.WithEllipsis(reason, 500)
@@ -77,6 +87,7 @@ func (c *Client) Error(f Failure) error {
 		format := "The model backend %q refuses the request: %s"
 		if f.Kind == Filtered {
 			format = "The content filter of the model backend %q refuses the request: %s"
+			f.Cause = fmt.Errorf("%w: %w", ErrFiltered, orUnknown(f.Cause))
 		}
 		e, scope = fault.New(fault.InvalidRequest, format, name, orNoReason(f.Reason)), model.ScopeRequest
 		if f.Field != "" {
@@ -91,10 +102,15 @@ func (c *Client) Error(f Failure) error {
 		e = fault.New(fault.Timeout, "The model backend %q ran out of time; try again.", name).With("service", name).After(f.Wait)
 	case KeyRefused:
 		e, scope = down("The model backend %q refused this node's key; contact the operator.", "key"), model.ScopeBackend
+	case Denied:
+		e = down("The model backend %q refused this node's key for this model; contact the operator.", "key")
 	case KeyUnreadable:
 		e, scope = down("The node can't read its key for the model backend %q; contact the operator.", "key"), model.ScopeBackend
 	case NoCredit:
 		e, scope = down("The model backend %q has no credit left for this node; contact the operator.", "credit").After(f.Wait), model.ScopeBackend
+		if strings.Contains(f.Reason, "fewer max_tokens") { // OpenRouter: the credit covers cheaper calls
+			scope = model.ScopeModel
+		}
 	default:
 		e = fault.New(fault.Unavailable, "The model backend %q failed%s; try again or name another model.", name, after(f.Reason)).With("service", name).After(f.Wait)
 		if f.Kind == Garbled {
@@ -170,31 +186,11 @@ func (r *Refusal) Error() string { return "status " + strconv.Itoa(r.Status) }
 
 // Failure returns what the status alone says. Adapters refine it by the body.
 func (r *Refusal) Failure() Failure {
-	f := Failure{Kind: KindOf(r.Status), Wait: RetryAfter(r.Header, time.Now())}
+	f := Failure{Kind: KindOf(r.Status), Status: r.Status, Wait: RetryAfter(r.Header, time.Now())}
 	if r.Status >= 300 && r.Status < 400 {
 		f.Reason = "it redirects to another address, where the key is not sent"
 	}
 	return f
-}
-
-// KindOf returns what a status means at most servers.
-func KindOf(status int) Kind {
-	switch status {
-	case http.StatusPaymentRequired:
-		return NoCredit
-	case http.StatusUnauthorized, http.StatusForbidden:
-		return KeyRefused
-	case http.StatusNotFound:
-		return NoModel
-	case http.StatusTooManyRequests:
-		return Limited
-	case http.StatusRequestTimeout, http.StatusGatewayTimeout:
-		return TimedOut
-	}
-	if status >= 400 && status < 500 {
-		return Invalid
-	}
-	return Failed
 }
 
 // RetryAfter returns how long the server asks to wait (RFC 9110 section 10.2.3; Retry-After-Ms is OpenAI's own), or 0.
@@ -213,67 +209,4 @@ func RetryAfter(h http.Header, now time.Time) time.Duration {
 		return at.Sub(now)
 	}
 	return 0
-}
-
-// garbledPhrases are how servers say that they can't parse what their model wrote.
-var garbledPhrases = []string{
-	"failed to parse input", "does not match the expected", // llama.cpp
-	"error parsing tool call", "tool call parsing failed", "failed to parse json", "xml syntax error", // Ollama
-	"invalid sequence as part of tooluse", // Bedrock
-}
-
-// tooLongPhrases are how servers say, with the status of an outage, that an input is too long.
-var tooLongPhrases = []string{
-	"too large to process", "larger than the max context size", "exceeds the available context size",
-	"exceeds the context length", "maximum context length", "prompt is too long",
-}
-
-// invalidPhrases are how servers say, with the status of an outage, that they can't take a request.
-var invalidPhrases = []string{
-	"input is not supported", "must not be empty", "requires --jinja", "failed to parse tool call arguments",
-	"failed to parse messages", "failed to parse tools", "failed to load image",
-	"json schema conversion failed", "failed to parse grammar", "invalid json schema",
-	"jinja exception", "raise_exception", "roles must alternate", "no user query found",
-	"image: unknown format", "required for image input",
-}
-
-// moderationPhrases are how servers say that they refuse the content of a request.
-var moderationPhrases = []string{
-	"moderat", "flagged", "guardrail", "safety", "content filter", "content polic", "content management",
-	"usage polic", "usage guidelines", "inappropriate", "harmful", "prohibited content", "prompt injection",
-}
-
-// accountPhrases show that a refusal is about the operator's account, whatever has led to it.
-var accountPhrases = []string{
-	"account has been", "account is", "account was", "key has been", "key is", "key was", "organization has been",
-	"access was", "access to", "not authorized",
-}
-
-func containsAny(text string, phrases []string) bool {
-	return slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(text, p) })
-}
-
-// Moderated reports whether a server's message or error code says that it refuses a request's content.
-func Moderated(message string) bool {
-	text := strings.ReplaceAll(strings.ToLower(message), "_", " ")
-	return containsAny(text, moderationPhrases) && !containsAny(text, accountPhrases)
-}
-
-// reclassified corrects a failure whose status blames the server or the key although its reason
-// concerns one request. Such a failure must not count against the health of a model or a backend.
-// It applies to all adapters, because the same servers and proxies stand behind several formats.
-func (f Failure) reclassified() Failure {
-	switch text := strings.ToLower(f.Reason); {
-	case f.Kind == KeyRefused && Moderated(text):
-		f.Kind = Filtered
-	case f.Kind != Failed:
-	case containsAny(text, garbledPhrases):
-		// The server's message quotes the model's output, which hasn't passed policy.
-		f.Kind, f.Reason, f.Wait = Garbled, "it can't parse what the model wrote", 0
-	case containsAny(text, tooLongPhrases):
-		f.Kind = TooLong
-	case containsAny(text, invalidPhrases):
-		f.Kind = Invalid
-	}
-	return f
 }

@@ -176,8 +176,8 @@ func (c *Client) Do(ctx context.Context, r Request) (*Response, error) {
 			}
 			return resp, err
 		}
-		f := c.o.Explain(refusal).reclassified()
-		if f.Kind == KeyRefused || refusal.Status == http.StatusUnauthorized {
+		f := c.o.Explain(refusal).Classified()
+		if f.Kind == KeyRefused || f.Kind == Denied || refusal.Status == http.StatusUnauthorized {
 			if !renewed {
 				if next, err := c.o.Key(ctx, c.sent.refused(key)); err == nil && next != key {
 					key = next

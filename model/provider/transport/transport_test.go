@@ -113,7 +113,7 @@ func TestClient_ReasonWithoutKey(t *testing.T) {
 	const key = "xai-Q7pL2mZk9RtW4s"
 	for said, want := range map[string]string{
 		"the value is bad": "the value is bad",
-		"Incorrect API key provided: xa***4s. See the console.":     "Incorrect API key provided: … See the console.",
+		"No such team for the key: xa***4s. See the console.":       "No such team for the key: … See the console.",
 		"key " + key + " has no team":                               "key … has no team",
 		"the key ending in 'tW4s', or beginning with xai-Q7, fails": "the key ending in … or beginning with … fails",
 	} {

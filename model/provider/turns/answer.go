@@ -1,6 +1,7 @@
 package turns
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 
@@ -11,9 +12,12 @@ import (
 // maxBlocks limits the blocks of one answer.
 const maxBlocks = 1000
 
-// Answer assembles a model's answer from its pieces, and passes on each piece as it arrives. Names and Odd are required.
+// Answer assembles a model's answer from its pieces, and passes on each piece as it arrives. Dialect and Odd are required.
 type Answer struct {
-	Names *Names
+	// Dialect is the format of the vendor's own blocks.
+	Dialect string
+	// Early means that these blocks arrive before the tool calls that they belong to.
+	Early bool
 	// Sink receives the pieces; nil if the caller wants the answer whole.
 	Sink func(model.Delta) error
 	// Odd returns the error for an answer that makes no sense.
@@ -22,20 +26,29 @@ type Answer struct {
 	text, reasoning strings.Builder
 	calls           []model.ToolCall
 	blocks          []Block
+	inText          bool // the latest block is a text that may go on
+	unsent          bool // Sink hasn't got the latest own block
 }
 
 func (a *Answer) push(d model.Delta) error {
 	if a.Sink == nil {
 		return nil
 	}
+	if a.unsent && d.Reasoning == "" {
+		d.Vendor, a.unsent = State(a.Dialect, a.blocks), false
+	}
 	return a.Sink(d)
 }
 
+// add begins a block, which ends the one before.
 func (a *Answer) add(b Block) error {
 	if len(a.blocks) == maxBlocks {
 		return a.Odd("an answer of too many pieces")
 	}
-	a.blocks = append(a.blocks, b)
+	if err := a.fillCall(); err != nil {
+		return err
+	}
+	a.blocks, a.inText = append(a.blocks, b), false
 	return nil
 }
 
@@ -44,15 +57,20 @@ func (a *Answer) Text(piece string) error {
 	if piece == "" {
 		return nil
 	}
-	if n := len(a.blocks); n == 0 || a.blocks[n-1].Text == 0 {
+	d := model.Delta{Text: piece, NewPart: !a.inText && a.text.Len() > 0}
+	if !a.inText {
 		if err := a.add(Block{}); err != nil {
 			return err
 		}
 	}
 	a.text.WriteString(piece)
 	a.blocks[len(a.blocks)-1].Text += len(piece)
-	return a.push(model.Delta{Text: piece})
+	a.inText = true
+	return a.push(d)
 }
+
+// EndText says that further text belongs to another block.
+func (a *Answer) EndText() { a.inText = false }
 
 // Reasoning adds a piece of what the model thinks.
 func (a *Answer) Reasoning(piece string) error {
@@ -71,12 +89,11 @@ func (a *Answer) Call(callID, name string) error {
 	if callID == "" {
 		callID = id.New(id.ToolCall)
 	}
-	call := model.ToolCall{ID: callID, Name: a.Names.Original(name)}
-	a.calls = append(a.calls, call)
 	if err := a.add(Block{Call: true}); err != nil {
 		return err
 	}
-	return a.push(model.Delta{ToolCall: &model.ToolCallDelta{Index: len(a.calls) - 1, ID: call.ID, Name: call.Name}})
+	a.calls = append(a.calls, model.ToolCall{ID: callID, Name: name})
+	return a.push(model.Delta{ToolCall: &model.ToolCallDelta{Index: len(a.calls) - 1, ID: callID, Name: name, Early: a.Early}})
 }
 
 // Arguments adds a piece of the latest tool call's arguments.
@@ -92,36 +109,72 @@ func (a *Answer) Arguments(piece string) error {
 	return a.push(model.Delta{ToolCall: &model.ToolCallDelta{Index: len(a.calls) - 1, Arguments: piece}})
 }
 
-// EndCall ends the latest tool call. whole are its arguments if they came at once; a call without any gets an empty object.
+// EndCall takes the arguments of the latest tool call if they came at once, and no pieces did.
 func (a *Answer) EndCall(whole json.RawMessage) error {
-	if len(a.calls) == 0 || len(a.calls[len(a.calls)-1].Arguments) > 0 {
+	if !a.lacksArguments() || string(whole) == "null" || string(whole) == "{}" {
 		return nil
-	}
-	if len(whole) == 0 || string(whole) == "null" {
-		whole = json.RawMessage("{}")
 	}
 	return a.Arguments(string(whole))
 }
 
+func (a *Answer) lacksArguments() bool {
+	return len(a.calls) > 0 && len(a.calls[len(a.calls)-1].Arguments) == 0
+}
+
+// fillCall gives an empty object to a call without arguments, once it is known that it wasn't cut off.
+func (a *Answer) fillCall() error {
+	if !a.lacksArguments() {
+		return nil
+	}
+	return a.Arguments("{}")
+}
+
 // Own adds a block that only the vendor reads, and wants back.
-func (a *Answer) Own(raw json.RawMessage) error { return a.add(Block{Own: raw}) }
+func (a *Answer) Own(raw json.RawMessage) error {
+	err := a.add(Block{Own: raw})
+	a.unsent = true
+	return err
+}
 
-// Begun reports whether anything of the answer has arrived.
-func (a *Answer) Begun() bool { return a.text.Len()+a.reasoning.Len()+len(a.calls) > 0 }
-
-// Response returns the answer so far. dialect is the format of the vendor's own blocks, and stop the vendor's word for why the model ended;
-// it is empty if the answer broke off.
-func (a *Answer) Response(dialect, stop string, usage *model.Usage) *model.ChatResponse {
-	resp := &model.ChatResponse{Message: model.Message{
-		Role: "assistant", Content: a.text.String(), ToolCalls: a.calls, Reasoning: a.reasoning.String(), Vendor: State(dialect, a.blocks),
-	}, Usage: Plausible(usage)}
+// End returns the result of a call. stop is the vendor's word for why the model ended; it is empty
+// if the answer broke off with err.
+func (a *Answer) End(ctx context.Context, stop string, usage *model.Usage, err error) (*model.ChatResponse, error) {
+	resp := &model.ChatResponse{Usage: Plausible(usage)}
 	if stop != "" {
 		resp.FinishReason = FinishReason(stop, len(a.calls) > 0)
+	}
+	if err == nil && resp.FinishReason == "tool_calls" {
+		err = a.fillCall()
+	}
+	resp.Message = model.Message{
+		Role: "assistant", Content: a.text.String(), ToolCalls: a.calls, Reasoning: a.reasoning.String(),
+		Vendor: State(a.Dialect, a.blocks), Parts: Layout(a.blocks),
 	}
 	if resp.FinishReason == "content_filter" { // the vendor has stopped the model, perhaps within a call
 		resp.Message.ToolCalls = nil
 	}
-	return resp
+	if err != nil && (a.Sink == nil || a.text.Len()+a.reasoning.Len()+len(a.calls) == 0) {
+		model.TraceOf(ctx).Partial = resp
+		return nil, err // the caller has seen nothing, and may ask another backend
+	}
+	return resp, err
+}
+
+// Layout returns the parts of an answer, or nil if it has at most one text, before any calls.
+func Layout(blocks []Block) (parts []model.Part) {
+	end, usual := 0, true
+	for _, b := range blocks {
+		if b.Call {
+			parts = append(parts, model.Part{Kind: model.CallPart})
+		} else if b.Text > 0 {
+			usual = len(parts) == 0
+			parts, end = append(parts, model.Part{Start: end, End: end + b.Text}), end+b.Text
+		}
+	}
+	if usual {
+		return nil
+	}
+	return parts
 }
 
 // Garbled reports whether a vendor's word for why a model ended means that its answer is malformed.

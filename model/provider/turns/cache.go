@@ -26,6 +26,7 @@ type placedMark struct {
 	model.CacheMark
 	tool  bool
 	index int
+	part  int // 1 + the index in the message's layout; 0 if CacheMark says where it is
 }
 
 // PlanCache returns the caller's own marks. If there are none and automatic is set, it marks what is
@@ -36,12 +37,12 @@ func PlanCache(req *model.ChatRequest, automatic bool) CachePlan {
 		return p
 	}
 	system, last, answer := -1, -1, -1 // the last instructions and input, and the answer before it
-	assistant := -1
+	assistant, leading := -1, LeadingSystem(req.Messages)
 	for i := range req.Messages {
 		switch m := &req.Messages[i]; {
 		case m.Role == "assistant":
 			assistant = i
-		case m.Role != "system":
+		case i >= leading:
 			last, answer = i, assistant
 		case strings.TrimSpace(m.Content) != "":
 			system = i
@@ -84,12 +85,19 @@ func callerMarks(req *model.ChatRequest) (p CachePlan) {
 			p.marks = append(p.marks, placedMark{CacheMark: model.CacheMark{TTL: ttl}, tool: true, index: i})
 		}
 	}
-	for _, system := range []bool{true, false} {
-		for i := range req.Messages {
-			if m := &req.Messages[i]; len(m.Cache) > 0 && (m.Role == "system") == system {
-				for _, mark := range m.Cache {
-					p.marks = append(p.marks, placedMark{CacheMark: mark, index: i})
-				}
+	for i := range req.Messages {
+		m, before := &req.Messages[i], len(p.marks)
+		if len(m.Cache) == 0 {
+			continue
+		}
+		for j, part := range m.Layout() {
+			if part.Cache != "" {
+				p.marks = append(p.marks, placedMark{CacheMark: model.CacheMark{TTL: part.Cache}, index: i, part: j + 1})
+			}
+		}
+		if len(p.marks) == before {
+			for _, mark := range m.Cache {
+				p.marks = append(p.marks, placedMark{CacheMark: mark, index: i})
 			}
 		}
 	}
@@ -140,10 +148,50 @@ func (p CachePlan) Message(i int) model.CacheTTL {
 	return ""
 }
 
-// Split cuts the text of the i-th message at its marks. It returns at least one part, and a blank
-// one only for a blank text. A mark whose place is lost moves to the end.
-func (p CachePlan) Split(i int, text string) []Part {
-	var parts []Part
+// Parts returns the blocks of the i-th message with their marks, also those that are blank.
+func (p CachePlan) Parts(i int, m *model.Message) []Part {
+	layout := m.Layout()
+	parts := make([]Part, 0, max(len(layout), 1+len(m.Files)+len(m.ToolCalls)))
+	if layout == nil || m.Failed || m.Role == "tool" && slices.ContainsFunc(layout, isFile) {
+		for j := range m.Files {
+			parts = append(parts, Part{File: &m.Files[j]})
+		}
+		if len(m.ToolCalls) == 0 {
+			return p.split(parts, i, m.Content)
+		}
+		if m.Content != "" {
+			parts = append(parts, Part{Text: m.Content})
+		}
+		for j := range m.ToolCalls {
+			parts = append(parts, Part{Call: &m.ToolCalls[j]})
+		}
+		mark(parts, p.Message(i))
+		return parts
+	}
+	files, calls := m.Files, m.ToolCalls
+	for _, part := range layout {
+		switch part.Kind {
+		case model.FilePart:
+			parts, files = append(parts, Part{File: &files[0]}), files[1:]
+		case model.CallPart:
+			parts, calls = append(parts, Part{Call: &calls[0]}), calls[1:]
+		default:
+			parts = append(parts, Part{Text: m.Content[part.Start:part.End], Phase: part.Phase})
+		}
+	}
+	for _, placed := range p.marks {
+		if !placed.tool && placed.index == i {
+			mark(parts[:min(cmp.Or(placed.part, len(parts)), len(parts))], placed.TTL)
+		}
+	}
+	return parts
+}
+
+func isFile(p model.Part) bool { return p.Kind == model.FilePart }
+
+// split appends the text of the i-th message, cut at its marks. It appends at least one part, and a
+// blank one only for a blank text. A mark whose place is lost moves to the end.
+func (p CachePlan) split(parts []Part, i int, text string) []Part {
 	var end model.CacheTTL
 	from := 0
 	for _, m := range p.marks {
@@ -163,32 +211,8 @@ func (p CachePlan) Split(i int, text string) []Part {
 	return append(parts, Part{Text: text[from:], Cache: end})
 }
 
-// System returns the instructions as texts that end at the marks. system is what Arrange returned
-// for the messages, and may have further instructions at its end.
-func (p CachePlan) System(messages []model.Message, system []string) (parts []Part) {
-	var open []string
-	for i := range messages {
-		if m := &messages[i]; m.Role == "system" && strings.TrimSpace(m.Content) != "" {
-			system = system[1:]
-			for _, part := range p.Split(i, m.Content) {
-				if open = append(open, part.Text); part.Cache != "" {
-					parts, open = append(parts, Part{Text: strings.Join(open, "\n\n"), Cache: part.Cache}), nil
-				}
-			}
-		}
-	}
-	if open = append(open, system...); len(open) > 0 {
-		parts = append(parts, Part{Text: strings.Join(open, "\n\n")})
-	}
-	return parts
-}
-
-// mark puts a mark on the latest part. Reasoning can't have one.
-func (a *arranger) mark(ttl model.CacheTTL) {
-	if ttl == "" || len(a.turns) == 0 {
-		return
-	}
-	parts := a.turns[len(a.turns)-1].Parts
+// mark puts a mark on the last of parts. Reasoning can't have one.
+func mark(parts []Part, ttl model.CacheTTL) {
 	for i := range slices.Backward(parts) {
 		if parts[i].Own == nil {
 			parts[i].Cache = cmp.Or(parts[i].Cache, ttl)

@@ -84,7 +84,7 @@ func TestArrange(t *testing.T) {
 		"broken blocks":           {[]model.Message{user("q"), broken}, "user: q\nassistant: onetwo call=a call=b\nuser: missing=a missing=b\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, got := turns.Arrange(&model.ChatRequest{Messages: c.in}, "x")
+			_, got := turns.Arrange(&model.ChatRequest{Messages: c.in}, turns.Options{Dialect: "x"})
 			if diff := cmp.Diff(c.want, show(got)); diff != "" {
 				t.Error(diff)
 			}
@@ -92,15 +92,15 @@ func TestArrange(t *testing.T) {
 	}
 }
 
-// TestArrange_system checks that instructions keep their rank wherever they stand, and that the messages are not modified.
+// TestArrange_system checks that only leading instructions are set apart, and that the messages are not modified.
 func TestArrange_system(t *testing.T) {
 	in := []model.Message{{Role: "system", Content: "a"}, user("q"), {Role: "system", Content: " "}, calls("", "x y"), {Role: "system", Content: "b"}}
 	before, err := json.Marshal(in)
 	if err != nil {
 		t.Fatal(err)
 	}
-	system, _ := turns.Arrange(&model.ChatRequest{Messages: in}, "x")
-	if diff := cmp.Diff([]string{"a", "b"}, system); diff != "" {
+	system, _ := turns.Arrange(&model.ChatRequest{Messages: in}, turns.Options{Dialect: "x"})
+	if diff := cmp.Diff([]turns.Part{{Text: "a", First: true}}, system); diff != "" {
 		t.Error(diff)
 	}
 	if after, _ := json.Marshal(in); string(after) != string(before) {
@@ -117,22 +117,9 @@ func TestState(t *testing.T) {
 		t.Fatalf("state %+v", s)
 	}
 	m := model.Message{Role: "assistant", Content: "yes", Vendor: s}
-	_, got := turns.Arrange(&model.ChatRequest{Messages: []model.Message{user("q"), m}}, "x")
+	_, got := turns.Arrange(&model.ChatRequest{Messages: []model.Message{user("q"), m}}, turns.Options{Dialect: "x"})
 	if want := "user: q\nassistant: own={\"type\":\"thinking\",\"b\":1,\"a\":\"ü\"} yes\n"; show(got) != want {
 		t.Errorf("returned as %s", show(got))
-	}
-}
-
-func TestNames(t *testing.T) {
-	var n turns.Names
-	for _, name := range []string{"get_weather", "files.read", "files read", strings.Repeat("ä", 80)} {
-		sent := n.Sent(name)
-		if len(sent) > 64 || strings.ContainsAny(sent, ". ä") || n.Original(sent) != name || n.Sent(name) != sent {
-			t.Errorf("%q is sent as %q, which is %q", name, sent, n.Original(sent))
-		}
-	}
-	if n.Sent("files.read") == n.Sent("files read") {
-		t.Error("two tools have one name")
 	}
 }
 
@@ -145,7 +132,7 @@ func FuzzArrange(f *testing.F) {
 		if json.Unmarshal(raw, &in) != nil {
 			return
 		}
-		_, list := turns.Arrange(&model.ChatRequest{Messages: in}, "x")
+		_, list := turns.Arrange(&model.ChatRequest{Messages: in}, turns.Options{Dialect: "x"})
 		seen := map[string]bool{}
 		var open []string
 		for i, turn := range list {

@@ -7,11 +7,8 @@ import (
 	"strings"
 )
 
-// maxID is the length that every service allows for the id of a tool call, and maxName for the name of a tool.
-const (
-	maxID   = 64
-	maxName = 64
-)
+// maxID is the length that every service allows for the id of a tool call.
+const maxID = 64
 
 // plain reports whether s consists of 1 to max ASCII letters, digits, '_' and '-'.
 func plain(s string, max int) bool {
@@ -37,36 +34,4 @@ func (a *arranger) id(original string) string {
 		return original
 	}
 	return "call_" + short(original+"\n"+strconv.Itoa(n))
-}
-
-// Names translates the names of tools for services that allow few characters in them. The zero value is ready for use.
-type Names struct {
-	originals map[string]string
-}
-
-// Sent returns the name to send for a tool.
-func (n *Names) Sent(name string) string {
-	if plain(name, maxName) {
-		return name
-	}
-	clean := strings.Map(func(r rune) rune {
-		if special(r) {
-			return '_'
-		}
-		return r
-	}, name)
-	sent := clean[:min(len(clean), maxName-21)] + "_" + short(name)
-	if n.originals == nil {
-		n.originals = map[string]string{}
-	}
-	n.originals[sent] = name
-	return sent
-}
-
-// Original returns the name of the tool that was sent as sent.
-func (n *Names) Original(sent string) string {
-	if name, ok := n.originals[sent]; ok {
-		return name
-	}
-	return sent
 }
