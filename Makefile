@@ -124,7 +124,7 @@ bench: build
 	AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
 	$(if $(PEERS),-peers)
 
-# Codex and opencode are large, so `test-slow` only replays requests of their shapes. The lock file lacks their packages
+# Codex, opencode and Claude Code are large, so `test-slow` only replays requests of their shapes. The lock file lacks their packages
 # for some other platforms, which `npm ci` refuses.
 coding-clients: build
 	npm install --no-save --silent --ignore-scripts --prefix tests/js/coding

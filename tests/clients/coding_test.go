@@ -23,22 +23,35 @@ const (
 	codingTask  = "Write the address in old.conf into new.conf."
 )
 
-// toolArguments are those of Codex's exec_command, and of opencode's read and write.
+// toolArguments are those of Codex's exec_command, of opencode's read and write, and of Claude Code's Bash and ToolSearch.
 type toolArguments struct {
 	Cmd      string `json:"cmd,omitempty"`
+	Command  string `json:"command,omitempty"`
+	Query    string `json:"query,omitempty"`
 	FilePath string `json:"filePath,omitempty"`
 	Content  string `json:"content,omitempty"`
 }
 
-// codingModel plays a model that reads old.conf and writes new.conf, with the tools of Codex or opencode.
+// codingModel plays a model that reads old.conf and writes new.conf, with the tools of Codex, opencode or
+// Claude Code. If it can search for tools, it loads one first.
 func codingModel(conversation []vendors.Message, tools []string) vendors.Reply {
 	call := func(command, tool string, a toolArguments) vendors.Reply {
 		if slices.Contains(tools, "exec_command") {
 			tool, a = "exec_command", toolArguments{Cmd: command}
+		} else if slices.Contains(tools, "Bash") {
+			tool, a = "Bash", toolArguments{Command: command}
 		}
 		return vendors.Reply{Calls: []vendors.ToolCall{{Name: tool, Arguments: a}}}
 	}
 	results := slices.DeleteFunc(conversation, func(m vendors.Message) bool { return m.Role != "tool" })
+	if slices.Contains(tools, "ToolSearch") {
+		if len(results) == 0 {
+			return vendors.Reply{Calls: []vendors.ToolCall{{Name: "ToolSearch", Arguments: toolArguments{Query: "select:NotebookEdit"}}}}
+		}
+		if results = results[1:]; !slices.Contains(tools, "NotebookEdit") {
+			return vendors.Reply{Text: "The tool wasn't loaded."}
+		}
+	}
 	switch {
 	case len(tools) == 0:
 		return vendors.Reply{Text: "A title"}
@@ -60,7 +73,7 @@ type codingSite struct {
 	tenant  *harness.Tenant
 	servers []*vendors.Server
 	root    string
-	setups  []string // the guide's blocks: the ruleset, Codex and opencode
+	setups  []string // the guide's blocks: the ruleset, Codex, opencode and Claude Code
 }
 
 func newCodingSite(t *testing.T) *codingSite {
@@ -78,8 +91,8 @@ func newCodingSite(t *testing.T) *codingSite {
 	for _, m := range regexp.MustCompile("(?ms)^```bash\n(.*?)^```$").FindAllSubmatch(guide, -1) {
 		s.setups = append(s.setups, string(m[1]))
 	}
-	if len(s.setups) != 3 {
-		t.Fatalf("docs/how-to/sdks.md has %d set-ups for coding programs, want 3", len(s.setups))
+	if len(s.setups) != 4 {
+		t.Fatalf("docs/how-to/sdks.md has %d set-ups for coding programs, want 4", len(s.setups))
 	}
 	for _, service := range []string{"anthropic", "deepseek"} {
 		server := vendors.Start(t, service)
@@ -134,7 +147,7 @@ func (s *codingSite) eachModel(t *testing.T, name string, work func(t *testing.T
 	}
 }
 
-// TestCoding_Programs runs Codex and opencode as docs/how-to/sdks.md sets them up, in `make coding-clients`.
+// TestCoding_Programs runs Codex, opencode and Claude Code as docs/how-to/sdks.md sets them up, in `make coding-clients`.
 //
 // Requirements: B1, B4.
 func TestCoding_Programs(t *testing.T) {
@@ -157,12 +170,20 @@ func TestCoding_Programs(t *testing.T) {
 		}
 		return s.shell(t, dir, model, fmt.Sprintf("%s%s %q", s.setups[1], command, codingTask))
 	})
+	arch := cmp.Or(map[string]string{"amd64": "x64"}[runtime.GOARCH], runtime.GOARCH)
+	s.eachModel(t, "Claude Code", func(t *testing.T, dir, model string) string {
+		program := filepath.Join(modules, "@anthropic-ai", "claude-code-linux-"+arch, "claude")
+		out := s.shell(t, dir, model, fmt.Sprintf("%s%q -p %q --allowedTools Bash --debug-file debug.log </dev/null", s.setups[3], program, codingTask))
+		if log, err := os.ReadFile(filepath.Join(dir, "debug.log")); err != nil || regexp.MustCompile(`API error.*\b400\b`).Match(log) {
+			t.Errorf("the node refused a request (%v):\n%s", err, log)
+		}
+		return out
+	})
 	s.eachModel(t, "opencode", func(t *testing.T, dir, model string) string {
 		offline := `OPENCODE_PURE=1 npm_config_offline=true OPENCODE_CONFIG_CONTENT='{"share":"disabled"}'`
 		for _, part := range []string{"AUTOUPDATE", "MODELS_FETCH", "DEFAULT_PLUGINS", "LSP_DOWNLOAD"} {
 			offline += " OPENCODE_DISABLE_" + part + "=1"
 		}
-		arch := cmp.Or(map[string]string{"amd64": "x64"}[runtime.GOARCH], runtime.GOARCH)
 		program := filepath.Join(modules, "opencode-linux-"+arch, "bin", "opencode")
 		return s.shell(t, dir, model, fmt.Sprintf("%s%s %q run %q", s.setups[2], offline, program, codingTask))
 	})
