@@ -126,8 +126,8 @@ func TestListener_UnknownFields(t *testing.T) {
 	tn.Want(t, 201, "PUT", "/v1/agents/agt_novel", `{"novel":1,"agent":{"name":"n","model_ref":"tier:fast","novel":2}}`)
 	tn.Want(t, 200, "POST", "/v1/chat/completions", `{"model":"builtin/echo-1","novel":1,"messages":[{"role":"user","content":"x","novel":{}}]}`)
 	tn.Want(t, 200, "POST", "/v1/embeddings", `{"model":"builtin/hash-embed-1","input":"x","novel":1}`)
-	for _, field := range []string{"n", "logprobs", "functions", "verbosity"} {
-		value := map[string]string{"n": "2", "logprobs": "true", "functions": `[{"name":"f"}]`, "verbosity": `"low"`}[field]
+	for _, field := range []string{"n", "logprobs", "functions", "prediction"} {
+		value := map[string]string{"n": "2", "logprobs": "true", "functions": `[{"name":"f"}]`, "prediction": `{"type":"content"}`}[field]
 		a := tn.Do(t, "POST", "/v1/chat/completions", `{"model":"builtin/echo-1","messages":[{"role":"user","content":"x"}],"`+field+`":`+value+`}`)
 		refused(t, a, 400, "invalid_request")
 		if a.Str("error.param") != field {
