@@ -221,7 +221,7 @@ func (n *Node) pairing() *pairing.Service {
 	return pairing.New(pairing.Options{
 		Store: n.w.store, Commands: n.w.commands.peerings, Cluster: func() registry.Cluster { return n.cluster.members.Load().Cluster() },
 		Addresses: n.federationAddresses, Denials: n.w.denials, Carrier: n.federation.carrier, Logger: n.log.Named("pairing"),
-		Detachment: n.federation.peers.Detachment, SeenClusters: n.federation.peers.SeenClusters,
+		Detachment: n.federation.peers.Detachment, SeenClusters: n.federation.peers.SeenClusters, Peerings: n.cluster.peerings,
 		BeforeRevoke: func(ctx context.Context, peeringID string) {
 			n.w.runs.Reviewer.EndWaiting(ctx, peeringID)
 			n.w.ledger.LastSync(ctx, peeringID)

@@ -30,6 +30,8 @@ const (
 type Options struct {
 	Store    storage.Store
 	Commands *registry.PeeringCommands
+	// Peerings is the cache by which this node admits its peers' calls; it may be nil.
+	Peerings *registry.PeeringCache
 	// Cluster returns this cluster's record. Its ID is empty as long as this node doesn't have the record.
 	Cluster func() registry.Cluster
 	// Addresses returns the HOST:PORT of this cluster's federation listeners.
@@ -198,7 +200,15 @@ func (s *Service) SetExports(ctx context.Context, by tenancy.Actor, peeringID st
 	if err != nil {
 		return nil, 0, err
 	}
+	s.awaitCache(ctx, index)
 	return withoutBundle(p), index, nil
+}
+
+// awaitCache makes this node apply a change to the calls that follow its answer. Other nodes follow within moments.
+func (s *Service) awaitCache(ctx context.Context, index uint64) {
+	if s.o.Peerings != nil {
+		_ = s.o.Peerings.Refresh(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}) // it is stored in any case
+	}
 }
 
 // SetAddresses replaces the addresses (HOST:PORT) at which the other side's federation listeners are expected. As soon as a node of
@@ -238,6 +248,7 @@ func (s *Service) SetState(ctx context.Context, by tenancy.Actor, peeringID stri
 	if err != nil {
 		return nil, false, 0, err
 	}
+	s.awaitCache(ctx, index)
 	return withoutBundle(done.Peering), done.ID != c.ID, index, nil
 }
 

@@ -44,6 +44,11 @@ func NewPeeringCache(store storage.Store, log *zap.Logger) *PeeringCache {
 // Close stops following the store.
 func (p *PeeringCache) Close() { p.cache.Close() }
 
+// Refresh returns once the cache is at least as recent as read demands.
+func (p *PeeringCache) Refresh(ctx context.Context, read storage.Read) error {
+	return p.cache.Refresh(ctx, read)
+}
+
 // Subscribe calls changed soon and then after every change, from one goroutine at a time, until the cache is closed. changed may
 // read the cache and must return quickly.
 func (p *PeeringCache) Subscribe(changed func()) { p.cache.Subscribe(changed) }

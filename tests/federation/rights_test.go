@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -43,6 +44,7 @@ func TestRights(t *testing.T) {
 		{"key during a timer", keyRevokedDuringTimer},
 		{"key before a turn", keyRevokedBeforeTurn},
 		{"grant narrowed", grantNarrowed},
+		{"grant changed just before a run", grantChangedBeforeRun},
 		{"grant withdrawn", grantWithdrawn},
 		{"answer without a grant", answerWithoutGrant},
 		{"peering revoked", peeringRevoked}, // for good, so it is the last
@@ -104,6 +106,13 @@ func grantNarrowed(t *testing.T, c *couple) {
 	approve()
 	c.wantNoEcho(t, id)
 	c.grant(t, nil)
+}
+
+// grantChangedBeforeRun checks that a node which has acknowledged a grant admits the next run by it.
+func grantChangedBeforeRun(t *testing.T, c *couple) {
+	for range form.Pick(10, 250) {
+		grantNarrowed(t, c) // which gives the scope back at its end, and needs it at its beginning
+	}
 }
 
 func grantWithdrawn(t *testing.T, c *couple) {
