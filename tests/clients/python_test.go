@@ -96,7 +96,7 @@ func runPythonGuide(t *testing.T) {
 
 // runPythonWorker gives the worker a call that takes longer than a silent worker keeps one.
 func runPythonWorker(t *testing.T, tn *harness.Tenant, program string) {
-	tn.Want(t, 201, "PUT", "/v1/tools/tool.stock", `{"tool":{"kind":"worker","timeout_ms":90000,"config":{"queue":"stock"}}}`)
+	tn.Want(t, 201, "PUT", "/v1/tools/tool.stock", `{"tool":{"kind":"worker","config":{"queue":"stock","timeout_ms":90000}}}`)
 	tn.Want(t, 201, "PUT", "/v1/agents/agt_stock", `{"agent":{"model_ref":"`+echo+`","tool_ids":["tool.stock"]}}`)
 	ctx, stop := context.WithCancel(t.Context())
 	worker := python(ctx, t, pythonSDKs, program, tn.Issue(t, "svc_stock", []string{"tenant_worker"}, nil))
@@ -107,7 +107,10 @@ func runPythonWorker(t *testing.T, tn *harness.Tenant, program string) {
 	defer func() { stop(); _ = worker.Wait() }()
 	runID := tn.Ask(t, "agt_stock", `/call tool.stock {"article":"lamp","seconds":`+form.Pick("1", "40")+`}`)
 	events, err := tn.TryJournal(runID, 90*time.Second)
-	if err != nil || !strings.Contains(events[len(events)-1].Raw, `stock\":7`) {
-		t.Errorf("%v: %v", err, events)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if last := events[len(events)-1].Raw; !strings.Contains(last, `stock\":7`) {
+		t.Errorf("the run ended with %s", last)
 	}
 }
