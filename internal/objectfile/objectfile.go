@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -121,32 +120,18 @@ func unquoted(text []byte, cause error) int {
 
 // fromYAML converts the only document of a YAML text to JSON. t is the type that the object is for.
 func fromYAML(text []byte, noun string, t reflect.Type) ([]byte, error) {
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	var found *yaml.Node
-	for {
-		var doc yaml.Node
-		err := d.Decode(&doc)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, Unreadable(text, err)
-		}
-		root := doc.Content[0]
-		if root.ShortTag() == "!!null" {
-			continue // what a "---" at the end leaves
-		}
-		if found != nil {
-			return nil, fmt.Errorf("line %d begins a second YAML document; put each into a file of its own", root.Line)
-		}
-		found = root
-	}
+	roots, err := yamlRoots(text)
 	switch {
-	case found == nil:
+	case err != nil:
+		return nil, err
+	case len(roots) == 0:
 		return nil, errors.New("it is empty")
-	case found.Kind != yaml.MappingNode:
+	case len(roots) > 1:
+		return nil, fmt.Errorf("line %d begins a second YAML document; put each into a file of its own", roots[1].Line)
+	case roots[0].Kind != yaml.MappingNode:
 		return nil, Unreadable(text, nil)
 	}
+	found := roots[0]
 	for i := 0; i < len(found.Content); i += 2 {
 		if inner := found.Content[i+1]; found.Content[i].Value == noun && inner.Kind == yaml.MappingNode {
 			found = inner
