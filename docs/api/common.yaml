@@ -591,6 +591,38 @@ components:
         service: {type: string, enum: [stack-a, stack-b, federation]}
         version: {type: string}
         correlation_id: {type: string}
+    Planned:
+      type: object
+      description: Only for the action `:plan`. The ids of objects that the caller is going to put first; references to them are valid.
+      properties:
+        agents: {type: array, items: {type: string}}
+        tools: {type: array, items: {type: string}}
+        rulesets: {type: array, items: {type: string}}
+    PlanAnswer:
+      type: object
+      required: [plan, tenant_id, correlation_id]
+      properties:
+        plan:
+          type: object
+          required: [action, changes, effects]
+          properties:
+            action: {type: string, enum: [create, update, unchanged]}
+            changes:
+              type: array
+              items:
+                type: object
+                required: [member]
+                properties:
+                  member: {type: string, description: "Its path, such as `config.url`."}
+                  before: {description: "The stored value, if there is one and the caller may read it."}
+                  after: {description: "The new value, if there is one."}
+                  secret: {type: boolean, description: "It is a secret, so both values are left out."}
+            effects: {type: array, items: {type: string}, description: What the put does beside changing the definition.}
+            etag: {type: string, description: "That of the stored object, for `If-Match`."}
+            managed_by: {type: string, description: The set that the stored object belongs to.}
+        warnings: {type: array, items: {type: string}}
+        tenant_id: {$ref: "#/components/schemas/Name"}
+        correlation_id: {type: string}
     NextCursor:
       type: string
       nullable: true

@@ -271,6 +271,70 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/runs/{run_id}:replay:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    post:
+      operationId: runsReplay
+      tags: [runs]
+      summary: Repeat an ended run without calling a tool
+      description: Models are called, and the results of tools come from the journal of that run. It also needs `runs:read`, and `agents:write` for a candidate.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunReplay"}
+            examples:
+              one: {externalValue: examples/runs-replay.request.json}
+      responses:
+        "201":
+          description: The run, queued.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-replay.response.json}
+        "200":
+          description: The run that this idempotency key made before, as it is now.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-replay.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/runs/{run_id}/context:
     get:
       operationId: runsContext
@@ -758,6 +822,55 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/agents/{agent_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    post:
+      operationId: agentsPlan
+      tags: [agents]
+      summary: Show what a put of an agent would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: agents:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AgentPut"}
+            examples:
+              one: {externalValue: examples/agents-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/agents-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/agents/{agent_id}/revisions:
     parameters:
       - $ref: "#/components/parameters/AgentId"
@@ -842,6 +955,70 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/agents/{agent_id}:try:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    post:
+      operationId: agentsTry
+      tags: [agents]
+      summary: Create a run with a candidate definition
+      description: The agent stays as it is, and need not exist. The run is executed in this cluster, and its tools are live. It also needs `runs:create`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: agents:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AgentTry"}
+            examples:
+              one: {externalValue: examples/agents-try.request.json}
+      responses:
+        "201":
+          description: The run, queued.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/agents-try.response.json}
+        "200":
+          description: The run that this idempotency key made before, as it is now.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/agents-try.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1022,6 +1199,55 @@ paths:
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsPlan
+      tags: [tools]
+      summary: Show what a put of a tool would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolPut"}
+            examples:
+              one: {externalValue: examples/tools-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/tools-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1626,6 +1852,55 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/webhooks/{webhook_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/WebhookId"
+    post:
+      operationId: webhooksPlan
+      tags: [webhooks]
+      summary: Show what a put of a webhook would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/WebhookPut"}
+            examples:
+              one: {externalValue: examples/webhooks-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/webhooks-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/webhooks/{webhook_id}/deliveries:
     parameters:
       - $ref: "#/components/parameters/WebhookId"
@@ -1885,6 +2160,55 @@ paths:
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/schedules/{schedule_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesPlan
+      tags: [schedules]
+      summary: Show what a put of a schedule would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SchedulePut"}
+            examples:
+              one: {externalValue: examples/schedules-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/schedules-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -5379,6 +5703,9 @@ components:
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         receipt_id: {$ref: "../common.yaml#/components/schemas/Id"}
         correlation_id: {type: string, description: Of the request that made it.}
+        agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
+        candidate: {type: boolean, description: It has its own definition in place of the agent's.}
+        replay_of: {type: string, description: The run that it replays.}
     ChildRun:
       type: object
       description: A run that a call of an agent created.
@@ -6476,6 +6803,9 @@ components:
               enum: [none, tenant, public]
               default: none
               description: "Who can read the agent's Agent2Agent (A2A) card. With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
+            pin_runs: {type: boolean, description: "Each run keeps the revision with which it was created, also after a wait. Tools, rights and the ruleset are still the present ones."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     Agent:
       type: object
       required:
@@ -6517,6 +6847,8 @@ components:
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
+        pin_runs: {type: boolean, description: Each of its runs keeps the revision with which it was created.}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     A2ARequest:
       type: object
       description: A request of JSON-RPC 2.0. The protocol describes its parameters.
@@ -6599,6 +6931,29 @@ components:
           required: [revision]
           properties:
             revision: {type: integer, format: int64, minimum: 1}
+    Candidate:
+      type: object
+      description: An agent's definition, with the members of a put.
+      additionalProperties: true
+    AgentTry:
+      type: object
+      required: [agent, run_request]
+      properties:
+        agent: {$ref: "#/components/schemas/Candidate"}
+        run_request: {type: object, description: The body of a create request., additionalProperties: true}
+    RunReplay:
+      type: object
+      properties:
+        replay:
+          type: object
+          properties:
+            agent: {$ref: "#/components/schemas/Candidate"}
+            loose_tools:
+              type: array
+              description: Tools whose calls get their next recorded result whatever the arguments.
+              maxItems: 128
+              items: {$ref: "#/components/schemas/ToolId"}
+            max_cost_usd: {type: number, minimum: 0, description: Lowers the limit of the source's request or of the definition.}
     RevisionList:
       type: object
       required: [revisions, next_cursor, tenant_id, correlation_id]
@@ -6677,6 +7032,8 @@ components:
             separate_approver: {description: "With `approval: always`: the principal that created the run may not approve its calls. Type: boolean. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
             config: {$ref: "#/components/schemas/ToolConfig"}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
       type: string
       description: The name under which workers fetch calls.
@@ -6767,6 +7124,7 @@ components:
             protocol_version: {type: string, description: "`1.0` or `0.3`."}
             tenant: {type: string}
         server: {$ref: "#/components/schemas/ToolId"}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     ToolRefresh:
       type: object
       required: [tool, changes, tenant_id, correlation_id]
@@ -6862,6 +7220,7 @@ components:
               at: {type: string, format: date-time}
               reason: {type: string}
         next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     Overlap:
       type: string
       enum: [skip, enqueue, cancel, allow]
@@ -6880,6 +7239,8 @@ components:
             timezone: {type: string, default: UTC, example: Europe/Berlin}
             overlap: {$ref: "#/components/schemas/Overlap"}
             catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ScheduleAnswer:
       type: object
       required: [schedule, tenant_id, correlation_id]
@@ -6941,6 +7302,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     WebhookPut:
       type: object
       required: [webhook]
@@ -6957,6 +7319,8 @@ components:
               description: Only runs that have these labels.
               maxProperties: 16
               additionalProperties: {type: string, maxLength: 256}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     WebhookAnswer:
       type: object
       required: [webhook, tenant_id, correlation_id]

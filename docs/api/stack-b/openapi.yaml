@@ -874,6 +874,59 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/policy/rulesets/{policy_id}:plan:
+    parameters:
+      - name: policy_id
+        in: path
+        required: true
+        schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        example: pol_support
+    post:
+      operationId: rulesetsPlan
+      tags: [policy]
+      summary: Show what a put of a ruleset would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RulesetRequest"}
+            examples:
+              one: {externalValue: examples/rulesets-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/rulesets-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/usage:
     get:
       operationId: usageGet
@@ -2217,10 +2270,12 @@ components:
               enum: [allow, refuse]
               description: "Whether models may receive images and PDFs, which rules can't inspect. Default: `refuse` if a `deny` rule applies to input, else `allow`."
             limits: {$ref: "#/components/schemas/Limits"}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
         traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     Ruleset:
       type: object
       required: [tenant_id, policy_id, redact, limits]
@@ -2242,6 +2297,7 @@ components:
             max_output_tokens: {type: integer, format: int64, minimum: 1}
         created_at: {$ref: "#/components/schemas/MadeAt"}
         updated_at: {$ref: "#/components/schemas/MadeAt"}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     MadeAt:
       type: string
       format: date-time
