@@ -41,6 +41,10 @@ type Agent struct {
 	RunRetentionMS *int64 `json:"run_retention_ms,omitempty"`
 	// A2A says who may use the agent by the Agent2Agent protocol: Tenant or Public; "" stands for nobody.
 	A2A string `json:"a2a,omitempty"`
+	// PinRuns keeps each of its runs on the revision with which it was created.
+	PinRuns bool `json:"pin_runs,omitempty"`
+	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
+	ManagedBy string `json:"managed_by,omitempty"`
 }
 
 // Who sees the card that an agent has for clients of the Agent2Agent protocol: those with a key of its tenant, or everybody. Only the former can
@@ -117,6 +121,8 @@ type Tool struct {
 	Card *Card `json:"card,omitempty"`
 	// Server is the id of the server that offers this tool. Such tools aren't stored, but follow from what is stored of their server.
 	Server string `json:"server,omitempty"`
+	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
+	ManagedBy string `json:"managed_by,omitempty"`
 	// CreatedAt and UpdatedAt are zero for tools that aren't stored, and for those that an earlier release has stored.
 	CreatedAt time.Time `json:"created_at,omitzero"`
 	UpdatedAt time.Time `json:"updated_at,omitzero"`

@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -28,6 +27,8 @@ type Options struct {
 	CheckTool func(*Tool) error
 	// PrepareTool, if set, changes a checked definition to its stored form, or rejects it.
 	PrepareTool func(context.Context, *Tool) error
+	// UnsealTool, if set, restores the secrets that PrepareTool has sealed, as far as it can.
+	UnsealTool func(*Tool)
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
 	CheckOutputSchema func(schema json.RawMessage) error
 	// ToolWarnings, if set, returns what may keep a tool from working although its definition is accepted.
@@ -50,6 +51,7 @@ type Catalog struct {
 	kinds    []string
 	check    func(*Tool) error
 	prepare  func(context.Context, *Tool) error
+	unseal   func(*Tool)
 	schemas  func(json.RawMessage) error
 	warnings func(context.Context, *Tool) []string
 	offers   func(context.Context, *Tool) ([]Offer, []LeftOut, error)
@@ -61,7 +63,7 @@ func New(o Options) *Catalog {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
-		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool, card: o.Card,
+		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool, card: o.Card, unseal: o.UnsealTool,
 		agents: tenancy.Records[Agent]{Table: &o.Commands.agents, Store: o.Store, Log: o.Logger},
 		tools:  tenancy.Records[Tool]{Table: &o.Commands.tools, Store: o.Store, Log: o.Logger},
 	}
@@ -81,22 +83,45 @@ func (c *Catalog) GetAgent(ctx context.Context, r storage.Read, tenantID, agentI
 func (c *Catalog) Agent(ctx context.Context, tenantID, agentID string) (*Agent, []Tool, error) {
 	var a *Agent
 	var tools []Tool
-	builtins := c.builtinsOf(tenantID)
 	err := storage.Find(ctx, c.store, storage.Read{}, func(s storage.Snapshot) (err error) {
-		if a, err = c.commands.Agent(s, tenantID, agentID); err != nil {
-			return err
+		if a, err = c.commands.Agent(s, tenantID, agentID); err == nil {
+			tools, err = c.readTools(s, tenantID, a.ToolIDs)
 		}
-		tools = make([]Tool, 0, len(a.ToolIDs))
-		for _, toolID := range a.ToolIDs {
-			found, err := c.commands.find(s, tenantID, toolID, builtins)
-			if err != nil && !fault.Is(err, fault.NotFound) {
-				return err
-			}
-			tools = append(tools, found...)
-		}
-		return nil
+		return err
 	})
 	return a, tools, err
+}
+
+// ToolsOf is like Agent for a definition that a run carries.
+func (c *Catalog) ToolsOf(ctx context.Context, a *Agent) (tools []Tool, err error) {
+	err = c.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
+		tools, err = c.readTools(s, a.TenantID, a.ToolIDs)
+		return err
+	})
+	return tools, err
+}
+
+// readTools returns those of the tools that exist.
+func (c *Catalog) readTools(r storage.Reader, tenantID string, toolIDs []string) ([]Tool, error) {
+	tools, builtins := make([]Tool, 0, len(toolIDs)), c.builtinsOf(tenantID)
+	for _, toolID := range toolIDs {
+		found, err := c.commands.find(r, tenantID, toolID, builtins)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+		tools = append(tools, found...)
+	}
+	return tools, nil
+}
+
+// ManageAgent moves an agent to another set: see tenancy.Records.Manage.
+func (c *Catalog) ManageAgent(ctx context.Context, by tenancy.Actor, agentID, set string) (index uint64, err error) {
+	return c.agents.Manage(ctx, by, agentID, set)
+}
+
+// ManageTool is ManageAgent for a tool.
+func (c *Catalog) ManageTool(ctx context.Context, by tenancy.Actor, toolID, set string) (index uint64, err error) {
+	return c.tools.Manage(ctx, by, toolID, set)
 }
 
 // ListAgents returns one page of a tenant's agents: see tenancy.Records.List.
@@ -116,44 +141,7 @@ func (c *Catalog) EnsureAgent(ctx context.Context, by tenancy.Actor, a Agent) (c
 }
 
 func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absent bool) (_ *Agent, created bool, index uint64, err error) {
-	if err := by.CheckTenant("tenant_id", a.TenantID); err != nil {
-		return nil, false, 0, err
-	}
-	a.TenantID = by.Auth.TenantID
-	if err := a.normalize(); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.waits() || a.MemoryOwner != "", feature.WaitingRuns); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.MemoryOwner == PartnerMemory, feature.PartnerMemory); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.hasParameters(), feature.ModelParameters); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.limitsHops(), feature.Subcontracting); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.SummarizeContext, feature.ContextSummaries); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.limited(), feature.RunLimits); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.RunRetentionMS != nil, feature.RunRetention); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.A2A != "", feature.A2A); err != nil {
-		return nil, false, 0, err
-	}
-	if a.InputSchema, err = compactSchema("input", "agent.input_schema", a.InputSchema, c.schemas); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, a.InputSchema != nil || a.OnlyTool != "", feature.Offers); err != nil {
-		return nil, false, 0, err
-	}
-	if a.OutputSchema, err = OutputSchema("agent.output_schema", a.OutputSchema, c.schemas); err != nil {
+	if err := c.CheckAgent(ctx, by, &a); err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := c.commands.putAgent.Do(ctx, c.store, id.New(id.Command), putAgent{By: by.ForTenant(), Agent: a, Absent: absent})
@@ -161,14 +149,6 @@ func (c *Catalog) putAgent(ctx context.Context, by tenancy.Actor, a Agent, absen
 		return nil, false, index, err
 	}
 	return &done.Value, done.Created, index, nil
-}
-
-// executable returns an error if a definition needs a feature that the cluster doesn't have yet.
-func (c *Catalog) executable(ctx context.Context, needed bool, f feature.Feature) error {
-	if !needed {
-		return nil
-	}
-	return f.Check(ctx, c.store, storage.Read{})
 }
 
 // DeleteAgent deletes an agent, or returns fault.NotFound. Its runs remain; those that are still queued will fail.
@@ -211,35 +191,8 @@ func (c *Catalog) ListTools(ctx context.Context, r storage.Read, tenantID, curso
 // PutTool creates a tool or replaces the one with its id; created reports which. It refuses the id of a builtin tool, and ids
 // that yield the same model-facing name as another tool's.
 func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Tool, created bool, index uint64, err error) {
-	if err := by.CheckTenant("tenant_id", t.TenantID); err != nil {
+	if err := c.checkTool(ctx, by, &t); err != nil {
 		return nil, false, 0, err
-	}
-	t.TenantID = by.Auth.TenantID
-	if err := c.readOnly(t.ID); err != nil {
-		return nil, false, 0, err
-	}
-	if err := t.normalize(c.kinds); err != nil {
-		return nil, false, 0, err
-	}
-	if c.check != nil {
-		if err := c.check(&t); err != nil {
-			return nil, false, 0, err
-		}
-	}
-	if err := c.executable(ctx, t.waits(), feature.WaitingRuns); err != nil {
-		return nil, false, 0, err
-	}
-	if err := t.checkSeparateApprover(); err != nil {
-		return nil, false, 0, err
-	}
-	if err := c.executable(ctx, t.usesSeparateApprover(), feature.SeparateApprover); err != nil {
-		return nil, false, 0, err
-	}
-	t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""
-	if c.prepare != nil {
-		if err := c.prepare(ctx, &t); err != nil {
-			return nil, false, 0, err
-		}
 	}
 	if err := c.awaitLogin(&t, c.pin(ctx, &t)); err != nil {
 		return nil, false, 0, err

@@ -56,6 +56,8 @@ func Define(reg *storage.Registry) *Commands {
 		return none, c.tools.Delete(tx, r.By, r.ID)
 	})
 	c.refreshTool = storage.Define(reg, "tool.refresh", c.evalRefreshTool)
+	c.agents.DefineManage(reg, func(a *Agent) *string { return &a.ManagedBy })
+	c.tools.DefineManage(reg, func(t *Tool) *string { return &t.ManagedBy })
 	c.agents.Declare(reg, "agent", tenancy.ExportJSON(tenancy.Whole[Agent]))
 	tenancy.DeclareExported(reg, "agent_revision", "tenant/{tenant}/agent-revisions/{agent}/{order}",
 		tenancy.ExportJSON(tenancy.Whole[Agent]))
@@ -153,17 +155,21 @@ func (c *Commands) takeNames(tx storage.Tx, t *Tool) error {
 		return err
 	}
 	for _, name := range t.names() {
-		key := nameKey(t.TenantID, name)
-		holder, err := tx.Get(key)
-		if err != nil {
+		if err := checkNameFree(tx, t, name); err != nil {
 			return err
 		}
-		if holder != nil && string(holder) != t.ID {
-			return sameName(name, string(holder))
-		}
-		tx.Set(key, []byte(t.ID))
+		tx.Set(nameKey(t.TenantID, name), []byte(t.ID))
 	}
 	return nil
+}
+
+// checkNameFree returns an error if the name belongs to another tool than t.
+func checkNameFree(r storage.Reader, t *Tool, name string) error {
+	holder, err := r.Get(nameKey(t.TenantID, name))
+	if err == nil && holder != nil && string(holder) != t.ID {
+		return sameName(name, string(holder))
+	}
+	return err
 }
 
 // releaseNames frees the names of a stored tool.

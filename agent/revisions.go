@@ -67,14 +67,16 @@ func (c *Commands) store(tx storage.Tx, by tenancy.By, a *Agent, details map[str
 }
 
 func setRevision(tx storage.Tx, a *Agent) error {
-	return jsonkv.Set(tx, revisionKey(a.TenantID, a.ID, a.Revision), a)
+	revision := *a
+	revision.ManagedBy = ""
+	return jsonkv.Set(tx, revisionKey(a.TenantID, a.ID, a.Revision), &revision)
 }
 
 // differ reports whether two definitions of an agent say different things.
 func differ(a, b *Agent) (bool, error) {
 	var texts [2]string
 	for i, v := range [...]Agent{*a, *b} {
-		v.CreatedAt, v.UpdatedAt, v.Revision = time.Time{}, time.Time{}, 0
+		v.CreatedAt, v.UpdatedAt, v.Revision, v.ManagedBy = time.Time{}, time.Time{}, 0, ""
 		raw, err := json.Marshal(v)
 		if err != nil {
 			return false, fmt.Errorf("agent: encode: %w", err)

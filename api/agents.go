@@ -30,7 +30,7 @@ func agents(c *call) resource[agent.Agent, agent.Agent] {
 			}
 			return c.part("agent.run_defaults", a.RunDefaults, new(agent.RunDefaults))
 		},
-		warnings: c.agentWarnings,
+		warnings: c.agentWarnings, plan: c.agentPlanner(),
 	}
 }
 
@@ -48,7 +48,7 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 	for _, toolID := range a.ToolIDs {
 		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, a.TenantID, toolID)
 		switch {
-		case fault.Is(err, fault.NotFound):
+		case fault.Is(err, fault.NotFound) && !c.planned.hasTool(toolID):
 			warn("There is no tool %s; runs go on without it.", toolID)
 		case err == nil && entitled != nil && !t.In(entitled) && !slices.ContainsFunc(t.Offered(), func(o agent.Tool) bool { return o.In(entitled) }):
 			warn("The tenant may not use the tool %s; runs go on without it.", toolID)
@@ -56,7 +56,9 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 	}
 	if a.PolicyID != "" {
 		if _, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, a.TenantID, a.PolicyID); fault.Is(err, fault.NotFound) {
-			warn("There is no policy %s; until there is, runs of this agent fail.", a.PolicyID)
+			if !c.planned.hasRuleset(a.PolicyID) {
+				warn("There is no policy %s; until there is, runs of this agent fail.", a.PolicyID)
+			}
 			return out // without it, the model can't be looked up as a run would
 		}
 	}

@@ -56,6 +56,8 @@ type call struct {
 	keepsUnknown bool
 	// scanned is the body that scanBody has read, until passThrough has used it.
 	scanned *strictjson.Object
+	// planned is set while a put is only planned.
+	planned *planned
 	// etags are the preconditions of the change: see tenancy.By.
 	etags   string
 	status  int

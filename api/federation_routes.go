@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"time"
@@ -19,19 +18,20 @@ import (
 func routes(c *call) resource[placement.Route, placement.Route] {
 	o := c.s.o.Routes
 	return resource[placement.Route, placement.Route]{
-		noun: "route", plural: "routes", param: "route_id", get: o.Get, list: o.List, put: c.putRoute, delete: o.Delete,
+		noun: "route", plural: "routes", param: "route_id", get: o.Get, list: o.List, put: o.Put, delete: o.Delete,
 		updated: func(v *placement.Route) time.Time { return v.UpdatedAt },
 		owner:   func(r *placement.Route) (id, tenantID *string) { return &r.ID, &r.TenantID },
+		check:   c.checkRedaction, plan: c.routePlanner(),
 	}
 }
 
-// putRoute stores a route, unless it redacts with a ruleset that doesn't exist.
-func (c *call) putRoute(ctx context.Context, by tenancy.Actor, r placement.Route) (*placement.Route, bool, uint64, error) {
+// checkRedaction refuses a route that redacts with a ruleset that doesn't exist.
+func (c *call) checkRedaction(r *placement.Route) error {
 	check := func(field string, policyID *string) error {
-		if policyID == nil || *policyID == "" {
+		if policyID == nil || *policyID == "" || c.planned.hasRuleset(*policyID) {
 			return nil
 		}
-		_, _, err := c.s.o.Rulesets.Get(ctx, storage.Read{}, by.Auth.TenantID, *policyID)
+		_, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, c.auth.TenantID, *policyID)
 		if fault.Is(err, fault.NotFound) {
 			err = fault.Invalid(field, "There is no ruleset %.64q; create it, or use %s.", *policyID, policy.DefaultID)
 		}
@@ -41,10 +41,7 @@ func (c *call) putRoute(ctx context.Context, by tenancy.Actor, r placement.Route
 	for i := 0; i < min(len(r.Targets), placement.MaxTargets) && err == nil; i++ {
 		err = check(fmt.Sprintf("route.targets[%d].redact", i), r.Targets[i].Redact)
 	}
-	if err != nil {
-		return nil, false, 0, err
-	}
-	return c.s.o.Routes.Put(ctx, by, r)
+	return err
 }
 
 // explainedRun is a run whose placement is to be explained. It has the form of a run request, but the input may be left out.

@@ -37,6 +37,8 @@ type resource[T, V any] struct {
 	warnings func(*V) []string
 	// approvals is set where somebody may mean to ask for approvals: a misplaced setting is refused.
 	approvals bool
+	// plan is set for the kinds that can be planned, and belong to a set.
+	plan *planner[T, V]
 }
 
 func get[T, V any](of func(*call) resource[T, V]) func(*call) error {
@@ -62,32 +64,11 @@ func list[T, V any](of func(*call) resource[T, V]) func(*call) error {
 func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 	return func(c *call) error {
 		r := of(c)
-		name, err := c.ident(r.param)
+		v, err := r.decode(c, false)
 		if err != nil {
 			return err
 		}
-		var v T
-		c.keepsUnknown = r.approvals
-		if err := c.object(r.noun, &v); err != nil {
-			return err
-		}
-		id, tenantID := r.owner(&v)
-		if err := c.ownTenant(r.noun+".tenant_id", *tenantID); err != nil {
-			return err
-		}
-		if *id != "" && *id != name {
-			return fault.Invalid(r.noun+"."+r.param, "%s.%s is not the id in the path.", r.noun, r.param)
-		}
-		*id, *tenantID = name, c.auth.TenantID
-		if r.check != nil {
-			if err := r.check(&v); err != nil {
-				return err
-			}
-		}
-		if err := c.checkMisplacedApproval(); err != nil {
-			return err
-		}
-		stored, isNew, index, err := r.put(c.ctx(), c.actor(), v)
+		stored, isNew, index, err := r.store(c, v)
 		if err != nil {
 			return err
 		}
@@ -98,6 +79,48 @@ func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 		}
 		return c.result(index, nil, created(isNew), members...)
 	}
+}
+
+// decode reads the object in the body of a put or of its plan.
+func (r *resource[T, V]) decode(c *call, isPlan bool) (v T, err error) {
+	name, err := c.ident(r.param)
+	if err != nil {
+		return v, err
+	}
+	c.keepsUnknown = r.approvals
+	if r.plan != nil {
+		c.planned = new(planned)
+	}
+	if err := c.object(r.noun, &v); err != nil {
+		return v, err
+	}
+	if !isPlan {
+		c.planned = nil // a put takes the same body, but what it refers to must exist
+	}
+	return v, r.accept(c, name, &v)
+}
+
+// accept gives a decoded object its id and tenant, and makes the checks that need the request.
+func (r *resource[T, V]) accept(c *call, name string, v *T) error {
+	id, tenantID := r.owner(v)
+	if err := c.ownTenant(r.noun+".tenant_id", *tenantID); err != nil {
+		return err
+	}
+	if *id != "" && *id != name {
+		return fault.Invalid(r.noun+"."+r.param, "%s.%s is not the id in the path.", r.noun, r.param)
+	}
+	*id, *tenantID = name, c.auth.TenantID
+	if r.check != nil {
+		if err := r.check(v); err != nil {
+			return err
+		}
+	}
+	if r.plan != nil {
+		if err := tenancy.CheckManagedBy(c.ctx(), c.s.o.Store, r.noun+".managed_by", r.plan.set(v)); err != nil {
+			return err
+		}
+	}
+	return c.checkMisplacedApproval()
 }
 
 func remove[T, V any](of func(*call) resource[T, V]) func(*call) error {
@@ -162,6 +185,12 @@ func (c *call) object(noun string, v any) error {
 	}
 	raw, ok := body[noun]
 	delete(body, noun)
+	if planned := body["planned"]; planned != nil && c.planned != nil {
+		delete(body, "planned")
+		if err := c.part("planned", planned, c.planned); err != nil {
+			return err
+		}
+	}
 	others := slices.Sorted(maps.Keys(body))
 	c.ignored = append(c.ignored, others[:min(len(others), strictjson.MaxUnknown)]...)
 	for _, name := range others {

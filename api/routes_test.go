@@ -111,6 +111,14 @@ var samples = map[string]sample{
 	"POST /v1/tools/{tool_id}:complete-login":           {status: 409, foreign: "tool_id", body: `{"login":{}}`},
 	"POST /v1/tools:fetch":                              {status: 200, body: `{"fetch":{"worker_id":"wrk_a","queue":"office"}}`},
 	"GET /v1/agents/{agent_id}/revisions":               {status: 200, foreign: "agent_id"},
+	"POST /v1/agents/{agent_id}:plan":                   {status: 200, body: `{"agent":{"name":"n"}}`},
+	"POST /v1/agents/{agent_id}:try":                    {status: 201, body: `{"agent":{},"run_request":{"input":{"type":"text","text":"x"}}}`},
+	"POST /v1/runs/{run_id}:replay":                     {status: 409, foreign: "run_id"}, // it has not ended
+	"POST /v1/tools/{tool_id}:plan":                     {status: 200, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`},
+	"POST /v1/policy/rulesets/{policy_id}:plan":         {status: 200, body: `{"ruleset":{"redact":["email"]}}`},
+	"POST /v1/federation/routes/{route_id}:plan":        {status: 200, body: `{"route":{"targets":[{"local":true}]}}`},
+	"POST /v1/schedules/{schedule_id}:plan":             {status: 200, body: daily},
+	"POST /v1/webhooks/{webhook_id}:plan":               {status: 200, body: `{"webhook":{"url":"https://example.com/hook"}}`},
 	"POST /v1/agents/{agent_id}:revert":                 {status: 200, body: `{"revert":{"revision":1}}`, foreign: "agent_id"},
 	"PUT /v1/tools/{tool_id}":                           {status: 200, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`},
 	"PUT /v1/memory/{ns}/{key}":                         {status: 200, body: `{"value":1}`},
@@ -372,6 +380,9 @@ func TestRoutes_Rights(t *testing.T) {
 func TestRoutes_Foreign(t *testing.T) {
 	t.Parallel()
 	eachRoute(t, func(t *testing.T, w *world, r api.Route, s sample, fill func(string, string) string) {
+		if strings.HasSuffix(r.Template, ":plan") || strings.HasSuffix(r.Template, ":try") {
+			return // like a put, they name an object of the caller's tenant that need not exist
+		}
 		if s.foreign == "" {
 			for _, name := range params(r.Template) {
 				if name != "ns" && name != "model_id" && name != "stack_id" && name != "organization" && name != "peering_id" && name != "secret_id" && name != "offer_id" && name != "issuer_id" && name != "name" && name != "tier" && r.Method != http.MethodPut && !r.Open {

@@ -19,6 +19,11 @@ func (c *call) createRun() error {
 	if err := c.body(&req); err != nil {
 		return err
 	}
+	return c.create(agentID, req, c.meta())
+}
+
+// create responds with the run that a decoded request creates, or with its dry run.
+func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
 	if err := c.checkMisplacedApproval(); err != nil {
 		return err
 	}
@@ -40,7 +45,7 @@ func (c *call) createRun() error {
 		}
 		return c.reply(http.StatusOK, member{"dry_run", dry})
 	}
-	r, replayed, index, err := c.s.o.Runs.Create(c.ctx(), by, agentID, req, c.meta())
+	r, replayed, index, err := c.s.o.Runs.Create(c.ctx(), by, agentID, req, meta)
 	return c.result(index, err, c.posted(replayed), member{"run", r})
 }
 

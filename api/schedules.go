@@ -16,7 +16,7 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 		updated: func(v *schedule.Schedule) time.Time { return v.UpdatedAt },
 		owner:   func(v *schedule.Schedule) (id, tenantID *string) { return &v.ID, &v.TenantID },
 
-		approvals: true, check: c.checkScheduleApprovals, warnings: (*schedule.Schedule).Warnings,
+		approvals: true, check: c.checkScheduleApprovals, warnings: (*schedule.Schedule).Warnings, plan: c.schedulePlanner(),
 	}
 }
 

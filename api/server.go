@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/chat"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/agent/run/replay"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/agent/schedule"
@@ -67,6 +68,7 @@ type Options struct {
 	History    *history.Service
 	ToolQueue  *toolqueue.Service
 	Chats      *chat.Service
+	Replays    *replay.Service
 	Events     *event.Hub
 	Catalog    *agent.Catalog
 	// ToolLogins logs in to MCP servers that use OAuth.

@@ -61,15 +61,19 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			return nil
 		},
 		warnings: func(t *agent.Tool) []string {
+			if c.planned != nil { // the others need the tool's server
+				return append(tool.Unchecked(t.InputSchema), c.agentToolWarnings(t)...)
+			}
 			return append(c.s.o.Catalog.ToolWarnings(c.ctx(), t), c.agentToolWarnings(t)...)
 		},
+		plan: c.toolPlanner(),
 	}
 }
 
 // agentToolWarnings warns of a tool that stands for an agent which isn't there, here or elsewhere. It may come later.
 func (c *call) agentToolWarnings(t *agent.Tool) []string {
 	agentID := tool.AgentOf(t)
-	if agentID == "" {
+	if agentID == "" || c.planned.hasAgent(agentID) {
 		return nil
 	}
 	if _, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, c.auth.TenantID, agentID); !fault.Is(err, fault.NotFound) {

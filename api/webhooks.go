@@ -13,9 +13,15 @@ func webhooks(c *call) resource[webhook.Webhook, webhook.Webhook] {
 	s := c.s.o.Webhooks
 	return resource[webhook.Webhook, webhook.Webhook]{
 		noun: "webhook", plural: "webhooks", param: "webhook_id", get: s.Get, list: s.List, put: s.Put, delete: s.Delete,
-		updated:  func(v *webhook.Webhook) time.Time { return v.UpdatedAt },
-		owner:    func(w *webhook.Webhook) (id, tenantID *string) { return &w.ID, &w.TenantID },
-		warnings: func(w *webhook.Webhook) []string { return s.Warnings(c.ctx(), w) },
+		updated: func(v *webhook.Webhook) time.Time { return v.UpdatedAt },
+		owner:   func(w *webhook.Webhook) (id, tenantID *string) { return &w.ID, &w.TenantID },
+		plan:    c.webhookPlanner(),
+		warnings: func(w *webhook.Webhook) []string {
+			if c.planned != nil { // the address would be looked up
+				return nil
+			}
+			return s.Warnings(c.ctx(), w)
+		},
 	}
 }
 

@@ -185,6 +185,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Store: w.store, Tenants: w.tenants, Issuers: w.issuers, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
 		Cluster: nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
 		Runs: w.runs.Service, RunQueries: w.runs.Query, History: w.runs.History, ToolQueue: w.runs.ToolQueue, Chats: w.runs.Chat,
+		Replays:    w.runs.Replay,
 		MCP:        mcp.Protocol{},
 		ToolLogins: toolLogins,
 		Ledger:     ledgers,

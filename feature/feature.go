@@ -87,6 +87,9 @@ const (
 
 	Settlement    Feature = 10 // the seller's line is a run's only amount; adjustments and closing statements
 	TargetConsent Feature = 10 // redaction, price dates and repeatable for each target of a route
+
+	ManagedObjects Feature = 11 // managed_by
+	RunDefinitions Feature = 11 // candidates, pinned runs and replays
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -145,6 +145,7 @@ func (n *Node) openCatalog() {
 		Kinds:             slices.Collect(maps.Keys(n.o.ToolKinds)),
 		CheckTool:         w.tools.Check,
 		PrepareTool:       w.toolAuth.Prepare,
+		UnsealTool:        w.toolAuth.Unseal,
 		CheckOutputSchema: n.checkOutputSchema,
 		ToolWarnings:      w.tools.Warnings,
 		Offers:            w.tools.Offers,

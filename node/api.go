@@ -36,6 +36,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		History:          w.runs.History,
 		ToolQueue:        w.runs.ToolQueue,
 		Chats:            w.runs.Chat,
+		Replays:          w.runs.Replay,
 		Events:           w.hub,
 		Catalog:          w.catalog,
 		ToolLogins:       w.toolAuth,

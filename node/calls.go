@@ -38,7 +38,7 @@ func (n *Node) stillServed(ctx context.Context, a *run.Assignment, c run.QueuedC
 	if err != nil {
 		return false, err
 	}
-	_, defined, err := n.w.catalog.Agent(ctx, a.TenantID, a.AgentID)
+	_, defined, err := a.Agent(ctx, n.w.catalog)
 	if err != nil {
 		return false, err
 	}

@@ -53,6 +53,7 @@ type modelRun struct {
 	began          time.Time  // of its first attempt or offer
 	final          event.Type // "" until it has ended
 	sequence       uint64
+	replay         bool            // it has no request, and only onReplayEvent sees its events
 	forwarded      bool            // another organisation executes it
 	parked         time.Time       // since when it waits for calls; zero if it doesn't
 	thinking       bool            // a model call is open
@@ -79,6 +80,7 @@ type journalEvent struct {
 		ToolID     string          `json:"tool_id"`
 		ChildRunID string          `json:"child_run_id"`
 		Purpose    string          `json:"purpose"`
+		Revision   int64           `json:"agent_revision"`
 		Decision   string          `json:"decision"`
 		By         string          `json:"by"`
 		Input      json.RawMessage `json:"input"`
@@ -185,7 +187,8 @@ func (w *world) onStored(c change) {
 		r := &modelRun{
 			lineage: w.lineageOf(key.id), org: c.org, tenantID: part[1], created: c.moment, requested: map[string]tick{},
 		}
-		if named := w.requestsIn(c.value); r.request == nil && len(named) > 0 {
+		r.replay = bytes.Contains(c.value, []byte(`"replay":{"of":`))
+		if named := w.requestsIn(c.value); r.request == nil && len(named) > 0 && !r.replay {
 			r.request, r.lineage.created = named[len(named)-1], c.tick // earlier ones are its history
 		}
 		w.byID[key], w.runs = r, append(w.runs, r)
@@ -207,7 +210,10 @@ func (w *world) onEvent(r *modelRun, e *journalEvent) {
 		w.violate("journals only grow, and end once", "%v: %s is event %d after %d, ended by %q",
 			r, e.Type, e.Sequence, r.sequence, r.final)
 	}
-	r.apply(e)
+	if r.apply(e); r.replay {
+		w.onReplayEvent(r, e)
+		return
+	}
 	if e.Type.Final() && r.request != nil {
 		w.log("    %v: %s %.200s", r, e.Type, e.Payload.Error.Message)
 	}

@@ -41,7 +41,9 @@ type Table[T any] struct {
 	// DeleteAction replaces "delete" in the audit log's action. Optional.
 	DeleteAction string
 
-	decoded Decoded[*T]
+	managedBy func(*T) *string // set by DefineManage
+	manage    storage.Call[manageArgs, struct{}]
+	decoded   Decoded[*T]
 }
 
 // Key returns the key of a record. With an empty id, it is the prefix of all of a tenant's records.
@@ -118,6 +120,7 @@ func (t *Table[T]) Put(tx storage.Tx, by By, v *T, details map[string]any) (crea
 	if err != nil {
 		return false, err
 	}
+	t.keepManagedBy(former, v)
 	if t.Dates != nil {
 		since, updated := t.Dates(v)
 		*since, *updated = tx.Now(), tx.Now()

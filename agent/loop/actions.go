@@ -154,7 +154,7 @@ func (w *worker) sink(ref string) func(model.Delta) error {
 // observe updates the metrics for entries that are now in the journal.
 func (w *worker) observe(entries []Entry) {
 	o := w.r.o.Observer
-	if o == nil {
+	if o == nil || w.work.Replay != nil { // a diverged replay must raise no alert
 		return
 	}
 	for i := range entries {

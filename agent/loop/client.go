@@ -37,7 +37,7 @@ func (w *worker) planClient(p *Plan, defined []agent.Tool) (earlier []model.Mess
 	input := in.ForModel()
 	var kept []run.Turn
 	if in.HasToolCalls() {
-		if input, kept, err = w.r.o.History.InputMessages(w.r.ctx, &w.work.Assignment); err != nil {
+		if input, kept, err = w.r.o.History.InputMessages(w.r.ctx, w.original()); err != nil {
 			return nil, err
 		}
 	}
@@ -53,7 +53,7 @@ func (w *worker) planClient(p *Plan, defined []agent.Tool) (earlier []model.Mess
 		return input[:task], nil
 	}
 	for _, t := range in.Tools {
-		if w.work.Origin != "" && namesTool(t.Name, defined) { // a partner can't replace the agent's tools
+		if w.original().Origin != "" && namesTool(t.Name, defined) { // a partner can't replace the agent's tools
 			continue
 		}
 		p.Client.Tools = append(p.Client.Tools, model.Tool{

@@ -275,6 +275,11 @@ func (h *fakeNode) Valid(l queue.Lease) error {
 	return h.valid
 }
 
+func (h *fakeNode) ToolsOf(ctx context.Context, a *agent.Agent) ([]agent.Tool, error) {
+	_, tools, err := h.Agent(ctx, a.TenantID, a.ID)
+	return tools, err
+}
+
 func (h *fakeNode) Agent(_ context.Context, _, agentID string) (*agent.Agent, []agent.Tool, error) {
 	if agentID != "agt_a" {
 		return nil, nil, fault.New(fault.NotFound, "There is no such agent.")

@@ -79,14 +79,6 @@ type Waits interface {
 
 var _ Waits = (*service.Service)(nil)
 
-// Agents looks up agents.
-type Agents interface {
-	// Agent returns an agent and those of its tools that exist. Both are shared and must not be modified.
-	Agent(ctx context.Context, tenantID, agentID string) (*agent.Agent, []agent.Tool, error)
-}
-
-var _ Agents = (*agent.Catalog)(nil)
-
 // Tenants looks up tenants.
 type Tenants interface {
 	// Tenant returns a tenant, which is shared and must not be modified.
@@ -138,7 +130,7 @@ type Options struct {
 	Runs    Runs
 	History History
 	Leases  Leases
-	Agents  Agents
+	Agents  run.Agents
 	Tenants Tenants
 	Gateway Gateway
 	Tools   Tools

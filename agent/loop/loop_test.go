@@ -326,7 +326,9 @@ func TestRuntime_missing(t *testing.T) {
 	})
 }
 
-type noAgents struct{ loop.Agents }
+type noAgents struct{ run.Agents }
+
+func (noAgents) ToolsOf(context.Context, *agent.Agent) ([]agent.Tool, error) { return nil, nil }
 
 func (noAgents) Agent(context.Context, string, string) (*agent.Agent, []agent.Tool, error) {
 	return nil, nil, fault.New(fault.NotFound, "There is no such agent.")

@@ -18,6 +18,9 @@ func (s *State) contextBytes() int {
 	for i := range s.plan.Tools {
 		n += len(s.plan.Tools[i].Description) + len(s.plan.Tools[i].InputSchema)
 	}
+	if s.plan.Recording != nil {
+		n += s.plan.Recording.Size()
+	}
 	hasText := false
 	for i := range s.messages {
 		m := &s.messages[i]

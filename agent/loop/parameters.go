@@ -35,6 +35,9 @@ func (s *State) applyParameters(request *model.ChatRequest) {
 		return
 	}
 	now := s.latest.In(p.Zone)
+	if s.plan.Recording != nil {
+		now = s.plan.Recording.Now().In(p.Zone)
+	}
 	line := fmt.Sprintf("Today is %s. The time zone is %s (UTC%s).",
 		now.Format("Monday, 2006-01-02"), p.Zone, now.Format("-07:00"))
 	if first := &request.Messages[0]; first.Role == "system" {

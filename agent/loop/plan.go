@@ -64,6 +64,9 @@ func (w *worker) plan() (*Plan, error) {
 	if work.IsCheck() {
 		return p, nil
 	}
+	if err := w.planReplay(p); err != nil {
+		return p, err
+	}
 	err := w.persist(func() error {
 		tenant, err := w.r.o.Tenants.Tenant(w.r.ctx, work.TenantID)
 		if err != nil {
@@ -74,11 +77,11 @@ func (w *worker) plan() (*Plan, error) {
 				return err
 			}
 		}
-		a, defined, err := w.r.o.Agents.Agent(w.r.ctx, work.TenantID, work.AgentID)
+		a, defined, err := work.Agent(w.r.ctx, w.r.o.Agents)
 		if err != nil {
 			return err
 		}
-		w.tenant, p.MayInvoke = tenant, work.Auth.Has(tenancy.ToolsInvoke)
+		w.tenant, p.MayInvoke = tenant, w.original().Auth.Has(tenancy.ToolsInvoke)
 		w.memoryOwner = a.MemoryOwner
 		w.caller = model.Caller{Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID}
 		p.ModelRef, p.Instructions, p.AgentRevision = a.ModelRef, a.Instructions, a.Revision
@@ -126,7 +129,7 @@ func (w *worker) reauthorize(next OutcomeKind) (Outcome, error) {
 	} else if errors.Is(err, service.ErrGrantClosed) {
 		w.state.leaving, err = true, nil
 	}
-	w.state.plan.MayInvoke = w.work.Auth.Has(tenancy.ToolsInvoke)
+	w.state.plan.MayInvoke = w.original().Auth.Has(tenancy.ToolsInvoke)
 	return Outcome{Kind: next}, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/replay"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -93,6 +94,9 @@ type Plan struct {
 	OutputSchema json.RawMessage
 	TextOnly     bool
 	Source       Source
+	// Recording is set for a replay, and gives the outcomes of all its calls. LooseTools are run.Replay's.
+	Recording  *replay.Recording
+	LooseTools []string
 }
 
 // Source provides the core's identifiers and random numbers, so that the core itself is deterministic.

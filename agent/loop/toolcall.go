@@ -65,6 +65,9 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	if c == nil || c.answer != nil {
 		return
 	}
+	if s.plan.Recording != nil {
+		s.plan.Recording.Take(s.recorded(c))
+	}
 	c.running, c.outside, c.status = false, nil, StatusOK
 	if body.Status != StatusOK {
 		c.status = StatusError
@@ -114,6 +117,9 @@ func (s *State) startable() *toolCall {
 
 // start journals the intent to make a tool call or to leave it to others, or records that the call is refused.
 func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
+	if s.plan.Recording != nil {
+		return s.replayCall(now, c)
+	}
 	t := s.allowed(c.ToolID)
 	refusal := s.refusal(c)
 	if refusal == nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -31,6 +32,11 @@ type Assignment struct {
 	Limited, Priced bool
 	// Child is set if a call of another run has created the run.
 	Child bool
+	// Definition is the candidate or the pinned revision that the run carries, or nil; see Agent.
+	Definition *agent.Agent
+	Candidate  bool
+	// Replay is set if the run is one.
+	Replay *Replay
 
 	StartedRemotely bool
 	Chain           *HopChain

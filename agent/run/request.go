@@ -331,6 +331,11 @@ type Meta struct {
 	UnknownTool               error
 
 	Chat *ChatKey // set by OpenChat
+
+	// Candidate is a valid definition that takes the place of the agent's, and Replay makes the run a
+	// replay. Either keeps the run in this cluster. Neither is part of Request, which partners send.
+	Candidate *agent.Agent
+	Replay    *Replay
 }
 
 // Hash returns a hash that identifies equal requests: that of the decoded body with the platform's defaults filled in.

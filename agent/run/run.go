@@ -125,6 +125,11 @@ type Run struct {
 	TotalUsage    *Usage     `json:"total_usage,omitempty"`
 	ReceiptID     string     `json:"receipt_id,omitempty"`
 	CorrelationID string     `json:"correlation_id"`
+	// AgentRevisions are all revisions by which the run has worked, in order.
+	AgentRevisions []int64 `json:"agent_revisions,omitempty"`
+	// Candidate says that the run has its own definition, and ReplayOf names the run that it replays.
+	Candidate bool   `json:"candidate,omitempty"`
+	ReplayOf  string `json:"replay_of,omitempty"`
 }
 
 // Bounds are what a run was created with beyond its input and options, so that another one can be bound alike.

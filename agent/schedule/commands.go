@@ -33,6 +33,7 @@ func Define(reg *storage.Registry) *Commands {
 	c.remove = storage.Define(reg, "schedule.delete", c.evalRemove)
 	c.status = storage.Define(reg, "schedule.status", c.evalStatus)
 	c.record = storage.Define(reg, "schedule.record", c.evalRecord)
+	c.table.DefineManage(reg, func(s *stored) *string { return &s.ManagedBy })
 	c.table.Declare(reg, "schedule", tenancy.ExportJSON(shown))
 	tenancy.Derived.Declare(reg, dueKeys+"{ms}/{tenant}/{schedule}")
 	return c

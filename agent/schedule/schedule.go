@@ -42,6 +42,8 @@ type Schedule struct {
 	PrincipalID   string    `json:"principal_id"` // whose runs these are
 	CreatedAt     time.Time `json:"created_at"`
 	UpdatedAt     time.Time `json:"updated_at"`
+	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
+	ManagedBy string `json:"managed_by,omitempty"`
 	// LastRunID is the newest run that the schedule has created.
 	LastRunID string `json:"last_run_id,omitempty"`
 	// Skips are the latest times without a run, the newest last.

@@ -21,6 +21,7 @@ import (
 type Runs interface {
 	Create(ctx context.Context, by tenancy.Actor, agentID string, req run.Request, meta run.Meta) (*run.Run, bool, uint64, error)
 	DryRun(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) (*service.DryRun, error)
+	CheckRequest(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) error
 	Cancel(ctx context.Context, by tenancy.Actor, runID string) (*run.Run, bool, uint64, error)
 }
 
@@ -79,32 +80,8 @@ func shown(f *stored) *Schedule {
 
 // Put creates a schedule, or replaces the one with its id. Its runs belong to by from now on, who must be allowed to create them.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Schedule, created bool, index uint64, err error) {
-	if by.Auth.Login != nil {
-		return nil, false, 0, fault.New(fault.Forbidden, "A schedule goes on for longer than any sign-in; put it with an API key.")
-	}
-	v.TenantID, v.PrincipalID = by.Auth.TenantID, by.Auth.Principal.ID
-	l, err := v.normalize()
-	if err == nil {
-		err = v.checkScopes(by.Auth)
-	}
+	l, err := s.check(ctx, by, &v, false)
 	if err != nil {
-		return nil, false, 0, err
-	}
-	needed := feature.Schedules
-	if _, ok := nickname(v.Cron); ok {
-		needed = feature.CronNicknames
-	}
-	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
-		return nil, false, 0, err
-	}
-	agentID, req, err := v.request()
-	if err != nil {
-		return nil, false, 0, err
-	}
-	if _, err := s.o.Runs.DryRun(ctx, by, agentID, req); err != nil {
-		if fault.Is(err, fault.NotFound) { // or else it would seem to be about the schedule
-			err = fault.Of(err).With("field", "schedule.run_request.agent_id")
-		}
 		return nil, false, 0, err
 	}
 	args := stored{Schedule: v, Auth: *by.Auth, HomeTenantID: by.Auth.HomeTenantID, NextMS: l.nextMS(time.Now())}
@@ -114,6 +91,47 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Sch
 	}
 	done.Schedule.show(time.Now())
 	return &done.Schedule, done.Created, index, nil
+}
+
+// Check validates v as Put does, and changes it to the form in which it would be stored. If planned
+// reports that v's agent is about to be put, the run request isn't compared with the stored agent.
+func (s *Service) Check(ctx context.Context, by tenancy.Actor, v *Schedule, planned func(agentID string) bool) error {
+	agentID, _, _ := v.request() // check reports the error
+	_, err := s.check(ctx, by, v, planned(agentID))
+	return err
+}
+
+func (s *Service) check(ctx context.Context, by tenancy.Actor, v *Schedule, agentPlanned bool) (*line, error) {
+	if by.Auth.Login != nil {
+		return nil, fault.New(fault.Forbidden, "A schedule goes on for longer than any sign-in; put it with an API key.")
+	}
+	v.TenantID, v.PrincipalID = by.Auth.TenantID, by.Auth.Principal.ID
+	l, err := v.normalize()
+	if err == nil {
+		err = v.checkScopes(by.Auth)
+	}
+	if err != nil {
+		return nil, err
+	}
+	needed := feature.Schedules
+	if _, ok := nickname(v.Cron); ok {
+		needed = feature.CronNicknames
+	}
+	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+		return nil, err
+	}
+	agentID, req, err := v.request()
+	if err != nil {
+		return nil, err
+	}
+	if agentPlanned {
+		return l, s.o.Runs.CheckRequest(ctx, by, agentID, req)
+	}
+	_, err = s.o.Runs.DryRun(ctx, by, agentID, req)
+	if fault.Is(err, fault.NotFound) { // or else it would seem to be about the schedule
+		err = fault.Of(err).With("field", "schedule.run_request.agent_id")
+	}
+	return l, err
 }
 
 // Delete deletes a schedule, or returns fault.NotFound. Its runs remain.

@@ -125,8 +125,30 @@ func (s *Service) Prepare(ctx context.Context, t *agent.Tool) error {
 			}
 		}
 	}
+	return c.store(t)
+}
+
+// Unseal restores the secrets that Prepare has sealed. It leaves those that this node can't open.
+func (s *Service) Unseal(t *agent.Tool) {
+	c := configOf(t)
+	if c == nil {
+		return
+	}
+	server, err := s.server(t, c)
+	if err != nil {
+		return
+	}
+	if plain, err := server.credentials(); err == nil {
+		c.OAuth.ClientSecret, c.OAuth.PrivateKey = plain.Secret, plain.PrivateKey
+		_ = c.store(t) // configOf has decoded the config
+	}
+}
+
+// store replaces the member oauth of t's config.
+func (c *serverConfig) store(t *agent.Tool) error {
 	var members map[string]json.RawMessage
-	if err := json.Unmarshal(t.Config, &members); err != nil {
+	err := json.Unmarshal(t.Config, &members)
+	if err != nil {
 		return err
 	}
 	maps.DeleteFunc(members, func(name string, _ json.RawMessage) bool { return strings.EqualFold(name, "oauth") })

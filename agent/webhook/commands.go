@@ -44,6 +44,7 @@ func Define(reg *storage.Registry) *Commands {
 	c.remove = storage.Define(reg, "webhook.delete", c.evalRemove)
 	c.record = storage.Define(reg, "webhook.record", c.evalRecord)
 	c.redeliver = storage.Define(reg, "webhook.redeliver", c.evalRedeliver)
+	c.table.DefineManage(reg, func(w *stored) *string { return &w.ManagedBy })
 	c.table.Declare(reg, "webhook", tenancy.ExportJSON(shown))
 	tenancy.DeclareExported(reg, "delivery", "tenant/{tenant}/deliveries/{webhook}/{event}",
 		tenancy.ExportJSON(tenancy.Whole[Delivery]))

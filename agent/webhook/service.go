@@ -77,14 +77,7 @@ func shown(f *stored) *Webhook {
 
 // Put creates a webhook, whose secret is then in the result, or replaces the one with its id, which keeps its secret and is active again.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, w Webhook) (_ *Webhook, created bool, index uint64, err error) {
-	w.TenantID = by.Auth.TenantID
-	if err := w.normalize(); err != nil {
-		return nil, false, 0, err
-	}
-	if s.o.Seal == nil {
-		return nil, false, 0, fault.New(fault.Unavailable, "This node has no seal key to keep the webhook's secret with; ask another node.").With("service", "seal")
-	}
-	if err := feature.Webhooks.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+	if err := s.Check(ctx, by, &w); err != nil {
 		return nil, false, 0, err
 	}
 	var key [32]byte
@@ -101,6 +94,18 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, w Webhook) (_ *Webh
 		done.Webhook.Secret = SecretPrefix + base64.StdEncoding.EncodeToString(key[:])
 	}
 	return &done.Webhook, done.Created, index, nil
+}
+
+// Check validates w as Put does, and changes it to the form in which it would be stored.
+func (s *Service) Check(ctx context.Context, by tenancy.Actor, w *Webhook) error {
+	w.TenantID = by.Auth.TenantID
+	if err := w.normalize(); err != nil {
+		return err
+	}
+	if s.o.Seal == nil {
+		return fault.New(fault.Unavailable, "This node has no seal key to keep the webhook's secret with; ask another node.").With("service", "seal")
+	}
+	return feature.Webhooks.Check(ctx, s.o.Store, storage.Read{})
 }
 
 // Warnings returns why deliveries to w would be refused.

@@ -41,6 +41,8 @@ type Webhook struct {
 	PausedBecause string    `json:"paused_because,omitempty"`
 	CreatedAt     time.Time `json:"created_at"`
 	UpdatedAt     time.Time `json:"updated_at"`
+	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
+	ManagedBy string `json:"managed_by,omitempty"`
 	// Secret is the key for checking signatures. It is only set in the answer to the request that created the webhook.
 	Secret string `json:"secret,omitempty"`
 }

@@ -41,6 +41,11 @@ type Agent struct {
 	RunRetentionMS *int64 `json:"run_retention_ms,omitempty"`
 	// A2A says who may use the agent by the Agent2Agent protocol: none (the default), tenant or public.
 	A2A string `json:"a2a,omitempty"`
+	// PinRuns keeps each of its runs on the revision with which it was created.
+	PinRuns bool `json:"pin_runs,omitempty"`
+	// ManagedBy is the set of "agentos apply" that it belongs to. A put keeps the stored one for "", and
+	// removes it for "none".
+	ManagedBy string `json:"managed_by,omitempty"`
 	// Revision counts the agent's definitions; the node sets it. 0 means that they aren't counted yet.
 	Revision int64 `json:"revision,omitempty"`
 	// HostedBy lists who hosts an agent that isn't local; it is empty for local agents.
@@ -104,6 +109,8 @@ type Tool struct {
 	LeftOut []LeftOutTool `json:"left_out,omitempty"`
 	// Card is the pinned card of an outside agent (kind a2a). The node sets it.
 	Card *AgentCard `json:"card,omitempty"`
+	// ManagedBy is as in Agent.
+	ManagedBy string `json:"managed_by,omitempty"`
 	// Server is the id of the MCP server that offers this tool.
 	Server    string    `json:"server,omitempty"`
 	CreatedAt time.Time `json:"created_at,omitzero"`

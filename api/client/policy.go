@@ -59,6 +59,8 @@ type Ruleset struct {
 		MaxInputTokens  int64 `json:"max_input_tokens,omitempty"`
 		MaxOutputTokens int64 `json:"max_output_tokens,omitempty"`
 	} `json:"limits,omitzero"`
+	// ManagedBy is as in Agent.
+	ManagedBy string `json:"managed_by,omitempty"`
 	// The times are nil for the built-in rulesets that every tenant has.
 	CreatedAt *time.Time `json:"created_at,omitempty"`
 	UpdatedAt *time.Time `json:"updated_at,omitempty"`

@@ -18,6 +18,8 @@ type Route struct {
 	UpdatedAt   time.Time     `json:"updated_at,omitzero"`
 	// Redact is the id of the ruleset that redacts what is sent to another organisation, or "" for none.
 	Redact string `json:"redact,omitempty"`
+	// ManagedBy is as in Agent.
+	ManagedBy string `json:"managed_by,omitempty"`
 }
 
 // RouteMatch says which runs a route applies to; a field that is left out matches every run. RequiredCapabilities are what each

@@ -176,6 +176,11 @@ type Run struct {
 	TotalUsage    *Spent     `json:"total_usage"`
 	ReceiptID     string     `json:"receipt_id"`
 	CorrelationID string     `json:"correlation_id"`
+	// AgentRevisions are all revisions by which the run has worked, in order.
+	AgentRevisions []int64 `json:"agent_revisions,omitempty"`
+	// Candidate says that the run has its own definition, and ReplayOf names the run that it replays.
+	Candidate bool   `json:"candidate,omitempty"`
+	ReplayOf  string `json:"replay_of,omitempty"`
 }
 
 // ChildRun is a run that a call of an agent created.
@@ -281,10 +286,15 @@ type Refusal struct {
 
 // CreateRun creates a run of an agent. It can be retried safely: without Call.IdempotencyKey, it generates a key.
 func (c *Client) CreateRun(ctx context.Context, agentID string, req RunCreate) (*Run, error) {
+	req.Input.Type = cmp.Or(req.Input.Type, "text")
+	return change[Run](ctx, c.keyed(), http.MethodPost, "run", "/v1/agents/{agent_id}/runs", req, agentID)
+}
+
+// keyed returns c with an idempotency key, which it generates if c has none.
+func (c *Client) keyed() *Client {
 	keyed := *c
 	keyed.call.IdempotencyKey = cmp.Or(c.call.IdempotencyKey, id.New(id.Idempotency))
-	req.Input.Type = cmp.Or(req.Input.Type, "text")
-	return change[Run](ctx, &keyed, http.MethodPost, "run", "/v1/agents/{agent_id}/runs", req, agentID)
+	return &keyed
 }
 
 // DryRun is what creating a run would result in.

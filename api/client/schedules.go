@@ -18,6 +18,8 @@ type Schedule struct {
 	Timezone   string          `json:"timezone,omitempty"`
 	Overlap    string          `json:"overlap,omitempty"`     // skip, enqueue, cancel or allow
 	CatchUpMS  *int64          `json:"catch_up_ms,omitempty"` // how late a run may be created after an outage
+	// ManagedBy is as in Agent.
+	ManagedBy string `json:"managed_by,omitempty"`
 	// Status is active or paused. The other fields are what the node says.
 	Status        string         `json:"status,omitempty"`
 	PausedBecause string         `json:"paused_because,omitempty"`

@@ -22,6 +22,8 @@ type Webhook struct {
 	PausedBecause string    `json:"paused_because,omitempty"`
 	CreatedAt     time.Time `json:"created_at,omitzero"`
 	UpdatedAt     time.Time `json:"updated_at,omitzero"`
+	// ManagedBy is as in Agent.
+	ManagedBy string `json:"managed_by,omitempty"`
 	// Secret is the key for checking signatures. Only a new webhook has it, once.
 	Secret string `json:"secret,omitempty"`
 }

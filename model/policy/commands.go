@@ -48,6 +48,7 @@ func Define(reg *storage.Registry) *Commands {
 		return putDone{Stored: s, Created: created}, err
 	})
 	c.remove = storage.Define(reg, "policy.delete", c.evalRemove)
+	c.table.DefineManage(reg, func(s *Stored) *string { return &s.ManagedBy })
 	c.table.Declare(reg, "ruleset", tenancy.ExportJSON(tenancy.Whole[Stored]))
 	c.createKey = storage.Define(reg, "policy.create_key", evalCreateKey)
 	tenancy.Secret.Declare(reg, placeholderKey("{tenant}"))

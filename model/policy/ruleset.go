@@ -62,6 +62,8 @@ type Ruleset struct {
 	Files string `json:"files,omitempty"`
 	// Limits limit the tokens of a call.
 	Limits Limits `json:"limits"`
+	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
+	ManagedBy string `json:"managed_by,omitempty"`
 }
 
 // Expression is a named regular expression in RE2 syntax. Its longest match must be bounded: \d{4,16}, not \d+.

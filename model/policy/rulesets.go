@@ -101,20 +101,36 @@ func (r *Rulesets) List(ctx context.Context, read storage.Read, tenantID, cursor
 // Put creates a ruleset or replaces the one with its id; created reports which. If the ruleset can't be compiled, it returns
 // fault.InvalidRequest with the field, and for DefaultID fault.Conflict.
 func (r *Rulesets) Put(ctx context.Context, by tenancy.Actor, set Ruleset) (stored *Stored, created bool, index uint64, err error) {
-	if _, err := Compile(set); err != nil {
-		return nil, false, 0, strictjson.Within("ruleset", err)
-	}
-	if set.ID == DefaultID {
-		return nil, false, 0, isDefault()
-	}
-	if set.Redact == nil {
-		set.Redact = []string{}
+	if err := r.Check(ctx, &set); err != nil {
+		return nil, false, 0, err
 	}
 	done, index, err := r.commands.put.Do(ctx, r.records.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Ruleset: set})
 	if err != nil {
 		return nil, false, index, err
 	}
 	return &done.Stored, done.Created, index, nil
+}
+
+// Check validates set as Put does, and changes it to the form in which it would be stored.
+func (r *Rulesets) Check(ctx context.Context, set *Ruleset) error {
+	if _, err := Compile(*set); err != nil {
+		return strictjson.Within("ruleset", err)
+	}
+	if set.ID == DefaultID {
+		return isDefault()
+	}
+	if set.Redact == nil {
+		set.Redact = []string{}
+	}
+	if set.Reversible {
+		return feature.ReversibleRedaction.Check(ctx, r.records.Store, storage.Read{})
+	}
+	return nil
+}
+
+// Manage moves a ruleset to another set: see tenancy.Records.Manage.
+func (r *Rulesets) Manage(ctx context.Context, by tenancy.Actor, policyID, set string) (index uint64, err error) {
+	return r.records.Manage(ctx, by, policyID, set)
 }
 
 // Delete deletes a ruleset. It returns fault.Conflict for the tenant's default policy. Calls under a deleted policy are refused,

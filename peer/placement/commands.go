@@ -40,6 +40,7 @@ func Define(reg *storage.Registry) *Commands {
 	c.remove = storage.Define(reg, "route.delete", func(tx storage.Tx, r removeRoute) (none struct{}, err error) {
 		return none, c.table.Delete(tx, r.By, r.ID)
 	})
+	c.table.DefineManage(reg, func(r *Route) *string { return &r.ManagedBy })
 	c.table.Declare(reg, "route", tenancy.ExportJSON(tenancy.Whole[Route]))
 	return c
 }

@@ -114,26 +114,7 @@ func (r *Routes) decode(key string, raw []byte) *Route {
 // fault.InvalidRequest and the field, one beyond MaxRoutes with fault.Conflict. Runs that have already been placed are not
 // affected.
 func (r *Routes) Put(ctx context.Context, by tenancy.Actor, route Route) (_ *Route, created bool, index uint64, err error) {
-	if err := by.CheckTenant("route.tenant_id", route.TenantID); err != nil {
-		return nil, false, 0, err
-	}
-	route.TenantID = by.Auth.TenantID
-	route.Targets = append([]Target(nil), route.Targets...)
-	route.Match.RequiredCapabilities = append([]string(nil), route.Match.RequiredCapabilities...)
-	if err := route.normalize(); err != nil {
-		return nil, false, 0, err
-	}
-	if route.Redact != "" { // checked here, because a leader of an earlier release would drop the field
-		if err := feature.RouteRedaction.Check(ctx, r.store, storage.Read{}); err != nil {
-			return nil, false, 0, err
-		}
-	}
-	if route.OnLost == OnLostReplace { // a member of an earlier release would drop a run's link to its replacement
-		if err := feature.RunReplacement.Check(ctx, r.store, storage.Read{}); err != nil {
-			return nil, false, 0, err
-		}
-	}
-	if err := r.checkOffers(ctx, &route); err != nil {
+	if err := r.Check(ctx, by, &route); err != nil {
 		return nil, false, 0, err
 	}
 	done, index, err := r.commands.put.Do(ctx, r.store, id.New(id.Command), putRoute{By: by.ForTenant(), Route: route})
@@ -144,6 +125,30 @@ func (r *Routes) Put(ctx context.Context, by tenancy.Actor, route Route) (_ *Rou
 		return nil, false, index, err
 	}
 	return &done.Route, done.Created, index, nil
+}
+
+// Check validates route as Put does, and changes it to the form in which it would be stored.
+func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) error {
+	if err := by.CheckTenant("route.tenant_id", route.TenantID); err != nil {
+		return err
+	}
+	route.TenantID = by.Auth.TenantID
+	route.Targets = append([]Target(nil), route.Targets...)
+	route.Match.RequiredCapabilities = append([]string(nil), route.Match.RequiredCapabilities...)
+	if err := route.normalize(); err != nil {
+		return err
+	}
+	if route.Redact != "" { // checked here, because a leader of an earlier release would drop the field
+		if err := feature.RouteRedaction.Check(ctx, r.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
+	if route.OnLost == OnLostReplace { // a member of an earlier release would drop a run's link to its replacement
+		if err := feature.RunReplacement.Check(ctx, r.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
+	return r.checkOffers(ctx, route)
 }
 
 // Delete deletes a route. The error is fault.NotFound if there is no such route. Runs that have already been placed are not

@@ -54,10 +54,15 @@ func (w *world) owed(o *conformance.Operation) (want []int) {
 	if o.Body() != nil {
 		want = append(want, 400, 413, 415)
 	}
-	if strings.Contains(o.Path, "{") && o.Method != http.MethodPut {
+	if strings.Contains(o.Path, "{") && o.Method != http.MethodPut && !definesObject(o) {
 		want = append(want, 404)
 	}
 	return slices.DeleteFunc(want, func(status int) bool { return slices.Contains(unprovoked()[key(o)], status) })
+}
+
+// definesObject reports whether an action gets the object's definition, so that the object need not exist.
+func definesObject(o *conformance.Operation) bool {
+	return strings.HasSuffix(o.Path, ":plan") || strings.HasSuffix(o.Path, ":try")
 }
 
 // unprovoked lists the statuses that this test can't provoke, because no client can cause them or only another test does.
@@ -152,7 +157,7 @@ func (w *world) otherMethod(t *testing.T, o *conformance.Operation, r request) {
 func (w *world) missing(t *testing.T, o *conformance.Operation, s sample) {
 	t.Helper()
 	r := s(w)
-	if len(r.params) == 0 || o.Method == http.MethodPut && o.Responses.Value("201") != nil {
+	if len(r.params) == 0 || o.Method == http.MethodPut && o.Responses.Value("201") != nil || definesObject(o) {
 		return
 	}
 	r.params = foreign(r.params)

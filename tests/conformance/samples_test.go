@@ -49,6 +49,12 @@ func samples() map[string]sample {
 			all[at] = s
 		}
 	}
+	for _, path := range []string{
+		"agents/{agent_id}", "tools/{tool_id}", "policy/rulesets/{policy_id}", "federation/routes/{route_id}",
+		"schedules/{schedule_id}", "webhooks/{webhook_id}",
+	} {
+		all["POST /v1/"+path+":plan"] = all["PUT /v1/"+path]
+	}
 	return all
 }
 
@@ -102,6 +108,13 @@ func runSamples() map[string]sample {
 			return request{params: w.waiting(), body: object{"resolve": object{"decision": "deny", "reason": "Ask for the order number first."}}}
 		},
 		"GET /v1/runs/{run_id}/context": done,
+		"POST /v1/runs/{run_id}:replay": func(w *world) request {
+			return request{params: done(w).params, body: object{"replay": object{"loose_tools": []string{"tool.echo"}, "max_cost_usd": 1}}}
+		},
+		"POST /v1/agents/{agent_id}:try": func(w *world) request {
+			body := object{"agent": object{"instructions": "Be brief."}, "run_request": harness.Body("hello", nil)}
+			return request{params: map[string]string{"agent_id": w.Agent}, body: body}
+		},
 		"DELETE /v1/conversations/{conversation_id}": func(w *world) request {
 			id := fresh("cnv")
 			w.Journal(w.t, w.Create(w.t, "x", object{"conversation": object{"id": id}}))

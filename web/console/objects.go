@@ -80,6 +80,8 @@ type objectView struct {
 	Wrong    *misfit
 	WrongID  string // why a new one can't have its id
 	Saved    bool
+	// ManagedBy is the set of "agentos apply" that the object belongs to.
+	ManagedBy string
 	Overlap
 	etag     string // of the answer that it was read from
 	Warnings []string
@@ -154,7 +156,10 @@ func (o *objects) view(q *request, a *client.Answer) (*objectView, error) {
 	for _, name := range a.Ignored() {
 		v.Warnings = append(v.Warnings, strings.TrimPrefix(name, o.noun+".")+" means nothing here, and was left out.")
 	}
-	without := o.fixed
+	v.ManagedBy = decoded[struct {
+		Set string `json:"managed_by"`
+	}](body[o.noun]).Set
+	without := append(slices.Clip(o.fixed), "managed_by") // a put without it keeps it
 	if !v.Own {
 		without = nil
 	}

@@ -35,6 +35,14 @@ func TestObjects_List(t *testing.T) {
 	}
 }
 
+func TestObjects_Managed(t *testing.T) {
+	b, base := signedIn(t, of(map[string]string{"GET /v1/agents/agt_a": `{"agent":{"agent_id":"agt_a","managed_by":"desk"}}`}))
+	page := b.page(base + "/agents/agt_a")
+	if !strings.Contains(page, "Managed by the set <code>desk</code>") || strings.Contains(page, "managed_by") {
+		t.Errorf("the set is missing, or is part of the definition:\n%s", page)
+	}
+}
+
 func TestObjects_Edit(t *testing.T) {
 	const agent = `{"agent":{"agent_id":"agt_a","tenant_id":"tnt_red","name":"Desk","tool_ids":[],"created_at":"2026-12-01T00:00:00Z"},"warnings":["There is no tool tool.none; runs go on without it."]}`
 	api := of(map[string]string{"GET /v1/agents/agt_a": agent, "PUT /v1/agents/agt_a": agent, "DELETE /v1/agents/agt_a": "{}", "GET /v1/agents": `{"agents":[],"next_cursor":null}`})

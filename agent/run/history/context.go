@@ -109,7 +109,7 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 
 // policyOf returns the id of the ruleset that applies to the model calls of a run now.
 func (s *Service) policyOf(r storage.Reader, st *state.State) (string, error) {
-	a, err := s.agents.Agent(r, st.TenantID, st.AgentID)
+	a, err := st.ReadAgent(r, s.agents)
 	if err == nil && a.PolicyID != "" {
 		return a.PolicyID, nil
 	}

@@ -31,6 +31,8 @@ const (
 type History struct {
 	Messages []model.Message
 	Window
+	// Incomplete says that an earlier run is missing, because it was deleted or is damaged.
+	Incomplete bool
 	// skippedCalls counts the tool calls of runs of which only the dialogue was read.
 	skippedCalls int
 }
@@ -57,6 +59,14 @@ func Dialogue(r storage.Reader, st *state.State, policy tenancy.PolicyContext, l
 // Resume returns the messages before st. Unless whole is set, it reads only what the latest
 // model call has kept, so that its cost doesn't grow with the conversation.
 func Resume(r storage.Reader, st *state.State, policy tenancy.PolicyContext, whole bool) (History, error) {
+	if st.ReplayOf != "" { // it joins no conversation, and gets the history of its source
+		source, err := st.ReadSource(r)
+		if err != nil {
+			return History{}, err
+		}
+		st = new(*st)
+		st.Position, st.ParentID = source.Position, source.ParentID
+	}
 	l := historyLoader{r: r, of: st, dialogue: maxHistory, steps: maxSteps, whole: whole}
 	if err := l.findContext(st); err != nil && !state.Unreadable(err) {
 		return History{}, err
@@ -84,12 +94,13 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 	var turns []*transcript
 	blocked := false // whether policy has refused a call whose new messages included the end of this run
 	rejected := 0    // how many runs directly after this one a backend has rejected
+	incomplete := false
 	for previous := l.of.Previous; previous != "" && l.needs(l.of.Earlier-1-int64(len(turns))); {
 		one, t, err := l.read(previous)
 		if err != nil && !state.Unreadable(err) {
 			return History{}, err
 		}
-		if err != nil || t.dialogue > l.dialogue || !policy.Covers(t.policy) {
+		if incomplete = err != nil; incomplete || t.dialogue > l.dialogue || !policy.Covers(t.policy) {
 			break
 		}
 		switch {
@@ -118,7 +129,9 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 			l.steps = 0
 		}
 	}
-	return l.join(turns), nil
+	h := l.join(turns)
+	h.Incomplete = incomplete
+	return h, nil
 }
 
 // needs reports whether the run with this index is kept, or has yet to be summarised.

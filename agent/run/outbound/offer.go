@@ -241,6 +241,9 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 	if err := st.AddLimit(tx, limit); err != nil {
 		return err
 	}
+	if err := args.WriteDefinition(tx, st); err != nil {
+		return err
+	}
 	waited := st.WaitedMS // for its turn
 	st.SetOptions(&options)
 	st.DeadlineMS, st.MaxWaitMS = st.DeadlineMS+waited, st.MaxWaitMS+waited

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -54,9 +55,7 @@ func (s *Service) Journal(ctx context.Context, tenantID, runID string, last uint
 // DeclareExports declares the keys of runs that are part of a tenant's export.
 func DeclareExports(reg *storage.Registry) {
 	const t = "tenant/{tenant}/"
-	tenancy.DeclareExported(reg, "run", t+"runs/{run}", func(e tenancy.Entry) (any, error) {
-		return ReadRun(e.Reader, state.KeysOf(e.TenantID, e.Parts[0]), true)
-	})
+	tenancy.DeclareExported(reg, "run", t+"runs/{run}", exportRun)
 	tenancy.DeclareExported(reg, "event", t+"runs/{run}/events/{sequence}", exportEvents)
 	tenancy.DeclareExported(reg, "call", t+"runs/{run}/calls/{call}", tenancy.ExportJSON(tenancy.Whole[run.Call]))
 	tenancy.DeclareExported(reg, "conversation", t+"conversation/{id}", func(e tenancy.Entry) (any, error) {
@@ -66,6 +65,24 @@ func DeclareExports(reg *storage.Registry) {
 		}{ID: e.Parts[0]}
 		return &c, json.Unmarshal(e.Value, &c.ConversationRecord)
 	})
+}
+
+// exportRun returns a run, with its candidate if it has one.
+func exportRun(e tenancy.Entry) (any, error) {
+	k := state.KeysOf(e.TenantID, e.Parts[0])
+	r, err := ReadRun(e.Reader, k, true)
+	if err != nil || !r.Candidate {
+		return r, err
+	}
+	st, err := state.ReadState(e.Reader, k)
+	if err != nil {
+		return nil, err
+	}
+	candidate, err := st.ReadDefinition(e.Reader)
+	return struct {
+		*run.Run
+		Agent *agent.Agent `json:"agent"`
+	}{r, candidate}, err
 }
 
 // exportEvents returns a line for each event in a record of a journal.

@@ -106,6 +106,11 @@ func ReadRun(r storage.Reader, k state.Keys, withInput bool) (*run.Run, error) {
 		ConversationID: req.ConversationID(),
 		CorrelationID:  rec.CorrelationID,
 		Replaces:       rec.Replaces,
+		Candidate:      st.Candidate,
+		ReplayOf:       st.ReplayOf,
+	}
+	if out.AgentRevisions, err = st.ReadRevisions(r); err != nil {
+		return nil, err
 	}
 	if st.Charged {
 		out.Usage.CostUSD = float64(st.ChargeNUSD) / 1e9

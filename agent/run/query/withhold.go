@@ -254,6 +254,7 @@ func (w *withholding) optionalPrincipal(by *payload.Text) *payload.Text {
 
 // run reduces the run's record, which GetForPeer has already cleared of its family and bounds.
 func (w *withholding) run(r *run.Run) {
+	r.AgentRevisions = nil
 	r.AgentRevision, r.Usage.CostUSD, r.Options.MaxCostUSD = 0, 0, nil // the limit may be the host's own
 	p := r.Placement
 	if w.st.Remote.ToPeer() {

@@ -163,12 +163,21 @@ func (r *Service) deletePage(ctx context.Context, s *expirySearch) error {
 		*s = expirySearch{tenantID: s.tenantID}
 		return err
 	}
-	out, err := leader.Split(len(s.found), maxExpired, func(from, to int) error {
-		n, _, err := r.commands.expire.Do(ctx, r.store, "", expireArgs{TenantID: s.tenantID, Runs: s.found[from:to]})
+	replays, found := s.replays, s.found
+	s.replays, s.found = nil, nil
+	if err := r.expire(ctx, s, replays, true); err != nil {
+		return err
+	}
+	return r.expire(ctx, s, found, false)
+}
+
+func (r *Service) expire(ctx context.Context, s *expirySearch, runs []service.ExpiredRun, scattered bool) error {
+	out, err := leader.Split(len(runs), maxExpired, func(from, to int) error {
+		n, _, err := r.commands.expire.Do(ctx, r.store, "", expireArgs{TenantID: s.tenantID, Runs: runs[from:to], Scattered: scattered})
 		s.deleted += n
 		return err
 	})
-	s.found, s.failed = nil, cmp.Or(s.failed, err, out.Err())
+	s.failed = cmp.Or(s.failed, err, out.Err())
 	return err
 }
 
@@ -180,6 +189,7 @@ type expirySearch struct {
 	after    string // the last entry examined, or ""
 	done     bool
 	found    []service.ExpiredRun
+	replays  []service.ExpiredRun // of the runs in found
 	deleted  int
 	failed   error     // of the first run that could not be deleted
 	again    time.Time // when the next search begins; zero until this one has succeeded
@@ -209,7 +219,7 @@ func (s *expirySearch) look(r storage.Reader) error {
 	s.done = len(entries) < onePage
 	size := 0
 	for i, entry := range entries {
-		if len(s.found) == maxExpired || size > maxLists {
+		if len(s.found) == maxExpired || len(s.replays) >= maxExpired || size > maxLists {
 			s.after, s.done = entries[i-1], false
 			return nil
 		}
@@ -265,7 +275,35 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*service.Expired
 	if keep, err := s.keyKeeps(r, st, one); keep || err != nil {
 		return nil, err
 	}
+	if keep, err := s.replaysKeep(r, st); keep || err != nil {
+		return nil, err
+	}
 	return one, nil
+}
+
+// replaysKeep reports whether a replay of the run has not ended. It adds the others to s.replays: they
+// contain the run's data, and go with it whatever their own age and idempotency key.
+func (s *expirySearch) replaysKeep(r storage.Reader, source *state.State) (keep bool, err error) {
+	entries, err := source.Replays(r, state.MaxScanned)
+	if err != nil {
+		return false, err
+	}
+	for _, entry := range entries {
+		one := service.ExpiredRun{Entry: entry}
+		st, err := state.ReadState(r, state.KeysOf(s.tenantID, one.ID()))
+		if err != nil {
+			return false, err
+		}
+		if !st.Settled() {
+			keep = true
+			continue
+		}
+		if _, err := s.keyKeeps(r, st, &one); err != nil {
+			return false, err
+		}
+		s.replays = append(s.replays, one)
+	}
+	return keep, nil
 }
 
 // relativeAlive reports whether the run's parent or one of its children has not ended.
@@ -327,8 +365,8 @@ func (s *expirySearch) conversationKeeps(r storage.Reader, st *state.State, one 
 	return false, err
 }
 
-// keyKeeps reports whether the run's idempotency key has to keep its meaning. Otherwise it notes in one where the run is listed.
-func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.ExpiredRun) (bool, error) {
+// keyKeeps reports whether the run's idempotency key has to keep its meaning. It notes in one where the run is listed.
+func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.ExpiredRun) (keep bool, err error) {
 	raw, err := r.Get(st.RecordKey())
 	if err != nil {
 		return false, fmt.Errorf("run: read record: %w", err)
@@ -347,10 +385,7 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.
 		return false, state.ErrDamaged("record", st.Keys, err)
 	}
 	if (rec.Key != "" || rec.Keyed) && !st.Remote.FromPeer() { // other organisations keep their keys themselves
-		if st.CreatedMS+keyKept.Milliseconds() > s.nowMS {
-			return true, nil
-		}
-		one.Key = rec.Key
+		keep, one.Key = st.CreatedMS+keyKept.Milliseconds() > s.nowMS, rec.Key
 	}
 	one.Lists = []string{state.AgentPrefix(s.tenantID, st.AgentID), state.StatusPrefix(s.tenantID, st.Status)}
 	for name, value := range rec.Request.Context.Labels {
@@ -363,5 +398,5 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.
 		one.Lists = append(one.Lists, state.ParentPrefix(s.tenantID, st.ParentID))
 	}
 	slices.Sort(one.Lists)
-	return false, nil
+	return keep, nil
 }

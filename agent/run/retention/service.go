@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -61,6 +62,8 @@ type expireArgs struct {
 	TenantID string `json:"tenant_id"`
 	// Runs are in the order of their creation.
 	Runs []service.ExpiredRun `json:"runs"`
+	// Scattered says that they are in no order, and that many other runs may lie between them.
+	Scattered bool `json:"scattered,omitempty"`
 }
 
 // encodedSize returns how many bytes of keys the run takes in a command, at most.
@@ -74,9 +77,20 @@ func encodedSize(e *service.ExpiredRun) int {
 
 // evalExpire deletes ended runs, and returns how many there still were.
 func evalExpire(tx storage.Tx, a expireArgs) (int, error) {
-	gone, err := service.DeleteRuns(tx, a.TenantID, a.Runs)
-	if err != nil || len(gone) == 0 {
-		return 0, err
+	together := max(len(a.Runs), 1)
+	if a.Scattered {
+		together = 1
+	}
+	var gone []service.ExpiredRun
+	for runs := range slices.Chunk(a.Runs, together) {
+		deleted, err := service.DeleteRuns(tx, a.TenantID, runs)
+		if err != nil {
+			return 0, err
+		}
+		gone = append(gone, deleted...)
+	}
+	if len(gone) == 0 {
+		return 0, nil
 	}
 	by := tenancy.By{TenantID: a.TenantID, Principal: tenancy.NodePrincipal}
 	return len(gone), by.Audit(tx, "run.expire", "run/"+gone[0].ID(), map[string]any{"runs": len(gone), "last_run_id": gone[len(gone)-1].ID()})

@@ -61,22 +61,26 @@ func (s *Service) prepareApproval(ctx context.Context, k state.Keys, c *state.Ca
 	if err := s.checks.CheckToolInput(ctx, k.TenantID, c.ToolID, r.Input); err != nil {
 		return err
 	}
-	return s.screenEdit(ctx, k.TenantID, c.AgentID, r.Input)
+	return s.screenEdit(ctx, k, r.Input)
 }
 
 // screenEdit applies the deny rules of the agent's ruleset to an edited input. The model reads the
 // edit only with the call's outcome, which is too late to prevent the effect.
-func (s *Service) screenEdit(ctx context.Context, tenantID, agentID string, input json.RawMessage) error {
+func (s *Service) screenEdit(ctx context.Context, k state.Keys, input json.RawMessage) error {
 	if s.rulesets == nil {
 		return nil
 	}
 	var policyID string
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
-		tenant, err := s.commands.tenants.Tenant(r, tenantID)
+		tenant, err := s.commands.tenants.Tenant(r, k.TenantID)
 		if err != nil {
 			return err
 		}
-		a, err := s.commands.agents.Agent(r, tenantID, agentID)
+		st, err := state.ReadState(r, k)
+		if err != nil {
+			return err
+		}
+		a, err := st.ReadAgent(r, s.commands.agents)
 		if err == nil {
 			policyID = cmp.Or(a.PolicyID, tenant.DefaultPolicyID)
 		}
@@ -84,7 +88,7 @@ func (s *Service) screenEdit(ctx context.Context, tenantID, agentID string, inpu
 	})
 	var rules *policy.Rules
 	if err == nil {
-		rules, err = s.rulesets.Compiled(ctx, tenantID, policyID)
+		rules, err = s.rulesets.Compiled(ctx, k.TenantID, policyID)
 	}
 	if fault.Is(err, fault.NotFound) { // an origin would take this code for the end of the call
 		return fault.Invalid("resolve.input", "The input can't be checked, because its agent or ruleset no longer exists.")

@@ -65,6 +65,9 @@ func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenan
 		return nil, err
 	}
 	args.Continues = continues
+	if err := s.prepareDefinition(ctx, by.Auth, args, &meta); err != nil {
+		return nil, err
+	}
 	if err := s.CheckConversations(ctx, args); err != nil {
 		return nil, err
 	}
@@ -142,7 +145,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	rec := state.Record{
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
-		Chain: meta.HopChain(), Author: meta.Author,
+		Chain: meta.HopChain(), Author: meta.Author, Replay: meta.Replay,
 	}
 	body := *req
 	body.IdempotencyKey = ""
@@ -168,6 +171,7 @@ func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
 		CreatedAt: state.TimeOf(d.CreatedMS), Deadline: state.TimeOf(d.DeadlineMS), EventsURL: query.EventsURL(a.RunID),
 		Options: d.Options, Labels: req.Context.Labels, Input: &req.Input, Bounds: req.Bounds(a.PolicyContext),
 		Placement: place, ConversationID: req.ConversationID(), CorrelationID: a.CorrelationID,
+		Candidate: a.Candidate != nil, ReplayOf: a.ReplayOf,
 	}
 	if r.Labels == nil {
 		r.Labels = map[string]string{}
@@ -195,7 +199,9 @@ func (s *Service) checkInput(ctx context.Context, a *CreateArgs, in *run.Input, 
 		return nil
 	}
 	schema := placed.InputSchema
-	if placed.Local {
+	if a.Candidate != nil {
+		schema = a.Candidate.InputSchema
+	} else if placed.Local {
 		err := s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 			own, err := s.commands.agents.Agent(r, a.TenantID, a.AgentID)
 			if err == nil {

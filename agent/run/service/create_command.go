@@ -65,6 +65,11 @@ type CreateArgs struct {
 	// OfferID is set if the receiving node can send the run immediately. The run is then created and offered in one command, and
 	// OfferID is the id of the offer's event.
 	OfferID string `json:"offer_id,omitempty"`
+	// Candidate is Meta.Candidate, and ReplayOf the source of a replay.
+	Candidate *agent.Agent `json:"candidate,omitempty"`
+	ReplayOf  string       `json:"replay_of,omitempty"`
+
+	carried *agent.Agent // set by Admit if the run keeps its definition
 }
 
 // created is the result of a create command.
@@ -160,6 +165,9 @@ func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, pe
 		return err
 	}
 	tx.Set(st.RecordKey(), rec)
+	if err := a.WriteDefinition(tx, st); err != nil {
+		return err
+	}
 	entry := st.ListEntry()
 	tx.Set(state.ListPrefix(st.TenantID)+entry, nil)
 	tx.Set(state.AgentPrefix(st.TenantID, st.AgentID)+entry, nil)
@@ -225,12 +233,9 @@ func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (run.RunOptions, error
 	if a.isCheck() {
 		return a.Given.Complete(a.Options, agent.RunDefaults{}), cmp.Or(feature.PeerChecks.Require(r), regional(r, a.PolicyContext.Region, a.Region))
 	}
-	ag, err := c.agents.Agent(r, a.TenantID, a.AgentID)
+	ag, err := c.admitDefinition(r, a)
 	if err != nil {
 		return run.RunOptions{}, err
-	}
-	if ag.Status == agent.Inactive {
-		return run.RunOptions{}, fault.New(fault.Conflict, "The agent is inactive; set its status to active first.").With("field", "agent_id")
 	}
 	defaults, err := agent.ParseRunDefaults(ag.RunDefaults)
 	if err != nil {
@@ -290,9 +295,12 @@ func recordCreate(tx storage.Tx, a *CreateArgs) error {
 		details["route"] = a.Forwarding.RouteID
 		details["organization"] = a.Forwarding.Targets[0].Organization
 	}
+	if a.Candidate != nil {
+		details["candidate"] = true
+	}
 	p := &a.PolicyContext
 	for _, d := range [...]struct{ name, value string }{
-		{"data_classification", p.DataClassification}, {"region", p.Region}, {"purpose", p.Purpose},
+		{"data_classification", p.DataClassification}, {"region", p.Region}, {"purpose", p.Purpose}, {"replay_of", a.ReplayOf},
 	} {
 		if d.value != "" {
 			details[d.name] = d.value

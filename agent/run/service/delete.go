@@ -66,6 +66,9 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 	if due, err := st.AwaitsLine(tx); due || err != nil {
 		return false, err
 	}
+	if replays, err := st.Replays(tx, 1); len(replays) > 0 || err != nil { // they are deleted first
+		return false, err
+	}
 	if e.ConversationID != "" {
 		c, err := state.ReadConversation(tx, tenantID, e.ConversationID)
 		if err != nil || c != nil && (c.LastRunID != e.LastRunID || len(c.Waiting) > 0) { // it went on meanwhile
@@ -73,6 +76,7 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 		}
 		tx.Delete(state.ConversationKey(tenantID, e.ConversationID))
 	}
+	st.UnlinkFromSource(tx)
 	if e.First {
 		tx.DeleteRange(storage.Prefix((&state.ConversationRecord{FirstRunID: k.RunID}).RunsPrefix(tenantID)))
 	}

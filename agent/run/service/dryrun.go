@@ -90,6 +90,14 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 	return out, nil
 }
 
+// CheckRequest is the part of DryRun that doesn't depend on the agent, or on where the run would go.
+func (s *Service) CheckRequest(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) error {
+	if _, err := s.prepareCreate(ctx, storage.Read{}, by, agentID, &req, run.Meta{}); err != nil {
+		return err
+	}
+	return s.checkFiles(ctx, by.Auth.TenantID, &req.Input)
+}
+
 // explain fills in where the run would go, and returns the decision.
 func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *CreateArgs, req *run.Request, out *DryRun) (*run.Placed, error) {
 	if s.placer == nil {

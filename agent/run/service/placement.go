@@ -33,8 +33,11 @@ func NewPlacing(by *tenancy.Auth, agentID string, req *run.Request) (run.Placing
 // Place asks the Placer where a run goes, and sets a.Forwarding if that is another organisation.
 func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, req *run.Request, meta *run.Meta, fresh bool) error {
 	a.Forwarding, a.OfferID = nil, ""
-	if s.placer == nil || a.isCheck() {
+	switch {
+	case s.placer == nil || a.isCheck() || a.ReplayOf != "": // a replay whose input no longer fits is a failed run
 		return nil
+	case a.staysHere():
+		return s.checkInput(ctx, a, &req.Input, &run.Placed{Local: true})
 	}
 	auth := *by
 	auth.PolicyContext = a.PolicyContext

@@ -42,6 +42,9 @@ func (s *Service) Reauthorize(ctx context.Context, a *run.Assignment) (tenancy.A
 	if !a.Auth.Has(tenancy.RunsCreate) {
 		needed[0] = tenancy.RunsForward
 	}
+	if a.Candidate {
+		needed = append(needed, tenancy.AgentsWrite)
+	}
 	if a.StartedRemotely { // its executor keeps the scopes that it was sent with
 		needed = append(needed, tenancy.ToolsInvoke, tenancy.ModelsInvoke)
 	}

@@ -48,6 +48,9 @@ type Work struct {
 	Questions map[string]json.RawMessage
 	// ToolContexts has the contexts of outside agents in the run's conversation; nil without a conversation.
 	ToolContexts map[string]json.RawMessage
+	// Source and SourceJournal are those of the run that a replay repeats.
+	Source        *run.Assignment
+	SourceJournal []event.Envelope
 }
 
 // Append is one atomic addition to a journal. A final event also ends the run's quota slot and its lease.
@@ -101,6 +104,10 @@ func ReadAssignment(r storage.Reader, st *state.State) (a run.Assignment, err er
 	}
 	a.Child = st.ParentID != ""
 	a.Auth.HomeTenantID, a.Chain = rec.HomeTenantID, rec.Chain
+	a.Candidate, a.Replay = st.Candidate, rec.Replay
+	if a.Definition, err = st.ReadDefinition(r); err != nil {
+		return a, err
+	}
 	if st.HasAccount {
 		account, err := st.ReadAccount(r)
 		if err != nil {
@@ -140,8 +147,6 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 				return err
 			}
 		}
-		w.CanPark = (!st.Remote.FromPeer() || st.Remote.MayWait()) && feature.WaitingRuns.Require(r) == nil
-		w.NoQuestions = w.Origin != "" && st.ParentID != "" && !w.Chain.LiftsCalls()
 		if st.Remote.FromPeer() {
 			in, err := state.ReadInbound(r, k)
 			if err != nil {
@@ -149,10 +154,7 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 			}
 			w.Terms = in.Terms
 		}
-		if w.Withheld, err = s.queries.IsWithheld(r, st); err != nil {
-			return err
-		}
-		if w.PrivateMemory, err = privateMemory(r, st); err != nil {
+		if err := s.readRestrictions(r, st, w); err != nil {
 			return err
 		}
 		if err := readOutside(r, st, w); err != nil {
@@ -168,6 +170,24 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 		return err
 	})
 	return w, err
+}
+
+// readRestrictions reads what follows from the run's origin. A replay has those of its source, so
+// that its model sees the same tools and results.
+func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (err error) {
+	a := &w.Assignment
+	if st.ReplayOf != "" {
+		if st, err = w.readSource(r, st); err != nil {
+			return err
+		}
+		a = w.Source
+	}
+	w.CanPark = (!st.Remote.FromPeer() || st.Remote.MayWait()) && feature.WaitingRuns.Require(r) == nil
+	w.NoQuestions = a.Origin != "" && st.ParentID != "" && !a.Chain.LiftsCalls()
+	if w.Withheld, err = s.queries.IsWithheld(r, st); err == nil {
+		w.PrivateMemory, err = privateMemory(r, st)
+	}
+	return err
 }
 
 // LoadNews reads what others have done to a run since its journal had after events: Journal has those that follow, and Open, Approved and
@@ -310,6 +330,8 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 		return 0, state.ErrFenced()
 	case st.Sequence != a.After:
 		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and decide again.").With("last_sequence", st.Sequence)
+	case st.ReplayOf != "" && (a.ToolCall || len(a.Open) > 0):
+		return 0, fault.New(fault.Forbidden, "A replay calls no tools.")
 	}
 	if err := st.SettleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
 		return 0, err

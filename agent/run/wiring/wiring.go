@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/reconcile"
+	"github.com/nexixai/agentos/agent/run/replay"
 	"github.com/nexixai/agentos/agent/run/retention"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
@@ -93,6 +94,7 @@ type Parts struct {
 	Inbound    *inbound.Service
 	Retention  *retention.Service
 	Chat       *chat.Service
+	Replay     *replay.Service
 	Reconciler *reconcile.Reconciler
 	Reviewer   *reconcile.Reviewer
 }
@@ -129,6 +131,7 @@ func New(o Options) *Parts {
 	})
 	p.Retention = retention.New(o.Store, c.retention, p.Service, p.Outbound, log)
 	p.Chat = chat.New(o.Store, c.chat, p.Service)
+	p.Replay = replay.New(o.Store, c.agents, p.Service)
 	p.Reconciler = reconcile.New(reconcile.Options{
 		Store: o.Store, Commands: c.Reconcile, QueueCommands: o.QueueCommands, Grace: o.Grace, Resumed: o.Resumed, Logger: log,
 	})

@@ -110,6 +110,7 @@ func (st *State) Finish(tx storage.Tx) error {
 			return err
 		}
 	}
+	st.unpin(tx)
 	st.markLines(tx)
 	st.SetCheckTime(tx, 0)
 	if st.Remote.ReportPending() { // until its origin has reported how it ended there

@@ -33,6 +33,8 @@ type Record struct {
 	// Replaces is the lost run that this one replaces. Keyed says that an idempotency key leads there.
 	Replaces string `json:"replaces,omitempty"`
 	Keyed    bool   `json:"keyed,omitempty"`
+	// Replay is set if the run is one.
+	Replay *run.Replay `json:"replay,omitempty"`
 }
 
 // EncodeRecord completes an encoded record with the times and the options, which it puts in front.

@@ -56,6 +56,7 @@ type State struct {
 	Position
 	family
 	billing
+	variant
 
 	// KeepTurns tells Finish not to delete the run's turns. It isn't stored.
 	KeepTurns bool
@@ -135,7 +136,8 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote))
-	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount &&
+	varies := st.variant != (variant{})
+	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
 		!st.Slotless && !st.HasCalls && !st.HasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
 		return b // as nodes of the first release write it
 	}
@@ -151,11 +153,14 @@ func (st *State) encode() []byte {
 	for _, n := range [...]int64{st.Generation, below.InputTokens, below.OutputTokens, below.TotalTokens, below.CostNUSD} {
 		b = field.Int(b, n)
 	}
-	if b = field.Bool(b, st.HasFiles); st.HasWaited || st.HasAccount {
+	if b = field.Bool(b, st.HasFiles); st.HasWaited || st.HasAccount || varies {
 		b = field.Bool(b, st.HasWaited)
 	}
-	if st.HasAccount {
-		b = field.Int(field.Bool(field.Bool(b, true), st.Charged), st.ChargeNUSD)
+	if st.HasAccount || varies {
+		b = field.Int(field.Bool(field.Bool(b, st.HasAccount), st.Charged), st.ChargeNUSD)
+	}
+	if varies {
+		b = field.Bool(field.String(field.Bool(field.Bool(b, st.Pinned), st.Candidate), st.ReplayOf), st.HasReplays)
 	}
 	return b
 }
@@ -185,6 +190,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.Generation, st.Below = in.Int(), run.Spend{InputTokens: in.Int(), OutputTokens: in.Int(), TotalTokens: in.Int(), CostNUSD: in.Int()}
 	st.HasFiles, st.HasWaited, st.listed = in.Bool(), in.Bool(), st.Status
 	st.billing = billing{in.Bool(), in.Bool(), in.Int()}
+	st.variant = variant{in.Bool(), in.Bool(), in.String(), in.Bool()}
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}
@@ -299,7 +305,9 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 		st.Stalled = 0
 	case event.RunStarted:
 		if !st.Remote.ToPeer() {
-			st.AgentRevision = revisionOf(d.Payload)
+			if err := st.useRevision(tx, revisionOf(d.Payload)); err != nil {
+				return err
+			}
 		}
 	}
 	st.storeEvent(tx, d)
@@ -314,7 +322,7 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 
 // Notify tells the tenant's webhooks, and receivers outside, of the journal's latest event, if it's one that they may hear of.
 func (st *State) Notify(tx storage.Tx, eventID string, t event.Type, at time.Time) error {
-	if !t.Final() && t != event.RunWaiting || st.IsCheck() {
+	if !t.Final() && t != event.RunWaiting || st.IsCheck() || st.ReplayOf != "" {
 		return nil
 	}
 	if err := feed.Note(tx, st.TenantID, st.RunID, st.Sequence, t.Final()); err != nil {

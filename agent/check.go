@@ -1,0 +1,121 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// CheckAgent validates a as PutAgent does, and changes it to the form in which it would be stored.
+func (c *Catalog) CheckAgent(ctx context.Context, by tenancy.Actor, a *Agent) (err error) {
+	if err := by.CheckTenant("tenant_id", a.TenantID); err != nil {
+		return err
+	}
+	a.TenantID = by.Auth.TenantID
+	if err := a.normalize(); err != nil {
+		return err
+	}
+	if a.InputSchema, err = compactSchema("input", "agent.input_schema", a.InputSchema, c.schemas); err != nil {
+		return err
+	}
+	err = c.executable(ctx, []need{
+		{a.waits() || a.MemoryOwner != "", feature.WaitingRuns},
+		{a.MemoryOwner == PartnerMemory, feature.PartnerMemory},
+		{a.hasParameters(), feature.ModelParameters},
+		{a.limitsHops(), feature.Subcontracting},
+		{a.SummarizeContext, feature.ContextSummaries},
+		{a.limited(), feature.RunLimits},
+		{a.RunRetentionMS != nil, feature.RunRetention},
+		{a.A2A != "", feature.A2A},
+		{a.InputSchema != nil || a.OnlyTool != "", feature.Offers},
+		{a.PinRuns, feature.RunDefinitions},
+	})
+	if err == nil {
+		a.OutputSchema, err = OutputSchema("agent.output_schema", a.OutputSchema, c.schemas)
+	}
+	return err
+}
+
+// need says whether a definition uses a feature.
+type need struct {
+	used    bool
+	feature feature.Feature
+}
+
+// executable returns an error if a definition needs a feature that the cluster doesn't have yet.
+func (c *Catalog) executable(ctx context.Context, needs []need) error {
+	for _, n := range needs {
+		if !n.used {
+			continue
+		}
+		if err := n.feature.Check(ctx, c.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkTool validates t and changes it to its stored form, except for what its server has to say.
+func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) error {
+	if err := by.CheckTenant("tenant_id", t.TenantID); err != nil {
+		return err
+	}
+	t.TenantID = by.Auth.TenantID
+	if err := c.readOnly(t.ID); err != nil {
+		return err
+	}
+	if err := t.normalize(c.kinds); err != nil {
+		return err
+	}
+	if c.check != nil {
+		if err := c.check(t); err != nil {
+			return err
+		}
+	}
+	if err := t.checkSeparateApprover(); err != nil {
+		return err
+	}
+	err := c.executable(ctx, []need{{t.waits(), feature.WaitingRuns}, {t.usesSeparateApprover(), feature.SeparateApprover}})
+	if t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""; err != nil || c.prepare == nil {
+		return err
+	}
+	return c.prepare(ctx, t)
+}
+
+// PlanTool validates t as PutTool does, but contacts no server. It returns the stored tool, or nil,
+// and what would replace it. Both have their secrets in the clear, so that they can be compared.
+func (c *Catalog) PlanTool(ctx context.Context, by tenancy.Actor, read storage.Read, t Tool) (before, after *Tool, err error) {
+	if err := c.checkTool(ctx, by, &t); err != nil {
+		return nil, nil, err
+	}
+	if err := c.checkNames(&t); err != nil {
+		return nil, nil, err
+	}
+	err = c.store.View(ctx, read, func(s storage.Snapshot) error {
+		if err := checkNameFree(s, &t, t.Name); err != nil {
+			return err
+		}
+		stored, err := c.commands.Tool(s, t.TenantID, t.ID)
+		if err == nil {
+			before = new(*stored)
+		} else if fault.Is(err, fault.NotFound) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	if before != nil && before.Card != nil && t.Description == "" && before.Description == before.Card.summary() {
+		t.Description = before.Description // a put takes it from the card again
+	}
+	for _, one := range []*Tool{before, &t} {
+		if one != nil && c.unseal != nil {
+			c.unseal(one)
+		}
+	}
+	return before, &t, nil
+}

@@ -1,0 +1,66 @@
+package loop
+
+import (
+	"time"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/replay"
+)
+
+// original returns the run whose creator decides what the model may call: for a replay, its source.
+func (w *worker) original() *run.Assignment {
+	if w.work.Source != nil {
+		return w.work.Source
+	}
+	return &w.work.Assignment
+}
+
+// planReplay adds the recording of a replay to its plan.
+func (w *worker) planReplay(p *Plan) (err error) {
+	if w.work.Replay == nil {
+		return nil
+	}
+	if w.work.History.Incomplete {
+		return replay.ErrHistoryLost()
+	}
+	p.LooseTools = w.work.Replay.LooseTools
+	p.Recording, err = replay.NewRecording(w.work.SourceJournal)
+	w.work.SourceJournal = nil
+	return err
+}
+
+// recorded returns the source's call that answers c, or nil.
+func (s *State) recorded(c *toolCall) *replay.Call {
+	arguments, t := c.Arguments, s.allowed(c.ToolID)
+	if c.decided != nil {
+		arguments = c.shown
+	}
+	return s.plan.Recording.Find(c.ToolID, arguments, t != nil && t.In(s.plan.LooseTools))
+}
+
+// replayCall records a call with the outcome that it had in the source, or fails the run. All events
+// of the call go into one append, so that no later worker finds it open.
+func (s *State) replayCall(now time.Time, c *toolCall) (Action, bool) {
+	if len(s.facts) > 0 { // several outcomes may be too large for one append
+		return s.appendAction(Action{}), true
+	}
+	recorded := s.recorded(c)
+	if recorded == nil || s.refusal(c) != nil && recorded.Outcome.Error == nil {
+		s.fatal = new(payload.ErrorOf(s.plan.Recording.Divergence(c.ToolCall)))
+		return Action{}, false
+	}
+	if recorded.Edit != nil { // the model is told of it
+		edit := *recorded.Edit
+		edit.CallID = c.CallID
+		s.fact(s.entry(now, event.ToolCallDecided, &edit))
+	}
+	for _, e := range s.announce(now, c, s.allowed(c.ToolID)) {
+		s.fact(e)
+	}
+	outcome := *recorded.Outcome
+	outcome.DurationMS = 0
+	s.toolDone(now, c, outcome.Status, &outcome)
+	return Action{}, false
+}

@@ -1,0 +1,43 @@
+package run
+
+import (
+	"context"
+
+	"github.com/nexixai/agentos/agent"
+)
+
+// Replay makes a new run repeat one that has ended, with the tool results in its journal.
+type Replay struct {
+	// Of is the id of that run, the source.
+	Of string `json:"of"`
+	// LooseTools get their next recorded result whatever the arguments.
+	LooseTools []string `json:"loose_tools,omitempty"`
+}
+
+// Agents looks up agents and their tools. The results are shared and must not be modified.
+type Agents interface {
+	// Agent returns an agent and those of its tools that exist.
+	Agent(ctx context.Context, tenantID, agentID string) (*agent.Agent, []agent.Tool, error)
+	// ToolsOf returns those of a definition's tools that exist.
+	ToolsOf(ctx context.Context, a *agent.Agent) ([]agent.Tool, error)
+}
+
+// Agent returns the definition by which the run works now, and those of its tools that exist.
+//
+// A pinned run still needs its agent, and takes the agent's present ruleset: deleting the agent or
+// giving it a stricter ruleset has to reach runs that wait.
+func (a *Assignment) Agent(ctx context.Context, agents Agents) (*agent.Agent, []agent.Tool, error) {
+	if a.Definition == nil {
+		return agents.Agent(ctx, a.TenantID, a.AgentID)
+	}
+	own := *a.Definition
+	if !a.Candidate {
+		current, _, err := agents.Agent(ctx, a.TenantID, a.AgentID)
+		if err != nil {
+			return nil, nil, err
+		}
+		own.PolicyID = current.PolicyID
+	}
+	tools, err := agents.ToolsOf(ctx, &own)
+	return &own, tools, err
+}

@@ -1,0 +1,162 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/peer/offer"
+	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+func (c *call) agentPlanner() *planner[agent.Agent, agent.Agent] {
+	catalog := c.s.o.Catalog
+	return &planner[agent.Agent, agent.Agent]{
+		state: []string{"revision"}, readScope: tenancy.AgentsRead, effects: c.agentEffects, manage: catalog.ManageAgent,
+		set:       func(a *agent.Agent) string { return a.ManagedBy },
+		managedBy: func(a *agent.Agent) *string { return &a.ManagedBy },
+		compare: func(a agent.Agent) (before, after *agent.Agent, err error) {
+			if err = catalog.CheckAgent(c.ctx(), c.actor(), &a); err == nil {
+				before, err = storedOrNil(c, a.ID, catalog.GetAgent)
+			}
+			return before, &a, err
+		},
+	}
+}
+
+func (c *call) agentEffects(before, after *agent.Agent, _ []jsondiff.Change) (effects []string) {
+	if tenant, err := c.s.o.Tenants.Tenant(c.ctx(), c.auth.TenantID); err == nil {
+		old, now := cmp.Or(before.RunRetentionMS, tenant.RunRetentionMS), cmp.Or(after.RunRetentionMS, tenant.RunRetentionMS)
+		if now != nil && (old == nil || *now < *old) {
+			effects = append(effects, fmt.Sprintf("Runs that ended more than %v ago are deleted.", time.Duration(*now)*time.Millisecond))
+		}
+	}
+	if !c.auth.Has(tenancy.TenantsAdmin) { // who may list offers
+		return effects
+	}
+	offers, _, _ := c.s.o.Seller.List(c.ctx(), storage.Read{}, c.auth.TenantID)
+	if slices.ContainsFunc(offers, func(o offer.Listed) bool { return o.AgentID == after.ID }) {
+		effects = append(effects, "The agent is offered to partners, whose runs change at once.")
+	}
+	return effects
+}
+
+func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
+	catalog := c.s.o.Catalog
+	return &planner[agent.Tool, agent.Tool]{
+		state: []string{"name", "offers", "left_out", "card"}, readScope: tenancy.AgentsRead, effects: toolEffects, manage: catalog.ManageTool,
+		set:       func(t *agent.Tool) string { return t.ManagedBy },
+		managedBy: func(t *agent.Tool) *string { return &t.ManagedBy },
+		mask:      func(t agent.Tool) *agent.Tool { return redacted(&t) },
+		compare: func(t agent.Tool) (before, after *agent.Tool, err error) {
+			return catalog.PlanTool(c.ctx(), c.actor(), latest(), t)
+		},
+	}
+}
+
+func toolEffects(before, after *agent.Tool, changes []jsondiff.Change) (effects []string) {
+	changed := func(members ...string) bool {
+		return slices.ContainsFunc(changes, func(c jsondiff.Change) bool {
+			return slices.ContainsFunc(members, func(m string) bool { return strings.HasPrefix(c.Member+".", m+".") })
+		})
+	}
+	switch after.Kind {
+	case tool.KindMCP:
+		effects = append(effects, "The server's tools are read again.")
+	case tool.KindA2A:
+		effects = append(effects, "The outside agent's card is read again.")
+	}
+	approved := slices.ContainsFunc(append(before.Offered(), *before), func(t agent.Tool) bool { return t.Approval == agent.Always })
+	if approved && (after.Kind == tool.KindMCP || changed("kind", "description", "input_schema", "config", "separate_approver")) {
+		effects = append(effects, "Calls that wait for an approval may need a second one.")
+	}
+	return effects
+}
+
+func (c *call) rulesetPlanner() *planner[sentRuleset, policy.Stored] {
+	rulesets := c.s.o.Rulesets
+	return &planner[sentRuleset, policy.Stored]{
+		manage:    rulesets.Manage,
+		set:       func(r *sentRuleset) string { return r.ManagedBy },
+		managedBy: func(r *policy.Stored) *string { return &r.ManagedBy },
+		compare: func(r sentRuleset) (before, after *policy.Stored, err error) {
+			if err = rulesets.Check(c.ctx(), &r.Ruleset); err == nil {
+				before, err = storedOrNil(c, r.ID, rulesets.Get)
+			}
+			if before != nil && before.CreatedAt.IsZero() { // built in; the tenant's own would take its place
+				before = nil
+			}
+			return before, &policy.Stored{Ruleset: r.Ruleset}, err
+		},
+	}
+}
+
+func (c *call) routePlanner() *planner[placement.Route, placement.Route] {
+	routes := c.s.o.Routes
+	return &planner[placement.Route, placement.Route]{
+		manage:    routes.Manage,
+		set:       func(r *placement.Route) string { return r.ManagedBy },
+		managedBy: func(r *placement.Route) *string { return &r.ManagedBy },
+		compare: func(r placement.Route) (before, after *placement.Route, err error) {
+			if err = routes.Check(c.ctx(), c.actor(), &r); err == nil {
+				before, err = storedOrNil(c, r.ID, routes.Get)
+			}
+			return before, &r, err
+		},
+	}
+}
+
+func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] {
+	schedules := c.s.o.Schedules
+	return &planner[schedule.Schedule, schedule.Schedule]{
+		state: []string{"status", "paused_because", "principal_id", "last_run_id", "skips", "next_at"}, manage: schedules.Manage,
+		set:       func(s *schedule.Schedule) string { return s.ManagedBy },
+		managedBy: func(s *schedule.Schedule) *string { return &s.ManagedBy },
+		compare: func(s schedule.Schedule) (before, after *schedule.Schedule, err error) {
+			if err = schedules.Check(c.ctx(), c.actor(), &s, c.planned.hasAgent); err == nil {
+				before, err = storedOrNil(c, s.ID, schedules.Get)
+			}
+			return before, &s, err
+		},
+		effects: func(before, after *schedule.Schedule, _ []jsondiff.Change) (effects []string) {
+			if before.Status == schedule.Paused {
+				effects = append(effects, "The paused schedule is resumed.")
+			}
+			if before.PrincipalID != after.PrincipalID {
+				effects = append(effects, fmt.Sprintf("Its runs belong to %s instead of %s.", after.PrincipalID, before.PrincipalID))
+			}
+			return effects
+		},
+	}
+}
+
+func (c *call) webhookPlanner() *planner[webhook.Webhook, webhook.Webhook] {
+	webhooks := c.s.o.Webhooks
+	return &planner[webhook.Webhook, webhook.Webhook]{
+		state: []string{"status", "paused_because", "secret"}, manage: webhooks.Manage,
+		set:       func(w *webhook.Webhook) string { return w.ManagedBy },
+		managedBy: func(w *webhook.Webhook) *string { return &w.ManagedBy },
+		compare: func(w webhook.Webhook) (before, after *webhook.Webhook, err error) {
+			if err = webhooks.Check(c.ctx(), c.actor(), &w); err == nil {
+				before, err = storedOrNil(c, w.ID, webhooks.Get)
+			}
+			return before, &w, err
+		},
+		effects: func(before, _ *webhook.Webhook, _ []jsondiff.Change) []string {
+			if before.Status != webhook.Paused {
+				return nil
+			}
+			return []string{"The paused webhook is resumed."}
+		},
+	}
+}
