@@ -162,7 +162,7 @@ var exitCodes = []struct {
 	meaning string
 }{
 	{cli.ExitOK, "success"},
-	{cli.ExitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `audit verify` or `receipts verify`"},
+	{cli.ExitFailed, "failed, for a reason that no other code covers; also a failed check of `up`, `validate`, `peers check`, `agents replay`, `audit verify` or `receipts verify`"},
 	{cli.ExitUsage, "usage error: an invalid flag, argument, setting or request"},
 	{cli.ExitNotFound, "not found: the named object does not exist, or there is no deployment in the state directory"},
 	{cli.ExitForbidden, "refused: the key is invalid or lacks the permission, or a policy forbids the request"},
@@ -171,5 +171,6 @@ var exitCodes = []struct {
 	{cli.ExitUnreachable, "the node, or something it needs, could not be reached in time"},
 	{cli.ExitRunFailed, "the run that was watched ended `failed` or `canceled`"},
 	{cli.ExitCut, "the event stream ended before the run's final event was seen"},
+	{cli.ExitDifferent, "`diff --exit-code` found differences"},
 	{cli.ExitInterrupted, "interrupted by a signal"},
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/agents"
+	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cluster"
 	"github.com/nexixai/agentos/cmd/agentos/internal/deploy"
@@ -41,7 +42,7 @@ func newApp(in io.Reader, out, err io.Writer, env func(string) (string, bool)) *
 // commands returns the commands of all groups.
 func commands(a *cli.App) []*cobra.Command {
 	return slices.Concat(
-		runs.Commands(a), agents.Commands(a), models.Commands(a), tenants.Commands(a),
+		runs.Commands(a), agents.Commands(a), apply.Commands(a), models.Commands(a), tenants.Commands(a),
 		cluster.Commands(a), peers.Commands(a), deploy.Commands(a), []*cobra.Command{versionCommand(a)},
 	)
 }

@@ -17,12 +17,12 @@ type order struct {
 
 var orders = []order{
 	{"agent/run", []string{
-		".", "internal/state", "history", "query", "service", "toolqueue", "chat", // the local path
+		".", "internal/state", "history", "query", "service", "toolqueue", "chat", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "reconcile", "wiring",
 	}},
 	{"cmd/agentos", []string{
-		"internal/fleet", "internal/production", "internal/cli", "internal/runs", "internal/agents", "internal/models",
-		"internal/tenants", "internal/peers", "internal/cluster", "internal/deploy", ".",
+		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/runs",
+		"internal/agents", "internal/models", "internal/tenants", "internal/peers", "internal/cluster", "internal/deploy", ".",
 	}},
 }
 

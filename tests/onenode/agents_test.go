@@ -20,6 +20,35 @@ import (
 // their ports, and checks what they print.
 func TestAgents_Document(t *testing.T) {
 	t.Parallel()
+	followGuides(t, "tools", "change-an-agent", "conversations", "approvals", "structured-output", "webhooks", "schedules")
+}
+
+// TestApply_Document does the same for the guide to apply and replay, with the example directory.
+//
+// Requirements: A7.
+func TestApply_Document(t *testing.T) {
+	t.Parallel()
+	followGuides(t, "apply")
+}
+
+// copyExample copies the support desk's files to where the guide expects them, with another port for the shop.
+func copyExample(t *testing.T, dir string, shop int) {
+	t.Helper()
+	to := filepath.Join(dir, "docs/examples/desk")
+	err := os.CopyFS(to, os.DirFS("../../docs/examples/desk"))
+	files, _ := filepath.Glob(to + "/*/*.yaml")
+	for i := 0; i < len(files) && err == nil; i++ {
+		var text []byte
+		if text, err = os.ReadFile(files[i]); err == nil {
+			err = os.WriteFile(files[i], []byte(strings.ReplaceAll(string(text), "3002", strconv.Itoa(shop))), 0o600)
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func followGuides(t *testing.T, guides ...string) {
 	harness.Needs(t, "bash", "curl", "jq", "python3")
 	d := harness.NewDeployment(t, suite.Binary(t)) // the tutorial starts it
 	d.StateDir = filepath.Join(d.Dir, ".agentos")
@@ -33,9 +62,10 @@ func TestAgents_Document(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	copyExample(t, d.Dir, shop)
 	script := "set -euo pipefail\ntrap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n" // also if a block fails
 	found := blocks(t, "tutorials/first-agent.md")
-	for _, guide := range []string{"tools", "change-an-agent", "conversations", "approvals", "structured-output", "webhooks", "schedules"} {
+	for _, guide := range guides {
 		more := blocks(t, "how-to/"+guide+".md")
 		if len(more) == 0 {
 			t.Errorf("docs/how-to/%s.md has no commands: the search is broken", guide)

@@ -48,7 +48,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
-		w.version10,
+		w.version10, w.version11,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -337,6 +337,16 @@ func (w *fixtureWriter) version10() {
 		w.t.Fatalf("there is no closing statement: %s", a.Body)
 	}
 	w.expect(w.admin, statements)
+}
+
+// version11 adds a managed agent that pins its runs, a candidate, and a replay.
+func (w *fixtureWriter) version11() {
+	w.put(w.tenant, "/v1/agents/agt_pinned", `{"agent":{"tool_ids":["tool.echo"],"pin_runs":true,"managed_by":"desk"}}`)
+	question := harness.Question(`/call tool.echo {"order":1}`)
+	source := w.finish(w.send(w.tenant, "POST", "/v1/agents/agt_pinned/runs", question).Str("run.run_id"))
+	w.finish(w.send(w.tenant, "POST", "/v1/runs/"+source+":replay", `{"replay":{"loose_tools":["tool.echo"]}}`).Str("run.run_id"))
+	try := harness.JSON(`{"agent":{"tool_ids":["tool.echo"]},"run_request":%s}`, question)
+	w.finish(w.send(w.tenant, "POST", "/v1/agents/agt_pinned:try", try).Str("run.run_id"))
 }
 
 func (w *fixtureWriter) recordReads() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/replay"
 )
 
 // Commands returns the top-level commands of this group.
@@ -44,6 +45,7 @@ are rejected.`,
   echo '{"name":"Mine","model_ref":"tier:fast","instructions":"Be brief."}' | agentos agents put agt_mine --file -`,
 		}, func(v *client.Agent) { v.ID, v.TenantID = "", "" }, (*client.Client).PutAgent),
 		agentsConnectCommand(a),
+		replay.Command(a),
 		agentRevisionsCommand(a),
 		agentRevertCommand(a, agents),
 		agents.Delete(a, &cobra.Command{Use: "delete AGENT", Short: "Delete an agent; its runs are kept", Example: "  agentos agents delete agt_mine"}, (*client.Client).DeleteAgent),
@@ -80,6 +82,12 @@ func agentRows(t *cli.Table, v *client.Agent) {
 	}
 	if v.A2A != "" {
 		t.Row("offered by A2A to", v.A2A)
+	}
+	if v.PinRuns {
+		t.Row("runs", "pinned to their revision")
+	}
+	if v.ManagedBy != "" {
+		t.Row("managed by", v.ManagedBy)
 	}
 	t.Row("description", v.Description)
 	t.Row("instructions", v.Instructions)

@@ -41,6 +41,7 @@ type App struct {
 	pinged        string // see ExpectPeer
 
 	byToken bool // whether the last call was made with a sign-in, not with a key
+	yaml    bool // whether PrintJSON writes YAML; Output is then json
 	daemon  bool // whether the command runs a node
 
 	args    []string
@@ -87,7 +88,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 		},
 	}
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.Output, "output", "o", "table", "output format: table or json")
+	flags.StringVarP(&a.Output, "output", "o", "table", "output format: table or json; for get and show also yaml")
 	flags.StringVar(&a.StateDir, "state-dir", a.Getenv("AGENTOS_STATE_DIR", ".agentos"), "directory of the deployment (AGENTOS_STATE_DIR)")
 	flags.StringVar(&a.Org, "org", "", "organisation of the deployment to call; the first when left out")
 	flags.StringVar(&a.as, "as", "", "role whose key to use: tenant_user, tenant_admin or platform_admin; by default the role that the command needs")
@@ -199,6 +200,8 @@ func (a *App) globals(cmd *cobra.Command) error {
 	}
 	switch {
 	case a.Output == "table", a.Output == "json", a.Output == "csv" && cmd.Name() == "usage":
+	case a.Output == "yaml" && (cmd.Name() == "get" || cmd.Name() == "show"):
+		a.Output, a.yaml = "json", true
 	case cmd.Name() == "usage":
 		return UsageError("--output is %q, and has to be table, json or csv, in lower case", a.Output)
 	default:

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // Conn calls one node with one key, and keeps the last response, so that it can be printed as received.
@@ -127,6 +128,20 @@ func (c *Conn) SaveKey(file *OutFile, k *client.Key) (err error) {
 		c.answer.Body, err = json.Marshal(body)
 	}
 	return err
+}
+
+// Persist calls do, which has to be safe to repeat. While the node is unreachable, it calls do again,
+// with another node of the deployment if there is any, until c's patience is over.
+func (c *Conn) Persist(ctx context.Context, do func() error) error {
+	for began := time.Now(); ; {
+		err := do()
+		if code, _ := judge(err); code != ExitUnreachable || time.Since(began) > c.patience || !retry.Wait(ctx, nil, turn/4) {
+			return err
+		}
+		if c.elsewhere != nil {
+			_ = c.elsewhere() // without another node, the next attempt reports the error
+		}
+	}
 }
 
 // Journal follows a run to its end. If the node becomes unreachable, it continues at another one, if the deployment has any.

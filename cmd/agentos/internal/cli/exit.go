@@ -34,6 +34,7 @@ const (
 	ExitUnreachable = 7
 	ExitRunFailed   = 8
 	ExitCut         = 9
+	ExitDifferent   = 10
 	ExitInterrupted = 130
 )
 
@@ -59,6 +60,15 @@ func Fail(code int, err error, hint string) error {
 func WithHint(err error, hint string) error {
 	code, _ := judge(err)
 	return Fail(code, err, hint)
+}
+
+// Annotate returns err with its own exit code and hint, and with what it is about before its text.
+func (a *App) Annotate(about string, err error) error {
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
+	code, hint := judge(err)
+	return Fail(code, fmt.Errorf("%s: %s", about, a.DescribeError(err)), hint)
 }
 
 // UsageError returns an error for wrong usage of the command line.

@@ -52,6 +52,18 @@ func RequireFlags(flags ...string) func(*cobra.Command, []string) error {
 	}
 }
 
+// DollarsFlag adds a flag that takes an amount in USD. *amount stays nil without it.
+func DollarsFlag(flags *pflag.FlagSet, amount **float64, name, usage string) {
+	flags.Func(name, usage, func(text string) error {
+		parsed, ok := ParseDollars(text)
+		if !ok {
+			return errors.New("it is not an amount in USD, such as 0.50" + DollarsHint)
+		}
+		*amount = &parsed
+		return nil
+	})
+}
+
 // FileFlag adds --file. what says what the file holds.
 func FileFlag(cmd *cobra.Command, file *string, what string) {
 	cmd.Flags().StringVarP(file, "file", "f", "", what+"; - reads standard input")

@@ -10,16 +10,24 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
-// PrintJSON writes v as indented JSON.
+// PrintJSON writes v as indented JSON, or with --output yaml as YAML.
 func (a *App) PrintJSON(v any) error {
 	var encoded, safe strings.Builder
 	enc := json.NewEncoder(&encoded)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	if a.yaml {
+		text, err := objectfile.YAML([]byte(encoded.String()))
+		if err == nil {
+			_, err = a.Out.Write(text)
+		}
 		return err
 	}
 	for _, r := range encoded.String() { // JSON escapes only ASCII controls, but terminals obey these too

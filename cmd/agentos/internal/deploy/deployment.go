@@ -114,8 +114,6 @@ func (p *progress) print(e fleet.Event) {
 	}
 }
 
-const clearLine = "\r\x1b[2K"
-
 func (p *progress) printTerminal(e fleet.Event) {
 	line := ""
 	switch e.Kind {
@@ -124,7 +122,7 @@ func (p *progress) printTerminal(e fleet.Event) {
 	case fleet.Step:
 		line = fmt.Sprintf("%-10s %s %s", e.Phase, count(e), cli.Escape(e.Text))
 	}
-	fmt.Fprint(p.w, clearLine+cli.Truncate(line, p.columns-1)) // a full line would move the cursor to the next one
+	fmt.Fprint(p.w, cli.ClearLine+cli.Truncate(line, p.columns-1)) // a full line would move the cursor to the next one
 }
 
 func count(e fleet.Event) string { return fmt.Sprintf("%d/%d", e.Done, e.Total) }

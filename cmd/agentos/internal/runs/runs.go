@@ -70,9 +70,7 @@ func printRun(a *cli.App, c *cli.Conn, r *client.Run) error {
 	err := a.PrintResponse(c, func(t *cli.Table) {
 		t.Row("run", r.ID)
 		t.Row("agent", r.AgentID)
-		if r.AgentRevision > 0 {
-			t.Row("agent revision", r.AgentRevision)
-		}
+		definitionRows(t, r)
 		if r.Waiting != nil && r.Waiting.For == "peer" { // it may well be running there
 			t.Row("status", r.Status)
 		} else {
@@ -128,6 +126,21 @@ func printRun(a *cli.App, c *cli.Conn, r *client.Run) error {
 		err = printOutput(a, r)
 	}
 	return err
+}
+
+// definitionRows shows which definitions a run has worked by.
+func definitionRows(t *cli.Table, r *client.Run) {
+	switch {
+	case r.Candidate:
+		t.Row("agent revision", "none, a candidate")
+	case len(r.AgentRevisions) > 1:
+		t.Row("agent revisions", strings.ReplaceAll(strings.Trim(fmt.Sprint(r.AgentRevisions), "[]"), " ", ", "))
+	case r.AgentRevision > 0:
+		t.Row("agent revision", r.AgentRevision)
+	}
+	if r.ReplayOf != "" {
+		t.Row("replay of", r.ReplayOf)
+	}
 }
 
 // placementRows shows who executes a run and, if it is passed on, its whole path.
@@ -195,8 +208,10 @@ func runsListCommand(a *cli.App) *cobra.Command {
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
 		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome"},
 		Layout: cli.Layout{Optional: []string{"tokens", "took", "created"}, Below: []string{"outcome"}, MaxLines: 1},
-		Hide:   func(r *client.Run) bool { return r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == "" },
-		Hidden: "those of up and validate",
+		Hide: func(r *client.Run) bool {
+			return r.ReplayOf != "" || r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == ""
+		},
+		Hidden: "those of up and validate, and replays",
 		Row: func(t *cli.Table, r client.Run) {
 			var result any = outcome(&r)
 			if r.Error != nil && t.OnTerminal() { // programs compare the code
@@ -208,7 +223,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 	cmd := list.Command(a, &cobra.Command{
 		Use: "list", Short: "List runs, newest first",
 		Long: `List runs, newest first. The table hides the test runs of "agentos up" and "agentos validate", unless
-you give --all or --label. JSON output includes them.`,
+you give --all or --label, and replays, unless you give --all. JSON output includes both.`,
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
 			f.Labels, err = labelFlags(labels)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -27,7 +28,7 @@ type runFlags struct {
 	timeout, maxWait, patience time.Duration
 	maxSteps, parallel         int
 	maxHops                    optionalInt
-	schema                     string
+	schema, definition         string
 	watch, dryRun              bool
 }
 
@@ -41,15 +42,24 @@ run fails or is canceled, and 9 when the stream ends before the run does. Withou
 generated, so that a repeated request creates no second run.`,
 		Example: `  agentos runs create --agent agt_sample_echo_v1 --text hello --watch
   agentos runs create --agent agt_mine --file photo.jpg --text "What is this?"
+  agentos runs create --definition agent.yaml --text hello --watch
   echo "long input" | agentos runs create --agent agt_mine --text - --watch`,
-		Args:    cli.NoArgs,
-		PreRunE: cli.RequireFlags("agent"),
+		Args: cli.NoArgs,
+		PreRunE: func(cmd *cobra.Command, args []string) error {
+			if f.definition != "" { // which may name the agent
+				return nil
+			}
+			return cli.RequireFlags("agent")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(cmd); err != nil {
 				return err
 			}
 			if f.watch && f.dryRun {
 				return cli.UsageError("%s --dry-run creates no run, so there is nothing to --watch", cmd.CommandPath())
+			}
+			if f.dryRun && f.definition != "" {
+				return cli.UsageError("%s --dry-run takes no --definition; agentos diff checks one", cmd.CommandPath())
 			}
 			if f.dryRun && len(f.files) > 0 {
 				return cli.UsageError("%s --dry-run changes nothing, and so uploads no --file; name one that is there in --messages", cmd.CommandPath())
@@ -59,6 +69,7 @@ generated, so that a repeated request creates no second run.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.agent, "agent", "", "agent to run")
+	flags.StringVar(&f.definition, "definition", "", "file or directory with a candidate for the agent, which only this run uses; its tools are live")
 	f.flags(cmd)
 	flags.BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")
 	patienceFlag(cmd, &f.patience)
@@ -145,11 +156,19 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 	if err != nil {
 		return err
 	}
+	role := cli.RoleUser
+	var candidate *apply.Candidate
+	if f.definition != "" {
+		if candidate, err = apply.ReadCandidate(a, f.definition, f.agent); err != nil {
+			return err
+		}
+		role, f.agent = cli.RoleTenantAdmin, candidate.AgentID
+	}
 	in, err := readInput(a, &f.inputFlags)
 	if err != nil {
 		return err
 	}
-	c, err := a.Dial(cli.RoleUser, f.patience)
+	c, err := a.Dial(role, f.patience)
 	if err != nil {
 		return err
 	}
@@ -164,7 +183,13 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		}
 		return printDryRun(a, c, d)
 	}
-	r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), f.agent, req)
+	var r *client.Run
+	if keyed := c.With(client.Call{IdempotencyKey: f.key}); candidate != nil {
+		r, err = keyed.TryAgent(cmd.Context(), f.agent, candidate.Agent, req)
+		err = candidate.Locate(err)
+	} else {
+		r, err = keyed.CreateRun(cmd.Context(), f.agent, req)
+	}
 	if err != nil {
 		if len(f.files) > 0 {
 			a.Say("the files stay uploaded, for another try; agentos files list shows them")

@@ -18,14 +18,7 @@ type limitFlags struct {
 }
 
 func (f *limitFlags) add(flags *pflag.FlagSet) {
-	flags.Func("max-cost", "maximum cost of the run and its child runs, in `USD`", func(text string) error {
-		amount, ok := cli.ParseDollars(text)
-		if !ok {
-			return errors.New("it is not an amount in USD, such as 0.50" + cli.DollarsHint)
-		}
-		f.maxCostUSD = &amount
-		return nil
-	})
+	cli.DollarsFlag(flags, &f.maxCostUSD, "max-cost", "maximum cost of the run and its child runs, in `USD`")
 	flags.Func("max-tokens", "maximum `number` of input and output tokens of the run and its child runs", func(text string) error {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < 0 {

@@ -1,0 +1,125 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// apply makes the planned changes, and stops at the first that fails.
+func (s *session) apply(ctx context.Context) error {
+	if err := s.checkSecretFiles(); err != nil {
+		return err
+	}
+	done, total := 0, len(s.steps)-s.count(unchanged)
+	for _, one := range s.steps {
+		if one.Action != unchanged {
+			if err := s.applyStep(ctx, one); err != nil {
+				s.a.Say("%d of %d changes are applied; the same command goes on with the rest", done, total)
+				return errors.Join(err, s.printJSON())
+			}
+			done++
+		}
+		s.printApplied(one)
+	}
+	s.a.Say("%d created, %d updated, %d deleted, %d unchanged", s.count(create), s.count(update), s.count(remove), s.count(unchanged))
+	return s.printJSON()
+}
+
+func (s *session) applyStep(ctx context.Context, one *step) error {
+	call, r := client.Call{IfMatch: one.etag}, client.Request{Method: http.MethodDelete, Path: one.name().path()}
+	if one.Action == create {
+		call.IfNoneMatch = "*"
+	}
+	if one.Action != remove {
+		r.Method, r.Body, r.Slow = http.MethodPut, s.body(one.object).encode(), one.Kind == nounTool // its server may be asked
+	}
+	if one.createsWebhook() {
+		// The empty file tells a later apply that the secret was lost, if this one is killed.
+		if err := os.WriteFile(s.secretFile(one), nil, 0o600); err != nil {
+			return err
+		}
+	}
+	answer, err := s.c.With(call).Do(ctx, r)
+	if err != nil {
+		if answer != nil && answer.Status < http.StatusInternalServerError && one.createsWebhook() {
+			_ = os.Remove(s.secretFile(one))
+		}
+		return s.failure(one, err)
+	}
+	if one.Applied = true; one.Action != remove {
+		one.Warnings = append(answer.Warnings(), one.notes...)
+	}
+	if one.createsWebhook() {
+		return s.saveSecret(one, answer)
+	}
+	return nil
+}
+
+func (s *session) failure(one *step, err error) error {
+	if field := fieldOf(err); fault.Is(err, fault.Conflict) && (field == "If-Match" || field == "If-None-Match") {
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("somebody has changed %s since it was planned", one.name()), "agentos diff shows what differs now")
+	}
+	if one.object == nil {
+		return s.a.Annotate(one.name().String(), err)
+	}
+	return s.about(one.object, err)
+}
+
+func (s *step) createsWebhook() bool { return s.Kind == nounWebhook && s.Action == create }
+
+func (s *session) secretFile(one *step) string { return filepath.Join(s.secretsOut, one.ID+".secret") }
+
+// lostSecret is what to do about a webhook whose secret nobody has.
+const lostSecret = "delete the webhook, and apply again for a new one"
+
+// checkSecretFiles makes sure that the secret of each new webhook can be saved, since a node shows it once.
+func (s *session) checkSecretFiles() error {
+	for _, one := range s.steps {
+		if one.Kind != nounWebhook || one.Action == remove {
+			continue
+		}
+		if s.secretsOut == "" {
+			if one.Action == create {
+				return cli.UsageError("%s is new, and its signing secret is shown only once; name a directory for it with --secrets-out", one.name())
+			}
+			continue
+		}
+		info, err := os.Stat(s.secretFile(one))
+		switch {
+		case err == nil && info.Size() == 0 && one.Action != create:
+			one.note("An earlier apply ended before it had saved the secret; " + lostSecret + ".")
+		case one.Action != create:
+		case err == nil && info.Size() > 0:
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s exists already and may hold a secret", s.secretFile(one)), "move it, or name another --secrets-out")
+		default:
+			if err := os.MkdirAll(s.secretsOut, 0o700); err != nil {
+				return cli.UsageError("--secrets-out: %v", err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *session) saveSecret(one *step, answer *client.Answer) error {
+	secret := decoded[struct{ Webhook client.Webhook }](answer.Body).Webhook.Secret
+	file, err := cli.OpenOut(s.secretFile(one))
+	if err == nil {
+		defer file.Discard()
+		if _, err = file.WriteString(secret + "\n"); err == nil {
+			err = file.Commit()
+		}
+	}
+	if err != nil {
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("%s was created, but its secret can't be saved: %v", one.name(), err), lostSecret)
+	}
+	one.Effects = append(one.Effects, "Its signing secret is in "+s.secretFile(one)+".")
+	return nil
+}

@@ -1,0 +1,144 @@
+package apply
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/objectfile"
+	"github.com/nexixai/agentos/internal/textfile"
+)
+
+func exportCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "export DIR", Short: "Write the tenant's agents, tools and other objects as files for apply",
+		Long: `Write the tenant's rulesets, tools, agents, routes, schedules and webhooks as files that "agentos apply" reads.
+A node never returns a secret, so each is written as {from_env: NAME}. No file is overwritten.
+
+"agentos tenants export" writes all of a tenant's data instead, including its runs.`,
+		Example: "  agentos export desk", Args: cli.ExactArgs(1, "one directory"),
+		RunE: a.Connected(cli.RoleTenantAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			stored, err := listObjects(cmd.Context(), c.With(client.Call{Consistency: client.Linearizable}))
+			if err != nil {
+				return err
+			}
+			e := &export{dir: args[0], taken: make(map[string]bool), Files: []string{}, Variables: []string{}}
+			for _, o := range stored {
+				if err := e.add(o); err != nil {
+					return fmt.Errorf("%s: %w", o.name, err)
+				}
+				if o.noun != nounAgent && o.all.text("status") == "paused" {
+					a.Say("warning: %s is paused, which its file doesn't say; applied elsewhere, it is active", o.name)
+				}
+			}
+			if err := e.write(); err != nil {
+				return err
+			}
+			return e.print(a, len(stored))
+		}),
+	}
+}
+
+// export collects the files of an export.
+type export struct {
+	Files []string `json:"files"`
+	// Variables are the environment variables that stand for secrets.
+	Variables []string `json:"variables"`
+
+	dir      string
+	contents [][]byte        // of Files
+	taken    map[string]bool // names of files and variables
+}
+
+// unique returns name, with a number if another differs from it only in case, as on some file systems it may not.
+func (e *export) unique(name string) string {
+	free := name
+	for n := 2; e.taken[strings.ToLower(free)]; n++ {
+		free = name + "_" + strconv.Itoa(n)
+	}
+	e.taken[strings.ToLower(free)] = true
+	return free
+}
+
+func (e *export) addFile(path string, content []byte) {
+	e.Files, e.contents = append(e.Files, filepath.Join(e.dir, path)), append(e.contents, content)
+}
+
+// add adds an object's file, and one for instructions of several lines.
+func (e *export) add(o storedObject) error {
+	base := o.id
+	if strings.HasPrefix(base, ".") { // apply skips hidden files
+		base = "_" + base
+	}
+	base = e.unique(filepath.Join(o.noun+"s", base))
+	definition := slices.DeleteFunc(kindOf(o.noun).definition(o.all), func(m member) bool {
+		return slices.Contains([]string{"null", `""`, "{}", "false"}, string(m.value)) && m.name != "input_schema" && m.name != "output_schema"
+	})
+	instructions := definition.text("instructions")
+	if read, err := textfile.Text("", []byte(instructions)); err == nil && string(read) == instructions && strings.Contains(instructions, "\n") {
+		e.addFile(base+".md", read)
+		definition.find("instructions").value, _ = json.Marshal(source{FromFile: filepath.Base(base) + ".md"})
+	}
+	err := rewriteSecrets(definition, func(path string, _ json.RawMessage) (json.RawMessage, error) {
+		variable := e.unique(variableName(o.id + "_" + strings.NewReplacer("config.headers.", "", "config.", "").Replace(path)))
+		e.Variables = append(e.Variables, variable)
+		return json.Marshal(source{FromEnv: variable})
+	})
+	if err != nil {
+		return err
+	}
+	text, err := objectfile.YAML(members{{o.noun, definition.encode()}}.encode())
+	e.addFile(base+".yaml", text)
+	return err
+}
+
+func variableName(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+			return r
+		}
+		return '_'
+	}, strings.ToUpper(text))
+}
+
+func (e *export) write() error {
+	for _, file := range e.Files {
+		if _, err := os.Lstat(file); err == nil {
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s exists already", file), "name a new directory; agentos diff compares an existing one")
+		}
+	}
+	if err := os.MkdirAll(e.dir, 0o755); err != nil {
+		return err
+	}
+	for i, file := range e.Files {
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, e.contents[i], 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *export) print(a *cli.App, objects int) error {
+	if a.Output == "json" {
+		return a.PrintJSON(e)
+	}
+	for _, file := range e.Files {
+		fmt.Fprintln(a.Out, cli.Escape(file))
+	}
+	a.Say("%d objects written to %s", objects, cli.Escape(e.dir))
+	if len(e.Variables) > 0 {
+		a.Say("diff and apply need their secrets in these environment variables: %s", strings.Join(e.Variables, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,167 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// The actions of a step. A node plans the first three.
+const (
+	create    = "create"
+	update    = "update"
+	unchanged = "unchanged"
+	remove    = "delete"
+)
+
+// step is what happens to one object.
+type step struct {
+	Kind     string            `json:"kind"`
+	ID       string            `json:"id"`
+	Action   string            `json:"action"`
+	Changes  []jsondiff.Change `json:"changes,omitempty"`
+	Effects  []string          `json:"effects,omitempty"`
+	Warnings []string          `json:"warnings,omitempty"`
+	// Applied says that the change has been made.
+	Applied bool `json:"applied"`
+
+	object *object // nil for a deletion
+	etag   string
+	owner  string   // the set that the stored object belongs to
+	notes  []string // the warnings that aren't the node's
+}
+
+func (s *step) note(text string) {
+	s.notes, s.Warnings = append(s.notes, text), append(s.Warnings, text)
+}
+
+func (s *step) name() name { return name{s.Kind, s.ID} }
+
+// session is one run of apply or diff.
+type session struct {
+	a *cli.App
+	c *cli.Conn
+	options
+	steps []*step
+}
+
+// plan asks the node what a put of each object would do, and adds the deletions.
+func (s *session) plan(ctx context.Context, objects []*object) error {
+	input, settled := make(providers), make(map[name]bool)
+	for _, o := range objects {
+		input.add(o.name, o.definition)
+	}
+	bar := s.a.NewProgress(len(objects))
+	defer bar.Clear()
+	for i, o := range objects {
+		bar.Show(i, "planning "+o.name.String())
+		planned := make(map[string][]string) // what this apply is going to put first
+		for _, ref := range needs(o.noun, o.definition) {
+			if by, ok := input.find(ref); ok && !settled[by] {
+				planned[ref.noun+"s"] = append(planned[ref.noun+"s"], ref.id)
+			}
+		}
+		one, err := s.planObject(ctx, o, planned)
+		if err == nil {
+			err = s.checkOwner(one)
+		}
+		if err != nil {
+			return err
+		}
+		s.steps, settled[o.name] = append(s.steps, one), one.Action == unchanged
+	}
+	if s.prune {
+		return s.planDeletions(ctx, objects)
+	}
+	return nil
+}
+
+// body returns the body of o's put.
+func (s *session) body(o *object) members {
+	definition := o.definition
+	if set := s.set; set != "" || s.adopt {
+		if set == "" {
+			set = tenancy.Unmanaged
+		}
+		definition = append(slices.Clip(definition), member{"managed_by", rawjson.Quote(set)})
+	}
+	return members{{o.noun, definition.encode()}}
+}
+
+func (s *session) planObject(ctx context.Context, o *object, planned map[string][]string) (*step, error) {
+	references, _ := json.Marshal(planned) // lists of strings always encode
+	body := append(s.body(o), member{"planned", references})
+	retried := s.c.With(client.Call{IdempotencyKey: id.New(id.Idempotency)}) // a POST without a key isn't
+	answer, err := retried.Do(ctx, client.Request{Method: http.MethodPost, Path: o.path() + ":plan", Body: body.encode()})
+	switch {
+	case fault.Is(err, fault.MethodNotAllowed):
+		return nil, cli.Fail(cli.ExitConflict, errors.New("the node's release can't plan changes"), "upgrade the cluster first")
+	case fault.Is(err, fault.NotFound) && fieldOf(err) != "": // a reference to something that is nowhere
+		return nil, cli.UsageError("%s", s.about(o, err))
+	case err != nil:
+		return nil, s.about(o, err)
+	case len(answer.Ignored()) > 0:
+		unknown := answer.Ignored()[0]
+		return nil, cli.UsageError("%s", o.errorAt(unknown, "unknown field %q", unknown))
+	}
+	var got struct {
+		Plan struct {
+			Action    string            `json:"action"`
+			Changes   []jsondiff.Change `json:"changes"`
+			Effects   []string          `json:"effects"`
+			ETag      string            `json:"etag"`
+			ManagedBy string            `json:"managed_by"`
+		} `json:"plan"`
+	}
+	p := &got.Plan
+	if json.Unmarshal(answer.Body, &got) != nil || !slices.Contains([]string{create, update, unchanged}, p.Action) {
+		return nil, fmt.Errorf("the node's plan for %s can't be read", o.name)
+	}
+	one := &step{
+		Kind: o.noun, ID: o.id, Action: p.Action, Changes: p.Changes, Effects: p.Effects, Warnings: answer.Warnings(),
+		object: o, etag: p.ETag, owner: p.ManagedBy,
+	}
+	if o.paused && p.Action == create {
+		one.note("The document says paused, but status is no part of a definition: it is created active.")
+	}
+	return one, nil
+}
+
+// about adds the object, its file and its line to a node's error.
+func (s *session) about(o *object, err error) error {
+	return s.a.Annotate(o.at(fieldOf(err))+": "+o.name.String(), err)
+}
+
+// checkOwner refuses to change an object of another set. Without a set, diff may compare any.
+func (s *session) checkOwner(one *step) error {
+	if one.owner == "" || one.owner == s.set || s.adopt || s.set == "" && one.Action == unchanged {
+		return nil
+	}
+	if s.set == "" && !s.writes {
+		one.note("It belongs to the set " + one.owner + ", so apply needs --set " + one.owner + ".")
+		return nil
+	}
+	return cli.Fail(cli.ExitConflict, one.object.errorAt("", "%s belongs to the set %s", one.name(), one.owner),
+		"give --set "+cli.Escape(one.owner)+", or take it from that set with --adopt")
+}
+
+// count returns how many steps have an action.
+func (s *session) count(action string) (n int) {
+	for _, one := range s.steps {
+		if one.Action == action {
+			n++
+		}
+	}
+	return n
+}

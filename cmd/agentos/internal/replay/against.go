@@ -1,0 +1,68 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// comparisonLabel marks the runs of --against. Its value is the id of the source.
+const comparisonLabel = "compared_with"
+
+// findOffer returns the offer that --against names, if runs may be repeated there.
+func (s *session) findOffer(ctx context.Context) (*client.CatalogEntry, error) {
+	organization, agentID, ok := strings.Cut(s.against, "/")
+	if !ok || organization == "" || agentID == "" {
+		return nil, cli.UsageError("--against is %q, which is not ORG/AGENT", s.against)
+	}
+	e, err := s.c.GetCatalogEntry(ctx, organization, agentID)
+	switch name := cli.ShellQuote(s.against); {
+	case err != nil:
+		return nil, err
+	case e.Accepted == nil || e.State == "price_changed":
+		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("the present terms of %s are not accepted", name),
+			"a tenant administrator accepts them: agentos offers use "+name)
+	case !e.Terms.Repeatable || !e.Accepted.Repeatable:
+		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("%s isn't in use as a repeatable offer, so its tools might repeat the effects of past runs", name),
+			"if the seller has made it repeatable since, accept that: agentos offers use "+name)
+	}
+	return e, nil
+}
+
+// confirm shows the most that so many runs can be charged, and asks for --yes-really.
+func (s *session) confirm(runs int) error {
+	accepted := s.offer.Accepted // the seller may raise its price up to these at any time
+	most := float64(runs) * max(accepted.CapUSD, accepted.PerRunUSD)
+	if s.maxCostUSD != nil {
+		most = min(most, *s.maxCostUSD)
+	}
+	s.a.Say("up to %d runs go to %s, which may charge at most %s USD", runs, cli.Escape(s.offer.Organization), formatCost(most))
+	if !s.confirmed {
+		return cli.Fail(cli.ExitUsage, errors.New("nothing was sent"), "confirm it with --yes-really")
+	}
+	return nil
+}
+
+// forward sends the input of source to the offer, under the same policy context.
+func (s *session) forward(ctx context.Context, c *client.Client, source *client.Run, limit *float64) (runID string, err error) {
+	if source.ConversationID != "" {
+		earlier, err := c.Runs(client.RunFilter{ConversationID: source.ConversationID, To: source.CreatedAt}).Page(ctx, "", 1)
+		if err != nil {
+			return "", err
+		}
+		if len(earlier.Items) > 0 {
+			return "", fault.New(fault.Conflict, "It continues a conversation, whose history the partner wouldn't get.")
+		}
+	}
+	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, client.RunCreate{
+		Input: *source.Input, OutputSchema: source.OutputSchema, PolicyContext: source.PolicyContext,
+		Context: &client.RunContext{Labels: map[string]string{comparisonLabel: source.ID}},
+		// With a time-out alone, the run doesn't wait for people beyond it.
+		Options: &client.RunOptions{TimeoutMS: source.Options.TimeoutMS, MaxCostUSD: limit, StreamEvents: new(false)},
+	})
+}

@@ -1,0 +1,147 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// maxLast limits --last.
+const maxLast = 1000
+
+// options are the flags of the command.
+type options struct {
+	file, against   string
+	last            int
+	maxCostUSD      *float64
+	looseTools      []string
+	includePartners bool
+	confirmed       bool
+}
+
+// Command returns the command.
+func Command(a *cli.App) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use: "replay AGENT", Short: "Test a change of an agent on its recent runs, without calling a tool",
+		Long: `Repeat an agent's recent runs with the definition in --file, and report each as same, answer changed,
+diverged, failed or skipped. Models are called and cost money. No tool is called: the results come from the
+original run, and a replay diverges if it makes other calls. Without --file, the report shows how much the model varies
+by itself.
+
+--against sends the same inputs to a partner's offer instead. These are ordinary runs, which are charged and
+use the partner's tools.
+
+The exit code is 1 if a run diverged or failed, and 3 if none could be repeated.`,
+		Example: `  agentos agents replay agt_desk --file new.yaml --last 50 --max-cost 2
+  agentos agents replay agt_translate --against globex/agt_translator --last 10 --yes-really`,
+		Args: cli.ExactArgs(1, "one agent id"),
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), a, args[0]) },
+	}
+	flags := cmd.Flags()
+	cli.FileFlag(cmd, &o.file, "file or directory with the candidate definition")
+	flags.IntVar(&o.last, "last", 20, "how many of the newest runs to repeat, at most 1000")
+	cli.DollarsFlag(flags, &o.maxCostUSD, "max-cost", "maximum cost of all of them together, in `USD`")
+	flags.StringArrayVar(&o.looseTools, "loose-tool", nil, "tool whose calls get their recorded results whatever the arguments; may be repeated")
+	flags.BoolVar(&o.includePartners, "include-partners", false, "also replay the runs that partners have sent")
+	flags.StringVar(&o.against, "against", "", "offer to send the inputs to, as ORG/AGENT; it has to be in use and repeatable")
+	flags.BoolVar(&o.confirmed, "yes-really", false, "confirm the charges of --against")
+	return cmd
+}
+
+func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err error) {
+	switch {
+	case o.last < 1 || o.last > maxLast:
+		return cli.UsageError("--last is %d, which is not between 1 and %d", o.last, maxLast)
+	case o.against != "" && (o.file != "" || o.looseTools != nil):
+		return cli.UsageError("--against runs the partner's agent, so it takes neither --file nor --loose-tool")
+	case o.against != "" && o.includePartners:
+		return cli.UsageError("--against doesn't send one partner's runs to another, so it takes no --include-partners")
+	}
+	role, s := cli.RoleUser, &session{a: a, options: *o}
+	if o.file != "" {
+		if s.candidate, err = apply.ReadCandidate(a, o.file, agentID); err != nil {
+			return err
+		}
+		role = cli.RoleTenantAdmin
+	}
+	return a.WithConn(role, func(c *cli.Conn) error {
+		s.c = c
+		sources, err := s.selectRuns(ctx, agentID)
+		if err != nil {
+			return err
+		}
+		if o.against != "" {
+			if s.offer, err = s.findOffer(ctx); err != nil {
+				return err
+			}
+		}
+		if len(sources) == 0 {
+			return cli.Fail(cli.ExitNotFound, fmt.Errorf("%s has no runs to repeat", cli.Escape(agentID)), s.hintAtRuns())
+		}
+		if s.offer != nil {
+			if err := s.confirm(len(sources)); err != nil {
+				return err
+			}
+		}
+		if err := s.repeatAll(ctx, sources); err != nil {
+			if len(s.results) > 0 { // they have been paid for
+				return errors.Join(err, s.print(agentID))
+			}
+			return err
+		}
+		return errors.Join(s.print(agentID), s.verdict())
+	})
+}
+
+func (s *session) hintAtRuns() string {
+	if s.fromPartners > 0 && s.against == "" {
+		return "partners have sent some; --include-partners replays them"
+	}
+	return "agentos runs list shows which runs there are"
+}
+
+// selectRuns returns the agent's newest runs that aren't themselves tests.
+func (s *session) selectRuns(ctx context.Context, agentID string) (runs []client.Run, err error) {
+	for r, err := range s.c.Runs(client.RunFilter{AgentID: agentID}).All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if r.ReplayOf != "" || r.Candidate || r.Labels[fleet.ProbeLabel] != "" || r.Labels[comparisonLabel] != "" {
+			continue
+		}
+		if !s.includePartners {
+			if partner, err := s.forPartner(ctx, &r); err != nil {
+				return nil, err
+			} else if partner {
+				s.fromPartners++
+				continue
+			}
+		}
+		if runs = append(runs, r); len(runs) == s.last {
+			break
+		}
+	}
+	return runs, nil
+}
+
+// forPartner reports whether a partner has sent the run, or the one at the top of its tree. A child run
+// whose parent has been deleted may be a partner's, and counts as one.
+func (s *session) forPartner(ctx context.Context, r *client.Run) (_ bool, err error) {
+	for r.Placement.ForwardedFrom == "" && r.ParentRunID != "" {
+		if r, err = s.c.GetRun(ctx, r.ParentRunID); fault.Is(err, fault.NotFound) {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	return r.Placement.ForwardedFrom != "", nil
+}

@@ -1,0 +1,4 @@
+ruleset:
+  policy_id: pol_desk
+  redact: [email, phone]
+  reversible: true
