@@ -176,6 +176,7 @@ func applyTwice(r *repository, crm *mcpserver.Server) {
 
 func applyBadInput(r *repository) {
 	before := r.state()
+	r.write("desk/empty.txt", "\r\n")
 	for text, want := range map[string]string{
 		"offer: {agent_id: a}":                                                                                 `z.yaml:1: unknown kind "offer"`,
 		"agent:\n  agent_id: a\n  instruction: x":                                                              `z.yaml:3: unknown field "instruction"`,
@@ -191,6 +192,7 @@ func applyBadInput(r *repository) {
 		"route:\n  route_id: r\n  targets: [{local: true}]\n  redact: pol_none":                                "z.yaml:4: route r: There is no ruleset",
 		"schedule:\n  schedule_id: s\n  cron: '@daily'\n  run_request: {agent_id: agt_none, input: {text: x}}": "z.yaml:4: schedule s: There is no",
 		"agent: {agent_id: a}\ntool: {tool_id: tool.a}":                                                        "z.yaml:2: a second object begins",
+		"agent:\n  agent_id: a\n  instructions: {from_file: empty.txt}":                                        "z.yaml:3: instructions: empty.txt is empty",
 		"agent:\n\tagent_id: a":                                                                                "line 2 is indented with a tab",
 	} {
 		r.write("desk/z.yaml", text)

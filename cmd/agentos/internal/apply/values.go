@@ -50,7 +50,7 @@ func (o *object) value(a *cli.App, path string, raw json.RawMessage, secret bool
 		if secret {
 			text = strings.TrimSpace(text)
 		}
-		if err == nil && secret && text == "" {
+		if err == nil && strings.TrimSpace(text) == "" {
 			err = fmt.Errorf("%s is empty", s.FromFile+s.FromEnv)
 		}
 		if err != nil {
