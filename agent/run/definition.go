@@ -25,7 +25,8 @@ type Agents interface {
 // Agent returns the definition by which the run works now, and those of its tools that exist.
 //
 // A pinned run still needs its agent, and takes the agent's present ruleset: deleting the agent or
-// giving it a stricter ruleset has to reach runs that wait.
+// giving it a stricter ruleset has to reach runs that wait. With another ruleset comes the present
+// model, because the former one may only have been trusted with what the former ruleset let through.
 func (a *Assignment) Agent(ctx context.Context, agents Agents) (*agent.Agent, []agent.Tool, error) {
 	if a.Definition == nil {
 		return agents.Agent(ctx, a.TenantID, a.AgentID)
@@ -36,7 +37,9 @@ func (a *Assignment) Agent(ctx context.Context, agents Agents) (*agent.Agent, []
 		if err != nil {
 			return nil, nil, err
 		}
-		own.PolicyID = current.PolicyID
+		if own.PolicyID != current.PolicyID {
+			own.PolicyID, own.ModelRef = current.PolicyID, current.ModelRef
+		}
 	}
 	tools, err := agents.ToolsOf(ctx, &own)
 	return &own, tools, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -188,6 +189,7 @@ func checkRequest(address string, headers map[string]string) error {
 	}
 	for name, value := range headers {
 		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || refusedHeader(name) {
+			name, _, _ = strings.Cut(name, ":") // what follows may be the value
 			return fault.Invalid("tool.config.headers", "The header %.64q can't be sent.", name)
 		}
 		if value == shownSecret {

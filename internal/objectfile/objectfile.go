@@ -68,7 +68,9 @@ var errNoObject = errors.New("it is neither a JSON nor a YAML object")
 // often is behind it.
 func Unreadable(text []byte, cause error) error {
 	err := errNoObject
-	if cause != nil {
+	if cause != nil && strings.Contains(cause.Error(), "unknown anchor") { // its name may be a secret
+		err = fmt.Errorf("%w: a value begins with *, and there is no such anchor", err)
+	} else if cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
 	number := 0
@@ -156,6 +158,8 @@ func (w *writer) value(n *yaml.Node, t reflect.Type, depth int) error {
 	switch {
 	case depth > strictjson.MaxDepth:
 		return fmt.Errorf("line %d is nested more than %d deep", n.Line, strictjson.MaxDepth)
+	case n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.ShortTag(), "!!"): // it may be a secret, so it isn't quoted
+		return fmt.Errorf("line %d has a YAML tag, which means nothing here; put a text that begins with ! in quotes", n.Line)
 	case w.Len() > maxJSON:
 		return fmt.Errorf("it is longer than %d MiB with its aliases written out", maxJSON>>20)
 	}

@@ -147,6 +147,10 @@ func applyTwice(r *repository, crm *mcpserver.Server) {
 		r.t.Errorf("the server got %q", got)
 	}
 
+	r.write("draft/all.yaml", "agent: {agent_id: agt_desk, policy_id: pol_desk}\n---\nruleset: {policy_id: pol_desk, redact: []}")
+	r.run(3, "agents replay agt_desk --file draft", "the change of ruleset pol_desk is not tested")
+	r.run(3, "agents replay agt_dsk", "no such agent")
+
 	r.Want(r.t, 200, "POST", "/v1/schedules/sch_morning:pause", nil)
 	applied := r.state()
 	r.write("desk/agents/agt_desk.txt", strings.ReplaceAll(r.Want(r.t, 200, "GET", "/v1/agents/agt_desk", nil).Str("agent.instructions"), "\n", "\r\n"))
@@ -177,6 +181,8 @@ func applyTwice(r *repository, crm *mcpserver.Server) {
 func applyBadInput(r *repository) {
 	before := r.state()
 	r.write("desk/empty.txt", "\r\n")
+	r.write("desk/latin.txt", "Gr\xfc\xdfe")
+	const tool = "tool:\n  tool_id: tool.a\n  kind: http\n  config:\n    "
 	for text, want := range map[string]string{
 		"offer: {agent_id: a}":                                                                                 `z.yaml:1: unknown kind "offer"`,
 		"agent:\n  agent_id: a\n  instruction: x":                                                              `z.yaml:3: unknown field "instruction"`,
@@ -193,11 +199,19 @@ func applyBadInput(r *repository) {
 		"schedule:\n  schedule_id: s\n  cron: '@daily'\n  run_request: {agent_id: agt_none, input: {text: x}}": "z.yaml:4: schedule s: There is no",
 		"agent: {agent_id: a}\ntool: {tool_id: tool.a}":                                                        "z.yaml:2: a second object begins",
 		"agent:\n  agent_id: a\n  instructions: {from_file: empty.txt}":                                        "z.yaml:3: instructions: empty.txt is empty",
+		"agent:\n  agent_id: a\n  instructions: {from_file: latin.txt}":                                        "z.yaml:3: instructions: line 1",
+		"agent:\n  agent_id: a\n  instructions: !include b.md":                                                 "line 3 has a YAML tag",
+		tool + "signing_secret: !secret-of-the-crm":                                                            "line 5 has a YAML tag",
+		tool + "signing_secret: *secret-of-the-crm":                                                            "line 5 has a text that needs quotes",
+		tool + "signing_secret: #secret-of-the-crm":                                                            "z.yaml:5: config.signing_secret is empty, or no text",
+		tool + "headers: {K:secret-of-the-crm x}":                                                              "z.yaml:5: a header's name is invalid",
 		"agent:\n\tagent_id: a":                                                                                "line 2 is indented with a tab",
 	} {
 		r.write("desk/z.yaml", text)
 		r.run(2, applyDesk, want)
 	}
+	r.write("desk/z.yaml", tool+"{url: 'http://127.0.0.1:3001', signing_secret: '${SHOP_SECRET}'}")
+	r.run(0, "diff -f desk", "which is sent as it is")
 	r.remove("desk/z.yaml")
 	r.run(2, "apply -f desk -f nowhere", "there is no file or directory nowhere")
 	if r.state() != before {
@@ -256,6 +270,9 @@ func applyInterrupted(r *repository, c *harness.Cluster) {
 }
 
 func applyPrune(r *repository) {
+	r.write("copy.yaml", "agent: {agent_id: agt_desk, managed_by: desk}")
+	r.run(0, "agents put agt_copy --file copy.yaml")
+	defer r.Want(r.t, 200, "GET", "/v1/agents/agt_copy", nil) // a copy doesn't join the set
 	const prune = applyDesk + " --prune --yes-really"
 	r.write("other.yaml", "agent: {agent_id: agt_other, tool_ids: [tool.order]}")
 	r.write("empty/README.md", "")

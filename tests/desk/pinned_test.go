@@ -65,11 +65,12 @@ func TestDefinitions(t *testing.T) {
 	}
 
 	const pin = `,"pin_runs":true`
-	for agentID, more := range map[string]string{"agt_loose": "", "agt_pinned": pin, "agt_strict": pin, "agt_gone": pin} {
+	for agentID, more := range map[string]string{"agt_loose": "", "agt_pinned": pin, "agt_strict": pin, "agt_gone": pin, "agt_moved": pin} {
 		put(agentID, "Old.", more)
 	}
 	loose, pinned := r.Ask(t, "agt_loose", "Go.", approvals), r.Ask(t, "agt_pinned", "Go.", approvals)
 	strict, gone := r.Ask(t, "agt_strict", "Go.", approvals), r.Ask(t, "agt_gone", "Go.", approvals)
+	moved := r.Ask(t, "agt_moved", "Go.", approvals)
 	try := `{"agent":` + definition("Draft.", "") + `,"run_request":` + string(harness.Question("Go.", approvals)) + `}`
 	author, revoke := r.Revocable(t, "usr_author")
 	candidate := r.Want(t, 201, "POST", "/v1/agents/agt_loose:try", try, "Idempotency-Key", "one").Str("run.run_id")
@@ -77,7 +78,7 @@ func TestDefinitions(t *testing.T) {
 	r.Want(t, 409, "POST", "/v1/agents/agt_loose:try", strings.Replace(try, "Draft", "Other", 1), "Idempotency-Key", "one")
 	r.Issue(t, "usr_reader", []string{"tenant_user"}, nil).Want(t, 403, "POST", "/v1/agents/agt_loose:try", try)
 	revoked := author.Ask(t, "agt_pinned", "Go.", approvals)
-	for _, runID := range []string{loose, pinned, strict, gone, candidate, revoked} {
+	for _, runID := range []string{loose, pinned, strict, gone, candidate, revoked, moved} {
 		await(runID, "waiting.calls.0")
 	}
 
@@ -87,6 +88,8 @@ func TestDefinitions(t *testing.T) {
 	}
 	r.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_strict", `{"ruleset":{"deny":[{"name":"lamps","pattern":"lamp"}]}}`)
 	put("agt_strict", "New.", pin+`,"policy_id":"pol_strict"`)
+	r.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_open", `{"ruleset":{"redact":[]}}`)
+	r.Want(t, 200, "PUT", "/v1/agents/agt_moved", `{"agent":{"model_ref":"builtin/echo-1","policy_id":"pol_open"}}`)
 	r.Want(t, 204, "DELETE", "/v1/agents/agt_gone", nil)
 	r.Want(t, 204, "DELETE", "/v1/tools/tool.stock", nil)
 	revoke()
@@ -100,6 +103,11 @@ func TestDefinitions(t *testing.T) {
 	ends(strict, "policy_blocked [1]")
 	ends(gone, "not_found [1]")
 	ends(revoked, "forbidden [1]")
+	approve(moved)
+	approve(moved)
+	if a := await(moved, "completed_at"); a.Str("run.status") != "completed" || strings.HasPrefix(a.Str("run.output.text"), "Old.[") {
+		t.Errorf("the former model got what only the new ruleset lets through: %s", a.Body)
+	}
 	if export := r.Root.Want(t, 200, "GET", "/v1/admin/tenants/"+r.ID+"/export", nil); !strings.Contains(string(export.Body), `"instructions":"Draft."`) {
 		t.Error("the tenant's export lacks the candidate")
 	}

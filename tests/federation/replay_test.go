@@ -64,8 +64,9 @@ type replayReport struct {
 		RunID           string `json:"run_id"`
 		Outcome, Reason string
 	}
-	Counts map[string]int
-	After  struct {
+	Counts   map[string]int
+	SpentUSD float64 `json:"spent_usd"`
+	After    struct {
 		CostUSD float64 `json:"cost_usd"`
 	}
 }
@@ -207,7 +208,7 @@ func (d *replayDesk) replayCandidates(t *testing.T) {
 		t.Errorf("%s", run.Body)
 	}
 	full := d.replay(t, 0, "", "--last 1", map[string]int{"same": 1}).After.CostUSD
-	if r := d.replay(t, 0, "", fmt.Sprintf("--max-cost %.9f", 10*full), map[string]int{"failed": 0}); r.After.CostUSD > 10*full || r.Counts["skipped"] == 0 {
+	if r := d.replay(t, 0, "", fmt.Sprintf("--max-cost %.9f", 10*full), map[string]int{"failed": 0}); r.SpentUSD > 10*full || r.Counts["skipped"] == 0 {
 		t.Errorf("one run costs %v, and with a limit of ten times that: %+v", full, r)
 	}
 
@@ -228,17 +229,32 @@ func (d *replayDesk) replayCandidates(t *testing.T) {
 
 func (d *replayDesk) replayAgainst(t *testing.T, receipts int) {
 	mentions(t, commandAs(t, d.globex, d.seller.Key, true, "agents", "replay", "agt_translator", "--include-partners", "--last", "2"), "2 same")
+	d.replayPartnersLimits(t)
+	receipts++
 	const against = "--against globex/agt_translator --last 5 "
 	d.replay(t, 5, "", against+"--yes-really", nil)
 	d.add(t, true, "agt_translator", "--per-run", "0.25", "--repeatable")
 	d.offers(t, true, "use", "globex/agt_translator")
 	mentions(t, commandAs(t, d.acme, d.buyer.Key, false, strings.Fields("agents replay agt_desk "+against)...), "at most 1.25 USD")
+	await(t, d.buyer.Client, d.buyer.Ask(t, "agt_desk", "Not for others.", `"run_options":{"max_steps":1}`), status("failed"))
 	r := d.replay(t, 0, "", against+"--yes-really --max-cost 0.8", map[string]int{"answer_changed": 3, "skipped": 2})
+	if r.Runs[0].Reason != "it has failed" {
+		t.Errorf("the input of a failed run was sent: %+v", r.Runs[0])
+	}
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool { return d.receipts(t) == receipts+3 }) || r.After.CostUSD != 0.75 {
 		t.Errorf("%d receipts after %+v", d.receipts(t), r)
 	}
-	if got := d.buyer.Want(t, 200, "GET", "/v1/runs/"+r.Runs[0].RunID, nil).Str("run.output.text"); !strings.Contains(got, "[REDACTED:email]") {
+	if got := d.buyer.Want(t, 200, "GET", "/v1/runs/"+r.Runs[1].RunID, nil).Str("run.output.text"); !strings.Contains(got, "[REDACTED:email]") {
 		t.Errorf("the partner got %q", got)
+	}
+}
+
+// replayPartnersLimits checks that a partner's request doesn't raise the limits of a replay, for which the host pays.
+func (d *replayDesk) replayPartnersLimits(t *testing.T) {
+	runID := d.buyer.Ask(t, "agt_translator", "Hello.", `"run_options":{"max_tokens":900000}`)
+	await(t, d.buyer.Client, runID, status("completed"))
+	if a := d.seller.Want(t, 201, "POST", "/v1/runs/"+runID+":replay", nil); a.At("run.run_options.max_tokens") != nil {
+		t.Errorf("%s", a.Body)
 	}
 }
 

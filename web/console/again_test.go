@@ -141,3 +141,19 @@ func TestNewRun_Bound(t *testing.T) {
 		t.Errorf("like another, but for what the form says: %v", got)
 	}
 }
+
+// A live run with the input of a replay would repeat the effects of the original.
+func TestRun_ReplayIsNotRunAgain(t *testing.T) {
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/runs/run_2/events": "event: x\n\n", "POST /v1/agents/agt_a/runs": `{"run":{"run_id":"run_3"}}`,
+		"GET /v1/runs/run_2": `{"run":{"run_id":"run_2","agent_id":"agt_a","status":"failed","replay_of":"run_1",
+			"input":{"type":"text","text":"Refund."}}}`,
+	}))
+	page := b.page(base + "/runs/run_2")
+	if strings.Contains(page, "Run again") || !strings.Contains(page, "Replay of") {
+		t.Errorf("a replay is shown as an ordinary run:\n%s", page)
+	}
+	if status, _ := b.do("POST", base+"/runs/run_2/again", url.Values{"token": {token(t, page)}}); status != 409 {
+		t.Errorf("status %d", status)
+	}
+}

@@ -260,6 +260,9 @@ func (q *request) runAgain() error {
 	if r.Input == nil {
 		return fault.New(fault.Conflict, "This run has no input that could be sent again.")
 	}
+	if r.ReplayOf != "" || r.Candidate {
+		return fault.New(fault.Conflict, "This run was a test. Another run would use the stored agent, and call its tools.")
+	}
 	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).CreateRun(ctx, r.AgentID, like(r))
 	if err != nil {
 		return q.again(err, joinPath("runs", runID), (*request).showRun)

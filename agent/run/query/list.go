@@ -334,7 +334,8 @@ type Brief struct {
 }
 
 // ListBriefs returns the newest limit runs that f selects, newest first. Unlike List it reads neither
-// requests nor outputs, so that limit may be in the thousands. It leaves out runs that were replaced.
+// requests nor outputs, so that limit may be in the thousands. It leaves out replays, and runs that
+// were replaced.
 func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, limit int) (list []Brief, err error) {
 	if err := f.validate(); err != nil {
 		return nil, err
@@ -364,7 +365,7 @@ func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, lim
 			if err != nil {
 				return err
 			}
-			if runID, _ := st.ReplacedBy(v); runID != "" {
+			if runID, _ := st.ReplacedBy(v); runID != "" || st.ReplayOf != "" {
 				continue
 			}
 			list = append(list, Brief{runID, st.Status, state.TimeOf(cmp.Or(st.CompletedMS, st.StartedMS, st.CreatedMS))})

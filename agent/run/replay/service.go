@@ -97,6 +97,9 @@ func requestOf(source *state.Record) (run.Request, error) {
 		return asked, fmt.Errorf("replay: decode request: %w", err)
 	}
 	req := run.Request{Input: asked.Input, Tooling: asked.Tooling, OutputSchema: asked.OutputSchema, Options: asked.Options}
+	if source.Origin != "" { // a partner doesn't set the limits of what the host pays for
+		req.Options = run.RunOptions{}
+	}
 	req.Options.Priority, req.Options.MaxHops = "low", nil
 	req.SetStreamEvents(false)
 	return req, nil

@@ -43,7 +43,7 @@ tool_ids, …). They stand at the top level or under "agent", as "agents get --o
 are rejected.`,
 			Example: `  agentos agents put agt_mine --file agent.yaml
   echo '{"name":"Mine","model_ref":"tier:fast","instructions":"Be brief."}' | agentos agents put agt_mine --file -`,
-		}, func(v *client.Agent) { v.ID, v.TenantID = "", "" }, (*client.Client).PutAgent),
+		}, func(v *client.Agent) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }, (*client.Client).PutAgent),
 		agentsConnectCommand(a),
 		replay.Command(a),
 		agentRevisionsCommand(a),

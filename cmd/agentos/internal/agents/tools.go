@@ -37,6 +37,7 @@ fields are rejected.`,
 			Example: "  agentos tools put tool.weather --file weather.yaml\n  agentos tools get tool.weather --output json > weather.json",
 		}, func(v *client.Tool) {
 			v.ID, v.TenantID, v.Name, v.Offers, v.LeftOut, v.Card, v.Server = "", "", "", nil, nil, nil, ""
+			v.ManagedBy = ""
 		}, (*client.Client).PutTool),
 		toolsServeCommand(a),
 		tools.Delete(a, &cobra.Command{Use: "delete TOOL", Short: "Delete one of the tenant's own tools", Example: "  agentos tools delete tool.weather"}, (*client.Client).DeleteTool),

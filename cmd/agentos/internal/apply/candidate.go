@@ -2,6 +2,7 @@ package apply
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ type Candidate struct {
 
 	a      *cli.App
 	object *object
+	others []*object // the tools and rulesets beside it
 }
 
 // ReadCandidate reads an agent from a file as "agents put" or "apply" takes it, or from a directory. Of
@@ -29,7 +31,7 @@ func ReadCandidate(a *cli.App, path, agentID string) (*Candidate, error) {
 	if r.readPath(path); len(r.problems) > 0 {
 		return nil, r.err()
 	}
-	agents := slices.DeleteFunc(r.objects, func(o *object) bool { return o.noun != nounAgent })
+	agents := slices.DeleteFunc(slices.Clone(r.objects), func(o *object) bool { return o.noun != nounAgent })
 	if (len(agents) > 1 || isDir(path)) && agentID != "" {
 		agents = slices.DeleteFunc(agents, func(o *object) bool { return o.id != agentID })
 	}
@@ -47,7 +49,34 @@ func ReadCandidate(a *cli.App, path, agentID string) (*Candidate, error) {
 	}
 	c := &Candidate{AgentID: cmp.Or(agentID, o.id), Agent: decoded[client.Agent](o.definition.encode()), a: a, object: o}
 	c.Agent.ID = ""
+	c.others = slices.DeleteFunc(r.objects, func(o *object) bool { return o.noun != nounTool && o.noun != nounRuleset })
 	return c, nil
+}
+
+// WarnOfUntested warns of the candidate's tools and rulesets whose documents differ from what is stored,
+// because a run uses the stored ones. Those that the caller can't plan are passed over. c may be nil.
+func (c *Candidate) WarnOfUntested(ctx context.Context, conn *cli.Conn) {
+	if c == nil {
+		return
+	}
+	s, beside := &session{a: c.a, c: conn}, make(providers)
+	for _, o := range c.others {
+		beside.add(o.name, o.definition)
+	}
+	used := make(map[name]bool)
+	for _, ref := range needs(nounAgent, c.object.definition) {
+		if by, ok := beside.find(ref); ok {
+			used[by] = true
+		}
+	}
+	for _, o := range c.others {
+		if !used[o.name] || o.resolve(c.a) != nil {
+			continue
+		}
+		if one, err := s.planObject(ctx, o, nil); err == nil && one.Action != unchanged {
+			c.a.Say("warning: the change of %s is not tested; runs use what is stored", o.name)
+		}
+	}
 }
 
 // Locate adds the file and line to a node's error about the candidate. It returns any other unchanged.

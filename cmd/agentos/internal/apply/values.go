@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -41,6 +43,15 @@ func (o *object) resolve(a *cli.App) (err error) {
 
 // value returns the value of the member at path, which may be a source.
 func (o *object) value(a *cli.App, path string, raw json.RawMessage, secret bool) (json.RawMessage, error) {
+	if name, isHeader := strings.CutPrefix(path, "config.headers."); isHeader && !httpguts.ValidHeaderFieldName(name) {
+		return nil, o.errorAt(path, "a header's name is invalid; is a space missing after its colon?") // it may contain the value
+	}
+	if secret && raw[0] != '{' && decoded[string](raw) == "" {
+		return nil, o.errorAt(path, "%s is empty, or no text; put it in quotes, or write {from_env: NAME}", path)
+	}
+	if secret && strings.Contains(decoded[string](raw), "${") {
+		o.unexpanded = append(o.unexpanded, path)
+	}
 	if raw[0] == '{' {
 		var s source
 		if strictjson.DecodeKnown(raw, &s) != nil || (s.FromFile == "") == (s.FromEnv == "") || s.FromEnv != "" && !secret {
@@ -89,7 +100,9 @@ func (s source) read(a *cli.App, dir string) (string, error) {
 	case len(text) > maxObject:
 		return "", fmt.Errorf("%s is larger than %d MiB", file, maxObject>>20)
 	}
-	text, err = textfile.Text(file, text)
+	if text, err = textfile.Text(file, text); err == nil {
+		err = textfile.Check(text)
+	}
 	return string(text), err
 }
 

@@ -37,7 +37,7 @@ reversible, report_only, limits). They stand at the top level or under "ruleset"
 them. Unknown fields are rejected.`,
 			Example: `  agentos policy put pol_mine --file policy.yaml
   echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos policy put pol_mine --file -`,
-		}, func(v *client.Ruleset) { v.ID, v.TenantID = "", "" }, (*client.Client).PutRuleset),
+		}, func(v *client.Ruleset) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }, (*client.Client).PutRuleset),
 		rulesets.Delete(a, &cobra.Command{Use: "delete RULESET", Short: "Delete one of the tenant's own rulesets", Example: "  agentos policy delete pol_mine"}, (*client.Client).DeleteRuleset),
 	)
 }

@@ -35,7 +35,10 @@ func (s *session) findOffer(ctx context.Context) (*client.CatalogEntry, error) {
 }
 
 // confirm shows the most that so many runs can be charged, and asks for --yes-really.
-func (s *session) confirm(runs int) error {
+func (s *session) confirm(ctx context.Context, agentID string, runs int) error {
+	if own, err := s.c.GetAgent(ctx, agentID); err == nil && own.PolicyID != "" {
+		s.a.Say("warning: the inputs are redacted by the offer's route, and not by the agent's ruleset %s", own.PolicyID)
+	}
 	accepted := s.offer.Accepted // the seller may raise its price up to these at any time
 	most := float64(runs) * max(accepted.CapUSD, accepted.PerRunUSD)
 	if s.maxCostUSD != nil {

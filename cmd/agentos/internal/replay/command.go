@@ -75,6 +75,7 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 	}
 	return a.WithConn(role, func(c *cli.Conn) error {
 		s.c = c
+		s.candidate.WarnOfUntested(ctx, c)
 		sources, err := s.selectRuns(ctx, agentID)
 		if err != nil {
 			return err
@@ -85,10 +86,13 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 			}
 		}
 		if len(sources) == 0 {
+			if _, err := c.GetAgent(ctx, agentID); fault.Is(err, fault.NotFound) && s.candidate == nil {
+				return err
+			}
 			return cli.Fail(cli.ExitNotFound, fmt.Errorf("%s has no runs to repeat", cli.Escape(agentID)), s.hintAtRuns())
 		}
 		if s.offer != nil {
-			if err := s.confirm(len(sources)); err != nil {
+			if err := s.confirm(ctx, agentID, len(sources)); err != nil {
 				return err
 			}
 		}

@@ -56,6 +56,8 @@ func (s *session) repeat(ctx context.Context, source *client.Run, r *result) (er
 		r.Reason = "it has not ended"
 	case source.Status == "canceled": // its journal ends at an arbitrary point
 		r.Reason = "it was canceled"
+	case s.offer != nil && source.Status != "completed": // its agent's ruleset may have refused the input
+		r.Reason = "it has failed"
 	default:
 		r.Before, err = s.read(ctx, source.ID)
 	}

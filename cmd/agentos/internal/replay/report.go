@@ -60,7 +60,10 @@ func (r *result) compare(recorded bool) {
 	case e != nil && e.Details["reason"] == "replay_diverged" && before.Error != nil && e.Details["recorded"] == nil:
 		r.Outcome, r.Reason = skipped, "it failed before its next call had a result"
 	case e != nil && e.Details["reason"] == "replay_diverged":
-		r.Outcome, r.Reason = diverged, describeCall(e.Details["call"])+" instead of "+describeCall(e.Details["recorded"])
+		call, instead := describeCall(e.Details["call"]), describeCall(e.Details["recorded"])
+		if r.Outcome, r.Reason = diverged, call+" instead of "+instead; call == instead {
+			r.Reason = "the definition doesn't allow " + call
+		}
 	case e != nil && before.Error != nil && e.Code == before.Error.Code && recorded:
 		r.Outcome, r.Reason = same, "both failed with "+string(e.Code)
 	case e != nil:
@@ -124,17 +127,19 @@ type report struct {
 	Counts  map[string]int `json:"counts"`
 	Before  totals         `json:"before"`
 	After   totals         `json:"after"`
+	// SpentUSD also includes the runs that were cut short, and so are missing from After.
+	SpentUSD float64 `json:"spent_usd"`
 }
 
 func (s *session) print(agentID string) error {
-	all := report{AgentID: agentID, Runs: s.results, Counts: make(map[string]int)}
+	all := report{AgentID: agentID, Runs: s.results, Counts: make(map[string]int), SpentUSD: quota.USD(s.spentNUSD)}
 	var counts []string
 	for _, outcome := range []string{same, changed, diverged, failed, skipped} {
 		all.Counts[outcome] = s.count(outcome)
 		counts = append(counts, fmt.Sprintf("%d %s", all.Counts[outcome], strings.ReplaceAll(outcome, "_", " ")))
 	}
 	for _, r := range s.results {
-		if r.After != nil {
+		if r.After != nil && r.Outcome != skipped {
 			all.Before.add(r.Before)
 			all.After.add(r.After)
 		}
@@ -160,7 +165,13 @@ func (s *session) print(agentID string) error {
 	s.a.Say("%s; cost %s -> %s USD, %s %v -> %v", strings.Join(counts, ", "), formatCost(all.Before.CostUSD), formatCost(all.After.CostUSD),
 		timeHead, took(all.Before.ModelMS, all.Before.DurationMS), took(all.After.ModelMS, all.After.DurationMS))
 	if slices.ContainsFunc(s.results, func(r result) bool { return r.Reason == usedUp }) {
-		s.a.Say("warning: --max-cost was reached, so not all runs were repeated")
+		s.a.Say("warning: --max-cost was reached after %s USD, so not all runs were repeated", formatCost(all.SpentUSD))
+	}
+	for _, toolID := range s.looseTools {
+		matches := func(called string) bool { return called == toolID || strings.HasPrefix(called, toolID+".") }
+		if !slices.ContainsFunc(s.results, func(r result) bool { return r.Before != nil && slices.ContainsFunc(r.Before.ToolCalls, matches) }) {
+			s.a.Say("warning: none of the runs has called %s, which --loose-tool names", cli.Escape(toolID))
+		}
 	}
 	return err
 }

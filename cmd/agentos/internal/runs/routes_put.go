@@ -87,7 +87,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 			}
 		}
 		err := a.ReadObject(cmd, f.file, "route", &v)
-		v.ID, v.TenantID = "", "" // given by the argument and the key
+		v.ID, v.TenantID, v.ManagedBy = "", "", "" // given by the argument, the key and apply
 		return v, err
 	}
 	matching := []string{"agent", "label", "tier", "region", "class", "capability", "redact"}

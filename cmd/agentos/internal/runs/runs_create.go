@@ -173,6 +173,7 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		return err
 	}
 	defer c.Close()
+	candidate.WarnOfUntested(cmd.Context(), c)
 	if req.Input, err = in.send(cmd.Context(), c); err != nil {
 		return err
 	}
