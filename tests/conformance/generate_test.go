@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/conformance"
@@ -186,7 +187,7 @@ func (g *generated) sound(t *testing.T, rounds int) {
 		made := g.make.Value(g.free.Body())
 		if both := mixed(base, made); i%2 == 0 && len(conformance.CheckValue(g.free.Body(), both)) == 0 {
 			made = both // merging two alternatives of a schema may give an invalid body
-		} else if calls(g.free) {
+		} else if calls(g.free) || key(g.free) == "POST /v1/tools:fetch" { // which would wait for a generated time
 			continue
 		}
 		if found := conformance.CheckValue(g.free.Body(), made); len(found) > 0 {
@@ -216,6 +217,7 @@ func mixed(sample, made any) any {
 
 // queries sends invalid query parameters, and an unknown one, which the node must ignore.
 func (g *generated) queries(t *testing.T) {
+	sample := sync.OnceValue(func() request { return g.sample(g.world) }) // a refused request doesn't use it up
 	any := false
 	for _, p := range g.free.Params() {
 		if p.In != "query" {
@@ -223,7 +225,7 @@ func (g *generated) queries(t *testing.T) {
 		}
 		any = true
 		for _, v := range g.make.BadQuery(p) {
-			r := g.sample(g.world)
+			r := sample()
 			r.query = url.Values{p.Name: {v}}.Encode()
 			a := g.send(t, r)
 			if a.Status != 400 || a.Str("error.details.field") != p.Name {
@@ -232,7 +234,7 @@ func (g *generated) queries(t *testing.T) {
 		}
 	}
 	if any {
-		r := g.sample(g.world)
+		r := sample()
 		r.query = strings.TrimPrefix(r.query+"&zz_unknown=1", "&")
 		if a := g.send(t, r); a.Status/100 != 2 && !slices.Contains([]int{r.status}, a.Status) {
 			t.Errorf("%s: %d with an unknown query parameter: %.300s", g.o.Place(), a.Status, a.Body)
