@@ -785,6 +785,50 @@ paths:
         "508": {$ref: "../common.yaml#/components/responses/LoopDetected"}
 
   /v1/federation/runs/{run_id}/files/{file_id}:
+    get:
+      operationId: federationRunsGetFile
+      summary: Get a file of a forwarded run's output
+      description: The origin copies each file in `output.artifacts` before the run ends there.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: runs:read
+      x-agentos-door: federation
+      parameters:
+        - {name: run_id, in: path, required: true, schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: file_id, in: path, required: true, schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The bytes.
+          headers:
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Content-Disposition: {required: true, schema: {type: string}, description: "`attachment`, with the file's name."}
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
+            application/pdf:
+              schema: {type: string, format: binary}
+            image/png:
+              schema: {type: string, format: binary}
+            image/jpeg:
+              schema: {type: string, format: binary}
+            image/gif:
+              schema: {type: string, format: binary}
+            image/webp:
+              schema: {type: string, format: binary}
+            text/plain:
+              schema: {type: string, format: binary}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
     put:
       operationId: federationRunsPutFile
       summary: Send a piece of a file that a forwarded run has announced
@@ -3220,6 +3264,7 @@ components:
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
         multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
+        conversation: {description: "Set if the run is a turn of a conversation. Its `earlier_run_ids` are up to 8 previous turns that the receiver has had, the latest first. Type: object."}
         check_approvals: {description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
@@ -4021,6 +4066,12 @@ components:
         description: {type: string, maxLength: 4096}
         input_schema: {type: object, additionalProperties: true}
         output_schema: {type: object, additionalProperties: true}
+        outside_agent:
+          type: object
+          description: Set if an outside agent does the work. It doesn't stream, call the client's tools or read an output schema. The digest doesn't cover this.
+          required: [file_types]
+          properties:
+            file_types: {type: array, maxItems: 32, items: {type: string}, description: The media types of the files that it takes.}
     OfferSummary:
       type: object
       description: An offer to the tenant `tenant_id` of the calling organisation.

@@ -2465,6 +2465,48 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/memory/{ns}:
+    get:
+      operationId: memoryList
+      tags: [memory]
+      summary: List the values of a namespace, by key
+      description: A page ends early once its values exceed 8 MiB.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: memory:read
+      parameters:
+        - $ref: "#/components/parameters/Namespace"
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of values.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemoryList"}
+              examples:
+                memories: {externalValue: examples/memory-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/memory/{ns}:search:
     post:
       operationId: memorySearch
@@ -5954,7 +5996,7 @@ components:
         text: {type: string}
         value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {description: What it made beside the text.}
+        artifacts: {description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunOutputOrNull:
       type: object
@@ -5966,7 +6008,7 @@ components:
         text: {type: string}
         value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {description: What it made beside the text.}
+        artifacts: {description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunError:
       type: object
@@ -7020,18 +7062,20 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp, a2a], description: "`http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search], description: "`search`: a search of the memory. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
             description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server have their own descriptions."}
             input_schema:
               type: object
               nullable: true
-              description: "A JSON Schema of at most 64 KiB that each call's input must match. Default: any object; `{text}` for `agent` and `a2a`."
+              description: "A JSON Schema of at most 64 KiB that each call's input must match. Default: any object; `{text}` for `agent` and `a2a`; `{query}` for `search`, whose other properties filter by metadata."
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "Repeating a call is safe, for example because the tool honours `Idempotency-Key`. Only then is a call with an unknown outcome retried."}
             approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
             separate_approver: {description: "With `approval: always`: the principal that created the run may not approve its calls. Type: boolean. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
             config: {$ref: "#/components/schemas/ToolConfig"}
+            send_caller: {description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent` and `search`. Type: boolean. Default: `false`."}
+            bind: {description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id` or `partner`. Type: object."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
@@ -7040,7 +7084,7 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required."
+      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`."
       properties:
         queue: {description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`. Type: string."}
         agent_id: {description: "For `agent`: the agent to call. A route may forward its runs to another organisation. Type: string."}
@@ -7054,7 +7098,7 @@ components:
           type: object
           description: "For a tool with a `url`: HTTP headers to send with each request. Responses show their values as `********`."
           additionalProperties: {type: string}
-        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. With a `url` it is capped at 10 minutes. With a `queue` it counts from the worker's fetch. For `a2a` it limits sending a message, not the task. Default: `30000`."}
+        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. With a `url` it is capped at 10 minutes. With a `queue` it counts from the worker's fetch. For `a2a` it limits the wait for the response to a message, by default only by the run's deadline."}
         oauth:
           description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. Type: object."
         max_data_classification: {description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`. Type: string."}
@@ -7062,6 +7106,9 @@ components:
         allowed_hosts: {description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too. Type: list of strings."}
         card_key: {description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card. Type: string."}
         per_call_usd: {description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets. Type: number."}
+        namespace: {description: "For `search`: the namespace, which can't be `kv` or below it. Without one, the run's memory is searched, by its agent's `memory_owner`. Type: string."}
+        mode: {description: "For `search`: `keyword`, `vector` or `hybrid`. Type: string. Default: `hybrid`."}
+        limit: {description: "For `search`: the most results, up to 50. Type: integer. Default: 5."}
         tools:
           description: "For `mcp`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`. Type: object."
     Tool:
@@ -7071,7 +7118,7 @@ components:
         tool_id: {$ref: "#/components/schemas/ToolId"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string, description: "As models see it: the id without `tool.`, with `_` for dots."}
-        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a]}
+        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a, search]}
         description: {type: string}
         input_schema:
           type: object
@@ -7082,6 +7129,8 @@ components:
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
         separate_approver: {type: boolean}
+        send_caller: {type: boolean}
+        bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner]}}
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
@@ -7123,6 +7172,7 @@ components:
             binding: {type: string, description: "`JSONRPC` or `HTTP+JSON`."}
             protocol_version: {type: string, description: "`1.0` or `0.3`."}
             tenant: {type: string}
+            input_modes: {type: array, maxItems: 32, items: {type: string}, description: The media types that the agent takes.}
         server: {$ref: "#/components/schemas/ToolId"}
         managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     ToolRefresh:
@@ -7433,6 +7483,17 @@ components:
         input: {description: What the tool is called with.}
         idempotency_key: {type: string, description: The same if the model repeats a call that may have had its effect.}
         remaining_ms: {type: integer, format: int64, minimum: 0, description: How long the result is waited for.}
+        caller:
+          type: object
+          description: Whom the call is made for, if the tool has `send_caller`.
+          required: [organization, tenant_id, principal_id, agent_id]
+          properties:
+            organization: {type: string}
+            tenant_id: {type: string}
+            principal_id: {type: string}
+            user_id: {type: string}
+            agent_id: {type: string}
+            via: {type: array, items: {type: string}}
     ToolsFetchAnswer:
       type: object
       required: [calls, canceled, tenant_id, correlation_id]
@@ -7470,6 +7531,14 @@ components:
       required: [memory, tenant_id, correlation_id]
       properties:
         memory: {$ref: "#/components/schemas/Memory"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    MemoryList:
+      type: object
+      required: [memories, next_cursor, tenant_id, correlation_id]
+      properties:
+        memories: {type: array, items: {$ref: "#/components/schemas/Memory"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     MemorySearch:
