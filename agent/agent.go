@@ -3,6 +3,8 @@ package agent
 import (
 	"encoding/json"
 	"time"
+
+	"github.com/nexixai/agentos/internal/caller"
 )
 
 // Agent is a named configuration for runs: instructions, a model, and the tools that may be used.
@@ -114,6 +116,9 @@ type Tool struct {
 	// WaitMS is how long a call waits for its outcome from outside at most; 0 means as long as its run may.
 	WaitMS int64           `json:"wait_ms,omitempty"`
 	Config json.RawMessage `json:"config"`
+	// SendCaller tells the tool whom each call is made for, and Bind fills in arguments with that.
+	SendCaller bool            `json:"send_caller,omitempty"`
+	Bind       caller.Bindings `json:"bind,omitempty"`
 	// Offers are the tools of a server, which is a tool of kind mcp. LeftOut are those of its tools that can't be used, with the reasons.
 	Offers  []Offer   `json:"offers,omitempty"`
 	LeftOut []LeftOut `json:"left_out,omitempty"`

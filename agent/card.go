@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/truncate"
@@ -23,6 +24,14 @@ type Card struct {
 	Binding         string `json:"binding"`
 	ProtocolVersion string `json:"protocol_version"`
 	Tenant          string `json:"tenant,omitempty"`
+	// InputModes are the media types that the agent takes, such as application/pdf or image/*.
+	InputModes []string `json:"input_modes,omitempty"`
+}
+
+// Takes reports whether the agent takes files of a media type.
+func (c *Card) Takes(mediaType string) bool {
+	group, _, _ := strings.Cut(mediaType, "/")
+	return slices.ContainsFunc(c.InputModes, func(mode string) bool { return mode == mediaType || mode == group+"/*" || mode == "*/*" })
 }
 
 // summary returns the description of a tool that has none of its own.

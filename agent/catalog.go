@@ -217,6 +217,11 @@ func (c *Catalog) pin(ctx context.Context, t *Tool) error {
 		if t.Offers, t.LeftOut, err = c.offers(ctx, t); err != nil {
 			return err
 		}
+		former, _, err := c.tools.Get(ctx, storage.Read{}, t.TenantID, t.ID)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+		t.leaveOutUnbound(former)
 	}
 	return c.checkNames(t)
 }
@@ -261,10 +266,11 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 
 // ToolWarnings returns what may keep a stored tool from working, for the person who put it.
 func (c *Catalog) ToolWarnings(ctx context.Context, t *Tool) []string {
+	warnings := append(t.unknownToolWarnings(), t.unboundWarnings()...)
 	if c.warnings == nil {
-		return t.unknownToolWarnings()
+		return warnings
 	}
-	return append(t.unknownToolWarnings(), c.warnings(ctx, t)...)
+	return append(warnings, c.warnings(ctx, t)...)
 }
 
 // DeleteTool deletes one of the tenant's own tools, or returns fault.NotFound.

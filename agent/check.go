@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -78,7 +79,12 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) erro
 	if err := t.checkSeparateApprover(); err != nil {
 		return err
 	}
-	err := c.executable(ctx, []need{{t.waits(), feature.WaitingRuns}, {t.usesSeparateApprover(), feature.SeparateApprover}})
+	err := c.executable(ctx, []need{
+		{t.waits(), feature.WaitingRuns},
+		{t.usesSeparateApprover(), feature.SeparateApprover},
+		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
+		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},
+	})
 	if t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""; err != nil || c.prepare == nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -24,7 +25,19 @@ type Details struct {
 	Description  string          `json:"description"`
 	InputSchema  json.RawMessage `json:"input_schema,omitempty"`
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+	// Outside is set if the agent only calls an outside agent. It is no part of the digest, which
+	// earlier releases compute without it.
+	Outside *Outside `json:"outside_agent,omitempty"`
 }
+
+// Outside says what an outside agent can do. None streams, calls the client's tools or reads an output schema.
+type Outside struct {
+	// FileTypes are the media types of the files that it takes.
+	FileTypes []string `json:"file_types"`
+}
+
+// maxFileTypes limits Outside.FileTypes, as a pinned card does.
+const maxFileTypes = 32
 
 // Details returns the agent's public description.
 func (a *Agent) Details() Details {
@@ -42,7 +55,9 @@ func (a *Agent) Details() Details {
 
 // Digest returns a hash of d that doesn't depend on the white space in its schemas.
 func (d *Details) Digest() string {
-	raw, _ := json.Marshal(d) // fails only for schemas that aren't JSON, which Normalize rejects
+	covered := *d
+	covered.Outside = nil
+	raw, _ := json.Marshal(&covered) // fails only for schemas that aren't JSON, which Normalize rejects
 	sum := sha256.Sum256(raw)
 	return hex.EncodeToString(sum[:16])
 }
@@ -57,6 +72,8 @@ func (d *Details) Normalize(field string, checkSchema func(json.RawMessage) erro
 		return fault.Invalid(field+".name", "The name has to be UTF-8 of at most %d bytes.", maxName)
 	case len(d.Description) > maxDescription || !utf8.ValidString(d.Description):
 		return fault.Invalid(field+".description", "The description has to be UTF-8 of at most %d bytes.", maxDescription)
+	case d.Outside != nil && (len(d.Outside.FileTypes) > maxFileTypes || len(strings.Join(d.Outside.FileTypes, "")) > maxFileTypes*maxName):
+		return fault.Invalid(field+".outside_agent", "An agent names at most %d media types of %d bytes.", maxFileTypes, maxName)
 	}
 	if d.InputSchema, err = compactSchema("input", field+".input_schema", d.InputSchema, checkSchema); err != nil {
 		return err

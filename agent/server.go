@@ -58,8 +58,9 @@ func (t *Tool) Offered() []Tool {
 		one := Tool{
 			ID: o.ToolID, TenantID: t.TenantID, Name: ToolName(o.ToolID), Kind: t.Kind, Description: o.Description, InputSchema: o.InputSchema,
 			Idempotent: t.Idempotent, Approval: t.Approval, WaitMS: t.WaitMS, Server: t.ID,
-			SeparateApprover: t.SeparateApprover,
+			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller,
 		}
+		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		own := config.Tools[o.Name]
 		if own.Idempotent != nil {
 			one.Idempotent = *own.Idempotent
@@ -131,7 +132,7 @@ type refreshTool struct {
 	// Config is that with which the server was asked.
 	Config  json.RawMessage `json:"config"`
 	LeftOut []LeftOut       `json:"left_out"`
-	// Card and Description are set for an outside agent, whose definition was that of UpdatedAt.
+	// Card and Description are set for an outside agent. UpdatedAt is that of the definition that was read.
 	Card        *Card     `json:"card,omitempty"`
 	Description string    `json:"description,omitempty"`
 	UpdatedAt   time.Time `json:"updated_at,omitzero"`
@@ -150,7 +151,7 @@ func (c *Commands) evalRefreshTool(tx storage.Tx, r refreshTool) (Refreshed, err
 	if err != nil {
 		return Refreshed{}, err
 	}
-	if !bytes.Equal(former.Config, r.Config) || r.Card != nil && !former.UpdatedAt.Equal(r.UpdatedAt) {
+	if !bytes.Equal(former.Config, r.Config) || (r.Card != nil || len(former.Bind) > 0) && !former.UpdatedAt.Equal(r.UpdatedAt) {
 		return Refreshed{}, fault.New(fault.Conflict, "The tool was changed while its server was asked; try again.")
 	}
 	done := Refreshed{Tool: *former, Added: []string{}, Removed: []string{}, Changed: []string{}}

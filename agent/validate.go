@@ -188,12 +188,17 @@ func ToolName(toolID string) string {
 // normalize fills in defaults and validates t, which may be of one of the further kinds. Errors name the field.
 func (t *Tool) normalize(kinds []string) error {
 	t.Name = ToolName(t.ID)
+	isSearch := t.Kind == KindSearch && !slices.Contains(kinds, KindSearch) // a program may have added its own
 	if len(t.InputSchema) == 0 || string(t.InputSchema) == "null" {
 		t.InputSchema = json.RawMessage(`{"type":"object"}`)
 		if t.Kind == "agent" || t.Kind == KindA2A && !slices.Contains(kinds, KindA2A) {
 			t.InputSchema = json.RawMessage(`{"type":"object","properties":{"text":{"type":"string"}},"required":["text"]}`)
 		}
+		if isSearch {
+			t.InputSchema = json.RawMessage(`{"type":"object","properties":{"query":{"type":"string"}},"required":["query"]}`)
+		}
 	}
+	t.Idempotent = t.Idempotent || isSearch
 	if string(t.Config) == "null" {
 		t.Config = nil
 	}
@@ -202,8 +207,8 @@ func (t *Tool) normalize(kinds []string) error {
 		return fault.Invalid("tool_id", "A tool id must be \"tool.\" and a dotted name of letters, digits, '.', '_' and '-', at most %d bytes long.", id.MaxLen)
 	case len(t.Name) > maxToolName:
 		return fault.Invalid("tool_id", "A tool's name can have at most %d characters, the most that models accept.", maxToolName)
-	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A}, t.Kind) && !slices.Contains(kinds, t.Kind):
-		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp, a2a or agent.")
+	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A, KindSearch}, t.Kind) && !slices.Contains(kinds, t.Kind):
+		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp, a2a, agent or search.")
 	case t.Approval != "" && t.Approval != "never" && t.Approval != Always:
 		return fault.Invalid("tool.approval", "A tool's approval must be never or always.")
 	case t.WaitMS < 0 || t.WaitMS > MaxWaitMS:
@@ -215,7 +220,7 @@ func (t *Tool) normalize(kinds []string) error {
 	case len(t.Config) > 0 && !isObject(t.Config) || len(t.Config) > t.configLimit():
 		return fault.Invalid("tool.config", "The configuration has to be a JSON object of at most %d bytes.", t.configLimit())
 	}
-	return nil
+	return t.checkCaller()
 }
 
 // OutputSchema returns the output schema of an agent or a run, which is in the given field, as it is stored: on one line, and nil for null. check

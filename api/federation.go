@@ -77,6 +77,7 @@ var federationRoutes = []Route{
 	at("POST", "/v1/federation/runs/{run_id}:conclude", tenancy.RunsRead, (*call).concludeForwarded),
 	at("POST", "/v1/federation/runs/{run_id}/calls/{tool_call_id}:resolve", tenancy.RunsRead, (*call).resolveForwarded),
 	{Method: "PUT", Template: "/v1/federation/runs/{run_id}/files/{file_id}", Scope: tenancy.RunsCreate, MaxBody: file.PieceBytes, serve: (*call).receivePiece},
+	at("GET", "/v1/federation/runs/{run_id}/files/{file_id}", tenancy.RunsRead, (*call).sendResult),
 	{Method: "POST", Template: "/v1/federation/runs:notify", Node: true, serve: (*call).notifyRuns},
 	{Method: "POST", Template: ledger.SyncPath, Node: true, MaxBody: ledger.MaxRequest, serve: (*call).syncLedger},
 	{Method: "POST", Template: check.WayBackPath, Node: true, serve: (*call).probeWayBack},

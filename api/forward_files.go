@@ -2,8 +2,10 @@ package api
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -35,4 +37,28 @@ func (c *call) receivePiece() error {
 	body.received()
 	received, index, err := c.s.o.Executor.ReceivePiece(c.ctx(), c.sender(), runID, fileID, offset, piece)
 	return c.result(index, err, http.StatusOK, member{"received", received})
+}
+
+// sendResult sends a file of a run's output to the peer that has forwarded the run.
+func (c *call) sendResult() error {
+	if err := c.owned(nil); err != nil {
+		return err
+	}
+	runID, read, err := c.readOne("run_id")
+	if err != nil {
+		return err
+	}
+	r, _, err := c.s.o.RunQueries.Get(c.ctx(), read, c.auth.TenantID, runID)
+	if err != nil {
+		return err
+	}
+	if !r.Status.Final() { // this node may lag behind the one that has streamed the run's end
+		if r, _, err = c.s.o.RunQueries.Get(c.ctx(), latest(), c.auth.TenantID, runID); err != nil {
+			return err
+		}
+	}
+	if r.Output == nil || !slices.ContainsFunc(file.Results(runID, r.Output.Artifacts), func(d file.Description) bool { return d.ID == c.param("file_id") }) {
+		return fault.New(fault.NotFound, "The run's output has no such file.")
+	}
+	return c.fileContent()
 }

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
 )
 
 func (c *call) getMemory() error {
@@ -18,6 +20,12 @@ func (c *call) getMemory() error {
 		c.edition(item.UpdatedAt)
 	}
 	return c.result(index, err, http.StatusOK, member{"memory", item})
+}
+
+func (c *call) listMemory() error {
+	return listSome(c, "memories", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]memory.Item, string, uint64, error) {
+		return c.s.o.Memory.List(ctx, r, tenantID, c.param("ns"), cursor, limit)
+	})
 }
 
 func (c *call) putMemory() error {

@@ -90,6 +90,10 @@ const (
 
 	ManagedObjects Feature = 11 // managed_by
 	RunDefinitions Feature = 11 // candidates, pinned runs and replays
+
+	ToolCallers   Feature = 12 // send_caller and bind
+	SearchTools   Feature = 12
+	OutsideAgents Feature = 12 // their contexts in partners' conversations, and results that go with their run
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

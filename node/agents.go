@@ -110,6 +110,7 @@ func (n *Node) openTools() {
 			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
 			tool.KindA2A:     n.openOutsideAgents(),
+			agent.KindSearch: tool.Search{Memory: w.memory},
 		}),
 		Logger: n.log.Named("tool"),
 	})
@@ -127,9 +128,12 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 
 // openOutsideAgents returns the kind of tools a2a, and starts the leader's task that follows their calls.
 func (n *Node) openOutsideAgents() *tool.A2A {
-	kind := &tool.A2A{Client: n.w.toolClient, Usable: n.gate(feature.A2ATools)}
+	kind := &tool.A2A{Client: n.w.serverClient, Usable: n.gate(feature.A2ATools), Files: n.w.files}
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
+	}
+	kind.ScreenFile = func(ctx context.Context, tenantID, agentID, fileID string) error {
+		return n.w.runs.Outbound.ScreenMessageFile(ctx, tenantID, agentID, fileID)
 	}
 	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, kind, n.log.Named("run"))
 	n.down.close("tasks of outside agents", poller.Close)
@@ -272,6 +276,7 @@ func (n *Node) openForwarding() {
 		Peerings:    n.cluster.peerings,
 		Wire:        wire{n.federation.links},
 		Files:       w.runs.Outbound,
+		Results:     w.files,
 		CheckOutput: w.runs.Outbound.CheckOutput,
 		Confirm:     n.federation.peers.Confirm,
 		Recovering:  w.ledger.Recovering,

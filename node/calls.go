@@ -15,7 +15,7 @@ import (
 // current definition.
 
 // checkEditedInput checks the input of an approval against the current schema of its tool.
-func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, input json.RawMessage) error {
+func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, input, original json.RawMessage) error {
 	if _, shallow := tool.Line(input); !shallow {
 		return fault.Invalid("resolve.input", "The input is nested too deep.")
 	}
@@ -26,7 +26,10 @@ func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, in
 	if err != nil {
 		return err
 	}
-	if err := n.w.tools.CheckInput(t, input); err != nil {
+	if input, err = t.Bind.Keep(input, original); err == nil {
+		err = n.w.tools.CheckInput(t, input)
+	}
+	if err != nil {
 		return fault.Invalid("resolve.input", "%s", fault.Of(err).Message)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -83,8 +84,25 @@ func checkOutsideMessage(w *world, r received) {
 	put(&calls.sent, messageID, true)
 	w.tally["messages to outside agents"]++
 	for _, request := range w.requestsIn(r.body) {
+		checkContext(w, r.org, request, call.Params.Message.ContextID)
 		if b := request.bounds(); b.Region != "" || b.DataClassification == "restricted" {
 			w.violate("policy binds outside agents", "request %d is bound by %+v, and was sent", request.number, b)
+		}
+	}
+}
+
+// checkContext fails if a message continues a context that the agent has opened for another conversation.
+func checkContext(w *world, at *org, now *request, contextID string) {
+	n, err := strconv.Atoi(strings.TrimPrefix(contextID, "context-")) // the number of its first message
+	if err != nil {
+		return
+	}
+	if w.tally["continued contexts"]++; at.index != now.origin {
+		w.tally["continued contexts of partners"]++
+	}
+	for _, first := range w.requestsIn([]byte(w.outside.Messages()[n-1].Text())) {
+		if first != now && (first.origin != now.origin || first.conversation() != now.conversation() || now.conversation() == "") {
+			w.violate("a context belongs to one conversation", "request %d continues the context of request %d", now.number, first.number)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 	replaced := func(context.Context) error {
 		w, c := &n.w, &n.cluster
 		w.store = &monitoredStore{serviceStore: s.Store}
-		w.fetchClient, w.toolClient, w.webhookClient = s.Outside, s.Outside, s.Outside
+		w.fetchClient, w.toolClient, w.webhookClient, w.serverClient = s.Outside, s.Outside, s.Outside, s.Outside
 		w.bootClock = func() time.Duration { return time.Since(booted) }
 		c.credentials, c.gossiping = &credentials{tls: s.Credentials, seal: s.Seal}, s.Gossip
 		c.membership = new(cluster.Membership) // the test makes no calls about the cluster

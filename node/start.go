@@ -69,7 +69,7 @@ type services struct {
 	fetchClient    webhook.Client // for addresses that a model chooses
 	toolClient     webhook.Client // for the tools that a tenant has stored
 	webhookClient  webhook.Client // for a tenant's webhooks
-	serverClient   webhook.Client // like toolClient, for the long-lived streams of MCP servers
+	serverClient   webhook.Client // like toolClient, for MCP servers and outside agents, which may take long
 	tools          *tool.Set
 	hub            *event.Hub
 	sessions       *queue.Sessions

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/chat"
@@ -285,6 +286,10 @@ func (a *answer) end(ctx context.Context) (*run.Run, error) {
 		return r, nil
 	case out.Type != "json" || a.text.paragraph() == "": // else the model's spelling of the value was streamed
 		a.text.complete(out.Text)
+	}
+	if files := file.Results(r.ID, out.Artifacts); len(files) > 0 && out.Type != "json" {
+		a.text.endParagraph()
+		a.text.complete(file.Links(files))
 	}
 	if out.Truncated {
 		a.result.FinishReason = "length"

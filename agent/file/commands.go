@@ -119,6 +119,8 @@ type writeArgs struct {
 	Data     []byte `json:"data"`
 	// Announced is the size of the whole file, if it is known, so that one that doesn't fit is refused at once.
 	Announced int64 `json:"announced,omitempty"`
+	// Paid says that the file counts towards the quota, but isn't refused for it.
+	Paid bool `json:"paid,omitempty"`
 }
 
 func errGivenUp() error {
@@ -128,8 +130,12 @@ func errGivenUp() error {
 // evalWrite stores the next piece of an upload. A piece that it has is a repetition, because an answer was lost.
 func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err error) {
 	u, err := readUpload(tx, a.TenantID, a.FileID)
+	var whole *File
+	if u == nil && err == nil {
+		whole, err = Find(tx, a.TenantID, a.FileID)
+	}
 	switch {
-	case err != nil:
+	case err != nil, whole != nil: // two nodes may store the same result
 		return none, err
 	case u == nil && a.Piece > 0:
 		return none, errGivenUp()
@@ -145,6 +151,9 @@ func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err err
 	t, err := tenancy.GetTenant(tx, a.TenantID)
 	if err != nil {
 		return none, err
+	}
+	if a.Paid {
+		t = &tenancy.Tenant{ID: t.ID}
 	}
 	u.Pieces, u.Bytes = a.Piece+1, u.Bytes+int64(len(a.Data))
 	if more := charged(max(u.Bytes, a.Announced)) - u.Charged; more > 0 {

@@ -46,6 +46,8 @@ type stored struct {
 	Key string `json:"key,omitempty"`
 	// Received is set if the file came with a run of another organisation.
 	Received bool `json:"received,omitempty"`
+	// Result is set if a run has produced the file.
+	Result bool `json:"result,omitempty"`
 	// KeepMS is Upload.Keep.
 	KeepMS int64 `json:"keep_ms,omitempty"`
 }
@@ -57,10 +59,10 @@ func (f *stored) period() time.Duration {
 
 // unusedPeriod returns how long the file stays after its upload.
 func (f *stored) unusedPeriod() time.Duration {
-	if f.KeepMS != 0 {
+	if f.KeepMS != 0 && !f.Result {
 		return min(f.period(), UploadTime)
 	}
-	return Kept
+	return f.period()
 }
 
 // charged returns how many bytes a file of n bytes counts towards the quota.

@@ -66,6 +66,8 @@ type Upload struct {
 	// Keep is set for a file of a run that is about to be created, and replaces Kept. If no run comes
 	// to use the file, it goes as soon as an unfinished upload does.
 	Keep time.Duration
+
+	paid bool // see Result.Paid
 }
 
 // Create reads an upload to its end and stores it as a file. It needs memory for one piece only. With an idempotency key that the caller has
@@ -134,7 +136,7 @@ func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (
 		}
 		if size > 0 && !known {
 			written = true
-			if err := s.send(ctx, writeArgs{f.TenantID, f.ID, n, piece[:size:size], max(u.Size, 0)}); err != nil {
+			if err := s.send(ctx, writeArgs{f.TenantID, f.ID, n, piece[:size:size], max(u.Size, 0), u.paid}); err != nil {
 				return written, err
 			}
 		}

@@ -25,16 +25,18 @@ func (s *State) foldDecision(body *payload.ToolCallDecided) {
 		call := *c.ToolCall // the original belongs to the model's answer
 		call.Arguments = body.Input
 		c.ToolCall, c.edited = &call, body.Input
+		s.bind(c)
 	}
 }
 
 // describeApproval adds to a call in run.waiting what another organisation needs to approve it.
 func (s *State) describeApproval(c *toolCall, waits *payload.WaitingCall) {
+	bound := false
 	if t := s.allowed(c.ToolID); t != nil {
-		waits.SeparateApprover = t.SeparateApprover
+		waits.SeparateApprover, bound = t.SeparateApprover, len(t.Bind) > 0
 	}
 	// In these cases no answer of the model has the input.
-	if (c.edited != nil || s.plan.OnlyCall != nil) && len(c.Arguments) <= maxAsked {
+	if (c.edited != nil || s.plan.OnlyCall != nil || bound) && len(c.Arguments) <= maxAsked {
 		waits.Input = c.Arguments
 	}
 }

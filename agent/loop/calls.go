@@ -22,7 +22,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		User: tool.User{ID: w.work.Request.Context.UserID, Origin: w.work.Origin}, Tool: action.Tool, EffectID: action.EffectID,
 		CorrelationID: w.work.CorrelationID, Traceparent: event.WithSpan(w.work.Traceparent, action.Span), Input: action.Requested.Input,
 		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
-		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange),
+		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange), Caller: w.work.Caller,
 	}
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}

@@ -105,6 +105,10 @@ type Tools interface {
 	CheckInput(t *agent.Tool, input json.RawMessage) error
 	// InputValue returns the value that a run's input stands for, if it fits the agent's input schema.
 	InputValue(schema json.RawMessage, text string) (json.RawMessage, error)
+	// Shares reports whether an agent's calls of a tool use memory that other runs use too.
+	Shares(*agent.Agent, *agent.Tool) bool
+	// CheckFiles returns an error unless an outside agent takes the files.
+	CheckFiles(ctx context.Context, t *agent.Tool, files []model.File) error
 }
 
 var _ Tools = (*tool.Set)(nil)

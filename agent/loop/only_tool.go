@@ -4,14 +4,17 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/model"
 )
 
 // planInput checks the run's input against the agent's input schema, which may have changed since
@@ -19,7 +22,7 @@ import (
 func (w *worker) planInput(p *Plan, a *agent.Agent) error {
 	schema := a.InputSchema
 	if len(schema) == 0 && a.OnlyTool != "" && len(p.Tools) == 1 {
-		schema = p.Tools[0].InputSchema
+		schema = p.Tools[0].ModelSchema()
 	}
 	started := func(e event.Envelope) bool { return e.Type == event.RunStarted }
 	if a.OnlyTool == "" && (len(schema) == 0 || slices.ContainsFunc(w.work.Journal, started)) {
@@ -29,6 +32,11 @@ func (w *worker) planInput(p *Plan, a *agent.Agent) error {
 	if err != nil || a.OnlyTool == "" {
 		return err
 	}
+	if len(p.Tools) == 1 && len(p.Files) > 0 {
+		if err := w.planFiles(p, slices.ContainsFunc(w.work.Journal, started)); err != nil {
+			return err
+		}
+	}
 	// No journal event plans this call, so every worker has to derive the same id. Partners choose
 	// the ids of their runs, hence the tenant.
 	sum := sha256.Sum256([]byte(w.work.TenantID + "/" + w.work.RunID))
@@ -37,31 +45,88 @@ func (w *worker) planInput(p *Plan, a *agent.Agent) error {
 	return nil
 }
 
+// planFiles refuses a run whose outside agent doesn't take its files, before anything is sent or charged.
+// A child run has all files of its parent, so the others are left out instead.
+func (w *worker) planFiles(p *Plan, started bool) error {
+	check := func(files ...model.File) error { return w.r.o.Tools.CheckFiles(w.r.ctx, &p.Tools[0], files) }
+	if w.work.Child {
+		p.Files = slices.DeleteFunc(slices.Clone(p.Files), func(f model.File) bool { return fault.Is(check(f), fault.InvalidRequest) })
+	}
+	if started { // the message may be on its way
+		return nil
+	}
+	return check(p.Files...)
+}
+
 // foldOnlyOutput takes the outcome of an only_tool agent's call as the end of the run.
 func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
-	value := json.RawMessage(body.Output)
-	var said string
-	var onlyText bool // an outside agent has answered in words, which are the run's output
-	if t := s.allowed(body.ToolID); t != nil && t.Card != nil && !body.Truncated {
-		if said, onlyText = tool.A2AText(value); onlyText {
-			value = json.RawMessage(said)
+	t := s.allowed(body.ToolID)
+	outside := t != nil && t.Card != nil
+	if body.Error != nil {
+		if s.fatal = body.Error; outside && s.plan.ForPartner {
+			s.fatal = blameHost(body.Error)
 		}
-	}
-	switch {
-	case body.Error != nil:
-		s.fatal = body.Error
 		return
-	case len(s.plan.OutputSchema) > 0:
+	}
+	value, words, truncated := json.RawMessage(body.Output), false, body.Truncated
+	var files json.RawMessage
+	if outside && !body.Truncated {
+		result := tool.A2AResultOf(value)
+		files, truncated = result.Files, result.Truncated
+		value, words = s.plan.answerIn(&result, value)
+	}
+	if len(s.plan.OutputSchema) > 0 {
 		if _, why := s.plan.valueOf(string(value)); why != "" {
 			misfit := fault.New(fault.Internal, "The tool's output doesn't fit the run's output_schema: %s", why)
 			s.fatal = new(payload.ErrorOf(misfit.With("reason", "output_schema")))
 			return
 		}
 	}
-	text, cut := tool.CutText(string(value), MaxOutput)
-	s.answer = &payload.Output{Type: "text", Text: payload.Text(text), Truncated: cut || body.Truncated}
-	if !s.plan.TextOnly && (!onlyText || len(s.plan.OutputSchema) > 0 && json.Valid(value)) &&
-		!s.answer.Truncated && len(value) > 0 && tool.EncodedLen(text)+len(value) <= MaxOutput {
+	room := MaxOutput - len(files)
+	text, cut := tool.CutText(string(value), room)
+	s.answer = &payload.Output{Type: "text", Text: payload.Text(text), Truncated: cut || truncated, Artifacts: files}
+	if !s.plan.TextOnly && (!words || len(s.plan.OutputSchema) > 0 && json.Valid(value)) &&
+		!s.answer.Truncated && len(value) > 0 && tool.EncodedLen(text)+len(value) <= room {
 		s.answer.Type, s.answer.Value = "json", value
 	}
+}
+
+// answerIn returns what an outside agent has answered: its only data part, its words, or else its whole
+// output. An output schema may have been written for the last.
+func (p *Plan) answerIn(r *tool.A2AResult, whole json.RawMessage) (answer []byte, words bool) {
+	fits := func(value []byte) bool {
+		if len(p.OutputSchema) == 0 {
+			return false
+		}
+		_, why := p.valueOf(string(value))
+		return why == ""
+	}
+	switch {
+	case r.Data != nil && fits(r.Data):
+		return r.Data, false
+	case r.Data == nil && r.Files == nil && !r.More:
+		return []byte(r.Text), true
+	case r.More || fits(whole) || r.Data == nil && r.Text == "":
+	case r.Data == nil:
+		return []byte(r.Text), true
+	case r.Text == "" || len(p.OutputSchema) > 0:
+		return r.Data, false
+	}
+	return whole, false
+}
+
+// blameHost returns the error of a partner's run whose outside agent has failed. Unless the agent has
+// objected to the message, the cause is the host's: its credentials, its address or its agent.
+func blameHost(e *payload.Error) *payload.Error {
+	fromAgent := e.Details["status"] != nil || e.Details["state"] != nil || e.Details["field"] == "tool.config.url"
+	if !fromAgent || e.Details[a2a.ForCaller] != nil || e.Code != fault.InvalidRequest && e.Code != fault.NotFound {
+		return e
+	}
+	hosts := *e
+	if hosts.Code = fault.Unavailable; e.Details["state"] != nil && e.Details["state"] != "refused" { // it had taken the task
+		hosts.Details = maps.Clone(e.Details)
+		hosts.Details["outcome"] = "unknown"
+	}
+	hosts.Retryable = !hosts.Uncertain()
+	return &hosts
 }

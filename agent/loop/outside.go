@@ -110,6 +110,9 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*service.Ope
 		open.Needs, open.Served = run.NeedsResult, run.Served{
 			Queue: served.Queue, Name: served.Name, TimeoutMS: served.Timeout.Milliseconds(), Repeatable: s.plan.Repeatable(t, c.Arguments),
 		}
+		if t.SendCaller {
+			open.Caller = s.plan.Caller
+		}
 	case agentID != "":
 		open.Needs, open.Child = run.NeedsRun, &service.Child{RunID: s.plan.Source.ID(id.Run), AgentID: agentID, Text: tool.AgentInput(c.Arguments)}
 		open.Child.Options, open.Child.Restored = s.plan.childOptions(t), c.Restored

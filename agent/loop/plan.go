@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -58,6 +59,7 @@ func (w *worker) plan() (*Plan, error) {
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
 		CanPark: work.CanPark, NoQuestions: work.NoQuestions, Withheld: work.Withheld, ForPartner: work.Origin != "",
+		Caller:    work.Caller,
 		Limited:   work.Limited || work.Priced,
 		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval},
 	}
@@ -98,7 +100,7 @@ func (w *worker) plan() (*Plan, error) {
 			p.MaxParallel = work.Request.Options.MaxParallelCalls
 		}
 		p.Contexts = work.ToolContexts
-		p.omitBlocked(work.Auth.PolicyContext, work.PrivateMemory && tool.SharesMemory(a))
+		p.omitBlocked(work.Auth.PolicyContext, func(t *agent.Tool) bool { return work.PrivateMemory && tools.Shares(a, t) })
 		p.omitUnsupported()
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		p.Terms = work.Terms

@@ -37,7 +37,9 @@ func (s *State) recorded(c *toolCall) *replay.Call {
 	if c.decided != nil {
 		arguments = c.shown
 	}
-	return s.plan.Recording.Find(c.ToolID, arguments, t != nil && t.In(s.plan.LooseTools))
+	// Of an only_tool agent's call, the journal has only the arguments with the bound ones filled in.
+	loose := t != nil && (t.In(s.plan.LooseTools) || s.plan.OnlyCall != nil && len(t.Bind) > 0)
+	return s.plan.Recording.Find(c.ToolID, arguments, loose)
 }
 
 // replayCall records a call with the outcome that it had in the source, or fails the run. All events

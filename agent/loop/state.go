@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/replay"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/negotiation"
@@ -57,6 +58,8 @@ type Plan struct {
 	Withheld bool
 	// ForPartner says that the run came from another organisation, or is below one that did.
 	ForPartner bool
+	// Caller is whom the run works for, or nil if that is unknown.
+	Caller *caller.Caller
 	// Terms are those of the offer under which a partner's run was accepted, or nil.
 	Terms *negotiation.Terms
 	// Files are the images and files that Input comes with.
@@ -188,6 +191,7 @@ func NewState(p *Plan) *State {
 	s.turns.restoreInput(p.Client.Turns, s.messages)
 	if p.OnlyCall != nil {
 		s.calls = []*toolCall{{ToolCall: p.OnlyCall}}
+		s.bind(s.calls[0])
 	}
 	return s
 }
@@ -298,6 +302,7 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 	s.calls = make([]*toolCall, len(body.Output.ToolCalls))
 	for i := range body.Output.ToolCalls {
 		s.calls[i] = &toolCall{ToolCall: &body.Output.ToolCalls[i]}
+		s.bind(s.calls[i])
 	}
 	if len(s.calls) == 0 {
 		s.foldOutputText(body)

@@ -314,9 +314,13 @@ func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
 // run returns the action that makes a tool call.
 func (s *State) run(c *toolCall) Action {
 	c.running = true
+	exchange := tool.Exchange{Context: s.plan.Contexts[c.ToolID]}
+	if s.plan.OnlyCall != nil { // an outside agent stands in for the model
+		exchange.Files, exchange.Earlier = s.plan.Files, s.plan.History
+	}
 	return Action{
 		Kind: CallTool, Tool: s.allowed(c.ToolID), Requested: c.requested, EffectID: c.effectID, Span: c.step.span,
-		Question: c.asked, Answer: c.reply, Exchange: tool.Exchange{Context: s.plan.Contexts[c.ToolID]},
+		Question: c.asked, Answer: c.reply, Exchange: exchange,
 	}
 }
 

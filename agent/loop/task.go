@@ -27,12 +27,12 @@ type taskState struct {
 	cancelUntil time.Time           // a canceled run waits for its tasks until then
 }
 
-// omitBlocked leaves out the outside agents that must not get the run's data and, with noMemory, the
-// memory tools.
-func (p *Plan) omitBlocked(policy tenancy.PolicyContext, noMemory bool) {
+// omitBlocked leaves out the outside agents that must not get the run's data and the tools that would
+// share memory against the terms of a partner's offer.
+func (p *Plan) omitBlocked(policy tenancy.PolicyContext, oversharing func(*agent.Tool) bool) {
 	p.Tools = slices.DeleteFunc(p.Tools, func(t agent.Tool) bool {
 		err := tool.CheckPolicy(&t, policy)
-		if noMemory && (t.ID == tool.KVGet || t.ID == tool.KVPut) {
+		if oversharing(&t) {
 			err = fault.New(fault.Forbidden, "The agent shares its memory with other runs, and the partner's offer doesn't allow that.")
 		}
 		if err == nil {

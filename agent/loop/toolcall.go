@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -24,6 +25,7 @@ type toolCall struct {
 	decided   *payload.ToolCallDecided
 	outside   *run.WaitingCall // set while somebody else is to give the outcome
 	running   bool             // this worker is making the call
+	unbound   error            // why its bound arguments can't be filled in
 	question
 	edit
 	answer *model.Message // the outcome as the model reads it
@@ -166,8 +168,10 @@ func (s *State) refusal(c *toolCall) error {
 		return fault.New(fault.Forbidden, "The run may not call %s; go on without it.", c.ToolID)
 	case c.Unfit != "":
 		return fault.Invalid("arguments", "%s", c.Unfit)
+	case s.plan.Caller == nil && s.allowed(c.ToolID).SendCaller:
+		return caller.ErrUnknown()
 	}
-	return nil
+	return c.unbound
 }
 
 // refuse records a call that isn't made, or doesn't go on.

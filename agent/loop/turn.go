@@ -45,7 +45,7 @@ func (s *State) prepare() Action {
 		request.Tools = make([]model.Tool, len(s.plan.Tools))
 		for i := range s.plan.Tools {
 			t := &s.plan.Tools[i]
-			request.Tools[i] = model.Tool{ID: t.ID, Name: tool.NameOf(t), Description: t.Description, InputSchema: t.InputSchema}
+			request.Tools[i] = model.Tool{ID: t.ID, Name: tool.NameOf(t), Description: t.Description, InputSchema: t.ModelSchema()}
 		}
 	}
 	s.applyParameters(request)

@@ -261,6 +261,8 @@ type Output struct {
 	Value json.RawMessage `json:"value,omitempty"`
 	// ToolCalls are the calls of the client's tools with which the run ends.
 	ToolCalls []ClientCall `json:"tool_calls,omitempty"`
+	// Artifacts describes the files that the run has produced.
+	Artifacts json.RawMessage `json:"artifacts,omitempty"`
 }
 
 // ClientCall is a call of a tool that the run's creator executes.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -162,6 +163,8 @@ type Served struct {
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 	// Repeatable says that another worker may make the call again if this one is lost.
 	Repeatable bool `json:"repeatable,omitempty"`
+	// Caller is set if the tool has send_caller.
+	Caller *caller.Caller `json:"caller,omitempty"`
 }
 
 // CallError is the outcome of a call that somebody lets fail.

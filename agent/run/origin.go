@@ -16,6 +16,15 @@ type Origin struct {
 	TenantID string `json:"tenant_id"`
 }
 
+// TurnOf tells an executor that a run is a turn of a conversation, whose id stays with the origin.
+type TurnOf struct {
+	// Earlier are those of the previous MaxEarlierTurns turns that the same executor has had, the latest first.
+	Earlier []string `json:"earlier_run_ids,omitempty"`
+}
+
+// MaxEarlierTurns limits TurnOf.Earlier.
+const MaxEarlierTurns = 8
+
 // Owns reports whether a run with the origin o belongs to the caller by. Its TenantID is "" if the caller hasn't named its tenant.
 func (o *Origin) Owns(by Origin) bool {
 	return o.PeeringID == by.PeeringID && (by.TenantID == "" || o.TenantID == by.TenantID)

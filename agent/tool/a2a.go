@@ -8,13 +8,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/model"
 )
 
 // A2A is the kind of tools that are outside agents of the Agent2Agent protocol. Invoke only sends a
@@ -26,9 +27,15 @@ type A2A struct {
 	Usable func() error
 	// Screen, if set, returns why the tenant's policy doesn't let an agent's run send text, or nil.
 	Screen func(ctx context.Context, tenantID, agentID, text string) error
+	// Files, if set, lets messages and results have files. ScreenFile, if set, is like Screen for those.
+	Files      A2AFiles
+	ScreenFile func(ctx context.Context, tenantID, agentID, fileID string) error
 }
 
 var _ Kind = (*A2A)(nil)
+
+// errNotSaved is in the chain of an error of the store that has kept a result's file from being saved.
+var errNotSaved = errors.New("tool: a file of the result was not saved")
 
 // Pending is the error of a call whose outcome is that of an outside agent's open task.
 type Pending struct {
@@ -45,6 +52,10 @@ type Exchange struct {
 	Context json.RawMessage
 	// Delivered is set unless the agent has certainly not accepted the message.
 	Delivered bool
+	// Files go with the message. Earlier are the conversation's messages, which an agent gets that has no
+	// context for them.
+	Files   []model.File
+	Earlier []model.Message
 }
 
 // a2aState is the content of Pending.State and, with only its first two members, of Exchange.Context.
@@ -59,6 +70,10 @@ type a2aState struct {
 	// Asked identifies the last question.
 	Asked       string `json:"asked,omitempty"`
 	NoQuestions bool   `json:"no_questions,omitempty"`
+	// RunID and ForPartner say for whom the files of the result are stored. WithFiles says that the message had some.
+	RunID      string `json:"run_id,omitempty"`
+	ForPartner bool   `json:"for_partner,omitempty"`
+	WithFiles  bool   `json:"with_files,omitempty"`
 }
 
 func (s a2aState) encode() json.RawMessage {
@@ -101,16 +116,21 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 	if err != nil {
 		return nil, err
 	}
-	if k.Screen != nil {
-		if err := k.Screen(ctx, in.Auth.TenantID, in.AgentID, m.Text); err != nil {
+	m.Metadata = metadataOf(in)
+	send := func() (*a2a.Task, error) {
+		if m.ContextID == "" && m.Data == nil && in.Answer == nil {
+			m.Transcript = transcript(exchange.Earlier)
+		}
+		if err := k.screen(ctx, in, &m); err != nil {
 			return nil, fmt.Errorf("%w: %w", errUnsent, err)
 		}
+		return c.send(ctx, m, in.Tool.Idempotent, exchange)
 	}
-	task, err := c.send(ctx, m, in.Tool.Idempotent, exchange)
-	refused := !exchange.Delivered && (fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.NotFound))
+	task, err := send()
+	refused := !exchange.Delivered && !errors.Is(err, errUnsent) && (fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.NotFound))
 	if refused && in.Answer == nil && m.ContextID != "" { // the agent may have forgotten the context
 		m.ContextID, c.state.ContextID = "", ""
-		task, err = c.send(ctx, m, in.Tool.Idempotent, exchange)
+		task, err = send()
 	}
 	if err != nil && !exchange.Delivered && in.Answer == nil {
 		return nil, fmt.Errorf("%w: %w", errUnsent, err)
@@ -122,10 +142,29 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		exchange.Context = a2aState{Target: c.state.Target, ContextID: task.ContextID}.encode()
 	}
 	if task.State.Final() {
-		return c.outcome(task)
+		output, err := c.outcome(ctx, task)
+		for errors.Is(err, errNotSaved) && retry.Transient(err) && retry.Wait(ctx, nil, time.Second) {
+			output, err = c.outcome(ctx, task)
+		}
+		return output, err
 	}
 	c.state.TaskID, c.state.SentMS, c.state.NoQuestions = task.ID, time.Now().UnixMilli(), in.NoQuestions
 	return nil, &Pending{State: c.state.encode()}
+}
+
+// screen returns why the tenant's policy doesn't let a message leave, or nil.
+func (k *A2A) screen(ctx context.Context, in *Invocation, m *a2a.Message) (err error) {
+	for _, text := range []string{m.Text, m.Transcript} {
+		if err == nil && text != "" && k.Screen != nil {
+			err = k.Screen(ctx, in.Auth.TenantID, in.AgentID, text)
+		}
+	}
+	for _, f := range m.Files {
+		if err == nil && k.ScreenFile != nil {
+			err = k.ScreenFile(ctx, in.Auth.TenantID, in.AgentID, f.ID)
+		}
+	}
+	return err
 }
 
 // a2aCall is one call of an outside agent.
@@ -133,6 +172,9 @@ type a2aCall struct {
 	*a2a.Client
 	state a2aState
 	quote func([]byte) string
+	// files stores the files of the result for the tenant; it may be nil.
+	files    A2AFiles
+	tenantID string
 }
 
 // begin checks that the agent still has the pinned card, and returns the call's first message.
@@ -141,7 +183,9 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	if err != nil || in.Tool.Card == nil {
 		return nil, m, cmp.Or[error](err, fault.New(fault.Internal, "%s has no card", in.Tool.ID))
 	}
-	card, err := a2a.FetchCard(ctx, o)
+	bounded, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	card, err := a2a.FetchCard(bounded, o)
 	if err != nil {
 		return nil, m, fmt.Errorf("%w: %w", errUnsent, err)
 	}
@@ -149,7 +193,8 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 		return nil, m, fault.New(fault.Conflict, "The agent card has changed (%s); accept it with 'agentos tools refresh %s'.",
 			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")
 	}
-	c = &a2aCall{Client: a2a.New(o, card), state: a2aState{Target: interfaceOf(in.Tool.Card)}, quote: o.Quote}
+	c = &a2aCall{Client: a2a.New(o, card), quote: o.Quote, files: k.Files, tenantID: in.Tool.TenantID}
+	c.state = a2aState{Target: interfaceOf(in.Tool.Card), RunID: in.RunID, ForPartner: in.User.Origin != ""}
 	var former a2aState
 	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
 		c.state.ContextID = former.ContextID
@@ -158,7 +203,9 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	if m.Text == string(in.Input) {
 		m.Data = in.Input
 	}
-	return c, m, nil
+	err = k.attach(ctx, &m, in)
+	c.state.WithFiles = len(m.Files) > 0
+	return c, m, err
 }
 
 // answer returns the message with the answer to the task's question.
@@ -185,6 +232,7 @@ func (k *A2A) resume(t *agent.Tool, state json.RawMessage) (*a2aCall, error) {
 	}
 	o, err := k.options(t)
 	c.Client, c.quote = a2a.New(o, (*a2a.Card)(t.Card)), o.Quote
+	c.files, c.tenantID = k.Files, t.TenantID
 	return c, err
 }
 
@@ -202,14 +250,28 @@ func (c *a2aCall) send(ctx context.Context, m a2a.Message, idempotent bool, exch
 	}
 }
 
+// crashPrefix begins the status with which the JavaScript SDK reports an agent's exception.
+const crashPrefix = "Agent execution error"
+
 // outcome returns the output or the error of a task that has ended or can't go on.
-func (c *a2aCall) outcome(task *a2a.Task) (json.RawMessage, error) {
+func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage, error) {
 	if task.State == a2a.Completed {
-		return rawjson.Marshal(task.Result)
+		if err := c.saveFiles(ctx, &task.Result); err != nil {
+			return nil, err
+		}
+		return encodeResult(task.Result)
 	}
 	err := fault.New(fault.InvalidRequest, "The agent's task is in the state %s.", task.State).With("state", string(task.State))
-	if said := c.quote([]byte(task.Status.Text)); said != "" {
+	said := c.quote([]byte(task.Status.Text))
+	if said != "" {
 		err.Message += " The agent says: " + said
+	}
+	switch explained := task.Explained && said != "" && !strings.HasPrefix(said, crashPrefix); {
+	case task.State == a2a.Failed && !explained: // it has crashed
+		err.Code, err.Message = fault.Unavailable, err.Message+" "+CheckFirst
+		return nil, err.Unknown()
+	case task.State == a2a.Failed, task.State == a2a.Rejected:
+		return nil, err.With(a2a.ForCaller, cmp.Or(said, "The request was rejected."))
 	}
 	return nil, err
 }

@@ -29,7 +29,7 @@ type A2AConfig struct {
 	Region string `json:"region,omitempty"`
 	// PerCallUSD is what each call counts against limits and budgets.
 	PerCallUSD float64 `json:"per_call_usd,omitempty"`
-	// TimeoutMS limits sending a message, not the task.
+	// TimeoutMS limits the wait for the response to a message, not the task; 0 means as long as the run may.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 const (
@@ -35,7 +36,11 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	bounded, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	age := time.Since(time.UnixMilli(c.state.SentMS))
-	task, err := c.Get(bounded, c.state.TaskID)
+	get := c.Get
+	if c.state.WithFiles {
+		get = c.GetWithoutFiles
+	}
+	task, err := get(bounded, c.state.TaskID)
 	switch {
 	case err != nil && fault.CodeOf(err).Retryable() && !errors.Is(err, a2a.ErrBadResponse):
 	case fault.Is(err, fault.NotFound) && age < unknownTaskGrace:
@@ -53,8 +58,12 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 		c.cancel(ctx) // nobody can give the agent what it waits for
 		fallthrough
 	case task.State.Final():
-		if status.Output, status.Err = c.outcome(task); status.Err == nil {
+		if status.Output, status.Err = c.outcome(ctx, task); status.Err == nil {
 			status.Output, status.Truncated = Cut(status.Output)
+		} else if errors.Is(status.Err, errNotSaved) && retry.Transient(status.Err) {
+			status.Err = nil // the next poll gets the result again
+		} else if errors.Is(status.Err, errNotSaved) {
+			status.Err = uncertain(status.Err)
 		}
 	}
 	return status

@@ -21,17 +21,28 @@ const kvNamespace = "kv"
 // RunNamespace returns the namespace with the memory of a run, which ends with the run.
 func RunNamespace(runID string) string { return kvNamespace + ".run." + runID }
 
-// SharesMemory reports whether a partner's runs of a would use the same memory as other runs.
+// SharesMemory reports whether a partner's runs of a would use the same key-value memory as other runs.
 func SharesMemory(a *agent.Agent) bool {
-	return (a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory) &&
-		(slices.Contains(a.ToolIDs, KVGet) || slices.Contains(a.ToolIDs, KVPut))
+	return ownerShares(a) && (slices.Contains(a.ToolIDs, KVGet) || slices.Contains(a.ToolIDs, KVPut))
+}
+
+func ownerShares(a *agent.Agent) bool {
+	return a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory
+}
+
+// checkGrant returns fault.Forbidden for a run from another organisation that lacks scope.
+func (in *Invocation) checkGrant(scope tenancy.Scope) error {
+	if in.User.Origin != "" && !in.Auth.Has(scope) {
+		return fault.New(fault.Forbidden, "The grant doesn't give the scope %s.", scope).With("scope", string(scope))
+	}
+	return nil
 }
 
 // namespace returns the memory namespace of the owner that the agent's definition names. Nothing in it comes from the model.
 // A run from another organisation needs scope for it.
 func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
-	if in.User.Origin != "" && !in.Auth.Has(scope) {
-		return "", fault.New(fault.Forbidden, "The grant doesn't give the scope %s.", scope).With("scope", string(scope))
+	if err := in.checkGrant(scope); err != nil {
+		return "", err
 	}
 	switch in.MemoryOwner {
 	case "":

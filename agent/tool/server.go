@@ -13,9 +13,11 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
@@ -120,6 +122,9 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	o.Questions = o.Questions && !in.NoQuestions
 	key, source := k.source(in, targetOf(config.ServerConfig), o)
 	defer k.sweeper.schedule()
+	if in.Caller != nil {
+		ctx = mcp.WithMeta(ctx, caller.MetaKey, rawjson.MustMarshal(in.Caller))
+	}
 	result, lost, err := k.sessions.Call(ctx, key, source, func(session *mcp.Session) (mcp.Result, error) {
 		if in.Answer != nil {
 			return session.Continue(ctx, config.Name, in.Input, in.Question, in.Answer)

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -48,6 +49,8 @@ type Invocation struct {
 	Attachments *payload.Attachments
 	// Exchange may be set for the call of an outside agent.
 	Exchange *Exchange
+	// Caller is whom the run works for. Kinds get it only if the tool has SendCaller.
+	Caller *caller.Caller
 }
 
 // User identifies whom a run is for.
@@ -151,6 +154,9 @@ func (s *Set) Timeout(t *agent.Tool) time.Duration {
 	if served, ok := ServedBy(t); ok {
 		return served.Timeout
 	}
+	if t.Card != nil && A2AConfigOf(t).TimeoutMS == 0 { // many agents respond only when they are done
+		return agent.MaxTimeoutMS * time.Millisecond
+	}
 	if len(t.Config) == 0 {
 		return s.timeout
 	}
@@ -177,6 +183,11 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 	}
 	if err := s.checkInput(in.Tool, in.Input); err != nil {
 		return nil, false, err
+	}
+	if !in.Tool.SendCaller {
+		in.Caller = nil
+	} else if in.Caller == nil {
+		return nil, false, caller.ErrUnknown()
 	}
 	if ctx.Err() != nil { // a kind may not notice that before it has sent its request
 		return nil, false, fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx))

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -58,6 +59,7 @@ type webhookBody struct {
 	ToolID   string          `json:"tool_id"`
 	CallID   string          `json:"tool_call_id"`
 	Input    json.RawMessage `json:"input"`
+	Caller   *caller.Caller  `json:"caller,omitempty"`
 }
 
 // Invoke implements Kind. The output is the response body: unchanged if it is JSON, and as a JSON string otherwise.
@@ -67,7 +69,7 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 		return nil, fault.New(fault.Internal, "config of %s", in.Tool.ID).Because(err)
 	}
 	body, err := json.Marshal(webhookBody{
-		TenantID: in.Auth.TenantID, RunID: in.RunID, ToolID: in.Tool.ID, CallID: in.EffectID, Input: in.Input,
+		TenantID: in.Auth.TenantID, RunID: in.RunID, ToolID: in.Tool.ID, CallID: in.EffectID, Input: in.Input, Caller: in.Caller,
 	})
 	if err != nil {
 		return nil, err

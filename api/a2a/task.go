@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runwatch"
 	"github.com/nexixai/agentos/internal/approval"
@@ -183,6 +184,9 @@ func output(run *client.Run) []part {
 	}
 	if len(run.Output.Value) > 0 {
 		return []part{{Data: run.Output.Value}}
+	}
+	if files := file.Results(run.ID, run.Output.Artifacts); len(files) > 0 {
+		return []part{textPart(run.Output.Text), textPart("\n\n" + file.Links(files))}
 	}
 	return []part{textPart(run.Output.Text)}
 }

@@ -103,6 +103,10 @@ type Tool struct {
 	Config      json.RawMessage `json:"config,omitempty"`
 	// SeparateApprover says that the requester of a call may not approve it.
 	SeparateApprover bool `json:"separate_approver,omitempty"`
+	// SendCaller tells the tool whom each call is made for. Bind fills in arguments with that: it maps
+	// their names to user_id, principal_id or partner.
+	SendCaller bool              `json:"send_caller,omitempty"`
+	Bind       map[string]string `json:"bind,omitempty"`
 	// Offers are the tools of an MCP server as they were when the tenant last accepted them, and LeftOut those that can't be used. The node
 	// sets both. In lists, the offers have no input schema.
 	Offers  []OfferedTool `json:"offers,omitempty"`
@@ -123,6 +127,8 @@ type AgentCard struct {
 	Description string   `json:"description"`
 	Version     string   `json:"version"`
 	Skills      []string `json:"skills,omitempty"`
+	// InputModes are the media types that the agent takes.
+	InputModes []string `json:"input_modes,omitempty"`
 	// URL, Binding, ProtocolVersion and Tenant describe the interface that is used.
 	URL             string `json:"url"`
 	Binding         string `json:"binding"`
@@ -200,6 +206,12 @@ type Memory struct {
 // GetMemory returns the value stored under a key of a namespace.
 func (c *Client) GetMemory(ctx context.Context, namespace, key string) (*Memory, error) {
 	return get[Memory](ctx, c, "memory", "/v1/memory/{ns}/{key}", namespace, key)
+}
+
+// Memories lists the values of a namespace, in the order of their keys.
+func (c *Client) Memories(namespace string) *List[Memory] {
+	path, err := route("/v1/memory/{ns}", namespace)
+	return &List[Memory]{c: c, path: path, plural: "memories", err: err}
 }
 
 // PutMemory stores a value, which may be any JSON, with optional metadata that searches can filter by.

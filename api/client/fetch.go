@@ -56,6 +56,22 @@ type FetchedCall struct {
 	IdempotencyKey string `json:"idempotency_key"`
 	// RemainingMS is how long the result is waited for, from now on.
 	RemainingMS int64 `json:"remaining_ms"`
+	// Caller is whom the call is made for, if the tool has send_caller; otherwise nil.
+	Caller *Caller `json:"caller,omitempty"`
+}
+
+// Caller is whom a run works for.
+type Caller struct {
+	// Organization and TenantID are the host's own, or those of the partner that has sent the run.
+	Organization string `json:"organization"`
+	TenantID     string `json:"tenant_id"`
+	// PrincipalID and UserID are unique only within that tenant. UserID is the claim of the run's creator.
+	PrincipalID string `json:"principal_id"`
+	UserID      string `json:"user_id,omitempty"`
+	// AgentID is the agent that makes the call.
+	AgentID string `json:"agent_id"`
+	// Via has the trust domains that the run passed before the partner, as the partner reports them.
+	Via []string `json:"via,omitempty"`
 }
 
 // FetchCalls gets the calls of a queue for a tool worker. It is not retried: if the answer is lost, the next fetch gets the same calls.

@@ -101,6 +101,14 @@ type OfferDetails struct {
 	Description  string          `json:"description"`
 	InputSchema  json.RawMessage `json:"input_schema,omitempty"`
 	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+	// Outside is set if an agent outside of AgentOS does the work.
+	Outside *OutsideAgent `json:"outside_agent,omitempty"`
+}
+
+// OutsideAgent says what an outside agent can do. None streams, calls the client's tools or reads an output schema.
+type OutsideAgent struct {
+	// FileTypes are the media types of the files that it takes, such as application/pdf or image/*.
+	FileTypes []string `json:"file_types"`
 }
 
 // OfferSummary is an offer as a peer reports it with its capabilities.

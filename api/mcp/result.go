@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runwatch"
 	"github.com/nexixai/agentos/internal/mcp/server"
@@ -76,6 +77,9 @@ func (w *watch) setOutput(r *server.Result) {
 		r.Text, value = out.Text, out.Value
 		if out.Truncated {
 			r.Text += "\n[The answer was cut off.]"
+		}
+		if files := file.Results(w.run.ID, out.Artifacts); len(files) > 0 && len(value) == 0 {
+			r.Text += "\n\n" + file.Links(files)
 		}
 	}
 	promised := len(w.outputSchema) > 0

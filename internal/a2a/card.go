@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"mime"
 	"net"
 	"net/http"
 	"net/url"
@@ -43,9 +44,12 @@ type Card struct {
 	Skills []string
 	// URL, Binding, ProtocolVersion and Tenant describe the chosen interface.
 	URL, Binding, ProtocolVersion, Tenant string
+	// InputModes are the media types that the agent or one of its skills takes, sorted.
+	InputModes []string
 }
 
-// Changes names the members in which two cards differ.
+// Changes names the members in which two cards differ, as far as models read them or they say where
+// messages go.
 func (c *Card) Changes(other *Card) (names []string) {
 	for _, member := range []struct {
 		name string
@@ -53,7 +57,6 @@ func (c *Card) Changes(other *Card) (names []string) {
 	}{
 		{"name", c.Name == other.Name},
 		{"description", c.Description == other.Description},
-		{"version", c.Version == other.Version},
 		{"skills", slices.Equal(c.Skills, other.Skills)},
 		{"url", c.URL == other.URL},
 		{"binding", c.Binding == other.Binding},
@@ -71,8 +74,12 @@ func (c *Card) Changes(other *Card) (names []string) {
 // it rejects a whole card for a form of securitySchemes that it doesn't know.
 type wireCard struct {
 	Name, Description, Version string
-	Skills                     []struct{ Name, Description string }
-	Capabilities               struct {
+	DefaultInputModes          []string
+	Skills                     []struct {
+		Name, Description string
+		InputModes        []string
+	}
+	Capabilities struct {
 		Extensions []struct {
 			URI      string
 			Required bool
@@ -158,8 +165,28 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 	}
 	for _, skill := range w.Skills[:min(len(w.Skills), maxSkills)] {
 		c.Skills = append(c.Skills, truncate.Text(strings.TrimSuffix(skill.Name+": "+skill.Description, ": "), maxSkill))
+		w.DefaultInputModes = append(w.DefaultInputModes, skill.InputModes...)
 	}
+	c.InputModes = mediaTypes(w.DefaultInputModes)
 	return c, nil
+}
+
+// maxModes limits Card.InputModes.
+const maxModes = 32
+
+// mediaTypes returns the modes that are media types, without their parameters. Older cards also have
+// single words, of which "text" means no file.
+func mediaTypes(modes []string) (types []string) {
+	for _, mode := range modes {
+		mode, _, _ = mime.ParseMediaType(mode)
+		mode = cmp.Or(map[string]string{"*": "*/*", "file": "*/*", "image": "image/*"}[mode], mode)
+		if strings.Contains(mode, "/") && len(mode) <= maxName {
+			types = append(types, mode)
+		}
+	}
+	slices.Sort(types)
+	types = slices.Compact(types)
+	return types[:min(len(types), maxModes)]
 }
 
 // endpoints returns the supported interfaces in the card's order, those of version 1.0 first.

@@ -3,6 +3,7 @@ package a2a
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -37,30 +38,81 @@ type Message struct {
 	// Text is the content, unless Data is set, which encodes as JSON.
 	Text string
 	Data any
+	// Transcript, unless "", follows the content as a text of its own. Files come last.
+	Transcript string
+	Files      []File
+	Metadata   map[string]json.RawMessage
+}
+
+// ForCaller is the detail of an error with a text that may reach whoever has asked the agent, even if
+// the rest of the error is withheld from them.
+const ForCaller = "agent_message"
+
+// historyLength returns how many of a task's messages to ask for. The last may be the result, but
+// until there is one, it is the message that was sent, with all of its files.
+func historyLength(withFiles bool) *int {
+	if withFiles {
+		return new(0)
+	}
+	return new(1)
 }
 
 // Send sends a message, and returns without waiting for the task's end. A message in response is
 // returned as a completed task.
 func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
-	part := sdk.NewTextPart(m.Text)
+	parts := sdk.ContentParts{sdk.NewTextPart(m.Text)}
 	if m.Data != nil {
-		part = sdk.NewDataPart(m.Data)
+		parts[0] = sdk.NewDataPart(m.Data)
+	}
+	if m.Transcript != "" { // many agents read only the first part
+		parts = append(parts, sdk.NewTextPart(m.Transcript))
+	}
+	for _, f := range m.Files {
+		parts = append(parts, &sdk.Part{Content: sdk.Raw(f.Content), Filename: f.Name, MediaType: f.MediaType})
 	}
 	request := &sdk.SendMessageRequest{
-		Tenant: c.card.Tenant, Config: &sdk.SendMessageConfig{ReturnImmediately: true, HistoryLength: new(1)},
+		Tenant: c.card.Tenant, Config: &sdk.SendMessageConfig{ReturnImmediately: true, HistoryLength: historyLength(len(m.Files) > 0)},
 		Message: &sdk.Message{
-			ID: m.ID, TaskID: sdk.TaskID(m.TaskID), ContextID: m.ContextID, Role: sdk.MessageRoleUser, Parts: sdk.ContentParts{part},
+			ID: m.ID, TaskID: sdk.TaskID(m.TaskID), ContextID: m.ContextID, Role: sdk.MessageRoleUser, Parts: parts,
 		},
 	}
-	return c.call(func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
+	for name, value := range m.Metadata {
+		request.Message.SetMeta(name, value)
+	}
+	task, err := c.call(func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
 		return t.SendMessage(ctx, params, request)
 	})
+	if err == nil && len(m.Files) > 0 && task.lacksMessage() {
+		if whole, err := c.Get(ctx, task.ID); err == nil {
+			return whole, nil
+		}
+	}
+	return task, err
+}
+
+// lacksMessage reports whether the task's result or question can only be in its history.
+func (t *Task) lacksMessage() bool {
+	empty := t.Result.Text == "" && len(t.Result.Data)+len(t.Result.Files) == 0
+	return t.ID != "" && !t.Explained && (t.State == InputRequired || t.State == Completed && empty)
 }
 
 // Get returns a task. The error is fault.NotFound if the agent doesn't know it.
 func (c *Client) Get(ctx context.Context, taskID string) (*Task, error) {
+	return c.get(ctx, taskID, false)
+}
+
+// GetWithoutFiles is Get for a task whose message had files, which it doesn't fetch back each time.
+func (c *Client) GetWithoutFiles(ctx context.Context, taskID string) (*Task, error) {
+	if task, err := c.get(ctx, taskID, true); err != nil || !task.lacksMessage() {
+		return task, err
+	}
+	return c.Get(ctx, taskID)
+}
+
+func (c *Client) get(ctx context.Context, taskID string, withFiles bool) (*Task, error) {
+	request := &sdk.GetTaskRequest{Tenant: c.card.Tenant, ID: sdk.TaskID(taskID), HistoryLength: historyLength(withFiles)}
 	return c.call(func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
-		return t.GetTask(ctx, params, &sdk.GetTaskRequest{Tenant: c.card.Tenant, ID: sdk.TaskID(taskID), HistoryLength: new(1)})
+		return t.GetTask(ctx, params, request)
 	})
 }
 
@@ -134,5 +186,9 @@ func (c *Client) translate(host string, err error) error {
 	case errors.Is(err, sdk.ErrInternalError), errors.Is(err, sdk.ErrServerError), errors.Is(err, sdk.ErrInvalidAgentResponse):
 		return fault.New(fault.Unavailable, "%.200s failed: %s", host, said).With("service", host)
 	}
-	return fault.New(fault.InvalidRequest, "%.200s refused the request: %s", host, said)
+	refusal := fault.New(fault.InvalidRequest, "%.200s refused the request: %s", host, said)
+	if errors.Is(err, sdk.ErrInvalidParams) || errors.Is(err, sdk.ErrUnsupportedContentType) {
+		return refusal.With(ForCaller, said)
+	}
+	return refusal.With("state", "refused")
 }

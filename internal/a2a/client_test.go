@@ -71,7 +71,7 @@ func TestClient_Errors(t *testing.T) {
 		{"JSONRPC", 200, `{"error":{"code":-32602,"data":[null]}}`, fault.Unavailable, true},
 		{"JSONRPC", 200, "<html>", fault.Unavailable, true},
 		{"JSONRPC", 200, `{"result":null}`, fault.Unavailable, true},
-		{"JSONRPC", 200, strings.Repeat(" ", 4<<20) + `{"result":` + newTask + "}", fault.Unavailable, true},
+		{"JSONRPC", 200, strings.Repeat(" ", 12<<20) + `{"result":` + newTask + "}", fault.Unavailable, true},
 		{"HTTP+JSON", 200, `{"id":"../../admin","status":{}}`, fault.Unavailable, true},
 		{"HTTP+JSON", 404, `{"error":{"details":[{"@type":"type.googleapis.com/google.rpc.ErrorInfo",` +
 			`"reason":"TASK_NOT_FOUND","domain":"a2a-protocol.org"}]}}`, fault.NotFound, false},

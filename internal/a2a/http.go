@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxResponse limits a message or a task, in bytes.
-	maxResponse   = 4 << 20
+	// maxResponse limits a message or a task, in bytes. It has room for 8 MiB of files in base64.
+	maxResponse   = 12 << 20
 	versionHeader = "A2A-Version"
 )
 

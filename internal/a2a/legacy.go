@@ -11,6 +11,8 @@ import (
 
 	sdk "github.com/a2aproject/a2a-go/v2/a2a"
 	"github.com/a2aproject/a2a-go/v2/a2aclient"
+
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // legacyTransport speaks JSON-RPC of version 0.3. The SDK's package for it imports gRPC and the server.
@@ -29,25 +31,49 @@ type legacyParams struct {
 type legacyConfig struct {
 	Blocking            bool     `json:"blocking"`
 	AcceptedOutputModes []string `json:"acceptedOutputModes"` // required before 0.3
+	HistoryLength       *int     `json:"historyLength,omitempty"`
 }
 
 type legacyMessage struct {
-	Kind      string       `json:"kind"`
-	MessageID string       `json:"messageId"`
-	TaskID    string       `json:"taskId,omitempty"`
-	ContextID string       `json:"contextId,omitempty"`
-	Role      string       `json:"role"`
-	Parts     []legacyPart `json:"parts"`
+	Kind      string          `json:"kind"`
+	MessageID string          `json:"messageId"`
+	TaskID    string          `json:"taskId,omitempty"`
+	ContextID string          `json:"contextId,omitempty"`
+	Role      string          `json:"role"`
+	Parts     []legacyPart    `json:"parts"`
+	Metadata  json.RawMessage `json:"metadata,omitempty"`
 }
 
 type legacyPart struct {
 	Kind string          `json:"kind"`
 	Text *string         `json:"text,omitempty"`
 	Data json.RawMessage `json:"data,omitempty"`
-	File *struct {
-		Name, MimeType, URI string
-		Bytes               []byte
-	} `json:"file,omitempty"`
+	File *legacyFile     `json:"file,omitempty"`
+}
+
+type legacyFile struct {
+	Name     string `json:"name,omitempty"`
+	MimeType string `json:"mimeType,omitempty"`
+	URI      string `json:"uri,omitempty"`
+	Bytes    []byte `json:"bytes,omitempty"`
+}
+
+// legacyParts converts the parts of a message that is sent.
+func legacyParts(parts sdk.ContentParts) (out []legacyPart) {
+	for _, p := range parts {
+		part := legacyPart{Kind: "text", Text: new(p.Text())}
+		switch content := p.Content.(type) {
+		case sdk.Raw:
+			part = legacyPart{Kind: "file", File: &legacyFile{Name: p.Filename, MimeType: p.MediaType, Bytes: content}}
+		case sdk.Data:
+			raw := rawjson.MustMarshal(content.Value)
+			if part.Text = new(string(raw)); raw[0] == '{' { // this version has no other data
+				part = legacyPart{Kind: "data", Data: raw}
+			}
+		}
+		out = append(out, part)
+	}
+	return out
 }
 
 // legacyResult is a task or, if it has no status, a message.
@@ -67,21 +93,15 @@ func (t legacyTransport) SendMessage(
 	ctx context.Context, _ a2aclient.ServiceParams, r *sdk.SendMessageRequest,
 ) (sdk.SendMessageResult, error) {
 	m := r.Message
-	part := legacyPart{Kind: "text", Text: new(m.Parts[0].Text())}
-	if data := m.Parts[0].Data(); data != nil {
-		raw, err := json.Marshal(data)
-		if err != nil {
-			return nil, err
-		}
-		if part.Text = new(string(raw)); raw[0] == '{' { // this version has no other data
-			part = legacyPart{Kind: "data", Data: raw}
-		}
+	var metadata json.RawMessage
+	if m.Metadata != nil {
+		metadata = rawjson.MustMarshal(m.Metadata)
 	}
 	result, err := t.call(ctx, "message/send", legacyParams{
-		Configuration: &legacyConfig{AcceptedOutputModes: []string{}},
+		Configuration: &legacyConfig{AcceptedOutputModes: []string{}, HistoryLength: r.Config.HistoryLength},
 		Message: &legacyMessage{
 			Kind: "message", MessageID: m.ID, TaskID: string(m.TaskID), ContextID: m.ContextID, Role: "user",
-			Parts: []legacyPart{part},
+			Parts: legacyParts(m.Parts), Metadata: metadata,
 		},
 	})
 	if err == nil && result.Status == nil && result.Parts != nil {

@@ -36,6 +36,8 @@ type Task struct {
 	// Status is the agent's message about the state, such as its question. StatusID is a digest of it.
 	Status   Content
 	StatusID string
+	// Explained says that Status came with the state, and isn't an earlier message.
+	Explained bool
 	// Result has the artifacts or, if there are none, the agent's last message.
 	Result Content
 }
@@ -45,6 +47,8 @@ type Content struct {
 	Text  string            `json:"text"`
 	Data  []json.RawMessage `json:"data,omitempty"`
 	Files []File            `json:"files,omitempty"`
+	// Truncated says that parts were left out to make room.
+	Truncated bool `json:"truncated,omitempty"`
 }
 
 // File describes a file part. It has a URL, which is not fetched, or else the size of its inline
@@ -55,7 +59,14 @@ type File struct {
 	URL       string `json:"url,omitempty"`
 	Bytes     int    `json:"bytes,omitempty"`
 	Text      string `json:"text,omitempty"`
+	// Content is the inline content. ID and SHA256 are set once that has been stored as a file.
+	Content []byte `json:"-"`
+	ID      string `json:"file_id,omitempty"`
+	SHA256  string `json:"sha256,omitempty"`
 }
+
+// maxFileText limits the File.Text of all files together, in bytes. More would cut off the rest of the output.
+const maxFileText = 128 << 10
 
 func taskOf(result sdk.SendMessageResult) *Task {
 	if m, ok := result.(*sdk.Message); ok {
@@ -65,6 +76,7 @@ func taskOf(result sdk.SendMessageResult) *Task {
 	state := strings.ToLower(strings.TrimPrefix(from.Status.State.String(), "TASK_STATE_"))
 	t := &Task{ID: string(from.ID), ContextID: from.ContextID, State: State(strings.ReplaceAll(state, "_", "-"))}
 	said := from.Status.Message
+	t.Explained = said != nil
 	if n := len(from.History); said == nil && n > 0 && from.History[n-1] != nil && from.History[n-1].Role == sdk.MessageRoleAgent {
 		said = from.History[n-1]
 	}
@@ -89,6 +101,7 @@ func taskOf(result sdk.SendMessageResult) *Task {
 // fragment, and the lists by a blank line.
 func contentOf(lists ...sdk.ContentParts) (c Content) {
 	var texts []string
+	room := maxFileText
 	for _, parts := range lists {
 		var text strings.Builder
 		for _, p := range parts {
@@ -107,8 +120,9 @@ func contentOf(lists ...sdk.ContentParts) (c Content) {
 				file.URL = string(content)
 				c.Files = append(c.Files, file)
 			case sdk.Raw:
-				if file.Bytes = len(content); strings.HasPrefix(p.MediaType, "text/") && utf8.Valid(content) {
-					file.Text = string(content)
+				file.Bytes, file.Content = len(content), content
+				if strings.HasPrefix(p.MediaType, "text/") && len(content) <= room && utf8.Valid(content) {
+					file.Text, room = string(content), room-len(content)
 				}
 				c.Files = append(c.Files, file)
 			}

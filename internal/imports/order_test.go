@@ -21,7 +21,7 @@ var orders = []order{
 		"outbound", "inbound", "facts", "retention", "reconcile", "wiring",
 	}},
 	{"cmd/agentos", []string{
-		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/runs",
+		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/documents", "internal/runs",
 		"internal/agents", "internal/models", "internal/tenants", "internal/peers", "internal/cluster", "internal/deploy", ".",
 	}},
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
@@ -29,6 +30,13 @@ type Result struct {
 // unless the error wraps ErrUnsent. The error is a *Question if the server wants to know something first.
 func (s *Session) Call(ctx context.Context, name string, input json.RawMessage) (Result, error) {
 	return s.start(ctx, &sdk.CallToolParams{Name: name, Arguments: input})
+}
+
+type metaKey struct{}
+
+// WithMeta returns a context in which each call has a member in its _meta.
+func WithMeta(ctx context.Context, name string, value json.RawMessage) context.Context {
+	return context.WithValue(ctx, metaKey{}, sdk.Meta{name: value})
 }
 
 // start makes a call in the background, since it outlives ctx if the server holds it for a question.
@@ -74,6 +82,9 @@ func (s *Session) await(ctx context.Context, c *openCall) (Result, error) {
 // call calls a tool, and repeats that as long as the server asks for nothing else.
 func (s *Session) call(ctx context.Context, client *sdk.ClientSession, params *sdk.CallToolParams) (Result, error) {
 	for range maxRounds {
+		if meta, ok := ctx.Value(metaKey{}).(sdk.Meta); ok {
+			params.Meta = maps.Clone(meta) // the SDK adds its own members
+		}
 		x := &exchange{method: "tools/call"}
 		decoded, err := client.CallTool(x.attach(ctx), params)
 		// The raw result is usable even if the SDK rejects it for a kind of content that it doesn't know.

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sse"
+	"github.com/nexixai/agentos/peer/registry"
 )
 
 // Limits of what a relay reads from a stream before it appends to the journal.
@@ -30,8 +32,9 @@ type group struct {
 	last   uint64
 	lastID string
 	size   int
-	final  event.Type // "" until the run's final event
-	turn   event.Type // the last event that says whether the run waits, or ""
+	final  event.Type         // "" until the run's final event
+	files  []file.Description // of the run's output
+	turn   event.Type         // the last event that says whether the run waits, or ""
 }
 
 // add checks one frame and adds its event. Partial answers go to deltas.
@@ -64,6 +67,9 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 			return err
 		}
 	}
+	if event.Type(v.Type) == event.RunCompleted {
+		g.files = resultsOf(g.it.RunID, v.Payload)
+	}
 	g.Events = append(g.Events, kept)
 	g.last, g.lastID = v.Sequence, string(v.ID)
 	if t := event.Type(v.Type); t == event.RunWaiting || t == event.RunStarted {
@@ -76,7 +82,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 }
 
 // appendFrames appends first and all frames that are queued behind it. It returns errDone after the run's final event.
-func (r *relay) appendFrames(first frame, frames <-chan frame) error {
+func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan frame) error {
 	it := r.it
 	g := group{Relay: outbound.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
 	g.theirs.TenantID, g.check, g.Input = it.Target().TenantID, r.f.o.CheckOutput, r.input
@@ -88,6 +94,9 @@ func (r *relay) appendFrames(first frame, frames <-chan frame) error {
 		default:
 			more = false
 		}
+	}
+	if err := r.fetchResults(peer, g.files); err != nil {
+		return err
 	}
 	if len(g.Events) > 0 {
 		if err := r.append(g.Relay); err != nil {

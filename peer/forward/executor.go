@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
@@ -142,13 +143,16 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	}
 	hops := by.Claims.Hops
 	meta.Hops, meta.MultiHopWaiting = &hops, o.MultiHopWaiting
+	var via []string
 	for _, actor := range by.Claims.Actors {
 		meta.Via = append(meta.Via, run.Hop{Node: actor.Node, ClusterID: actor.ClusterID})
+		domain, _, _ := strings.Cut(strings.TrimPrefix(actor.Node, "spiffe://"), "/")
+		via = append(via, domain)
 	}
 	return &inbound.Arrival{
 		Inbound: inbound.Inbound{
 			Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting,
-			Terms: o.Terms, Settlement: o.Settlement && len(o.ReceiptSalt) > 0,
+			Terms: o.Terms, Settlement: o.Settlement && len(o.ReceiptSalt) > 0, Via: via[:len(via)-1], Turn: o.Conversation,
 		},
 		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
 		Request: create, Journal: o.Journal, Meta: meta,

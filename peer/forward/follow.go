@@ -188,7 +188,7 @@ func (r *relay) stream(peer *registry.Peer) error {
 				r.seen(r.f.o.Now())
 			}
 		case first := <-frames:
-			if err := r.appendFrames(first, frames); err != nil {
+			if err := r.appendFrames(peer, first, frames); err != nil {
 				r.seen(body.last())
 				return err
 			}

@@ -78,6 +78,8 @@ type Options struct {
 	Wire     Wire
 	// Files may be nil if no run has any.
 	Files Files
+	// Results, if set, stores the files that executors return.
+	Results Results
 	// CheckOutput, if set, checks the payload of a run.completed against the run's output schema.
 	CheckOutput func(schema json.RawMessage, payload []byte) error
 	// ClusterID and StackID are those of this node.

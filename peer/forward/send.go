@@ -165,6 +165,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			Settlement:      it.Target().Settlement,
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  it.ExplicitTooling,
+			Conversation:    it.Turn,
 		},
 	}})
 }

@@ -67,6 +67,8 @@ type Sender struct {
 	// CheckApprovals says that the lists in tooling were written for this run, and not inherited, so
 	// that an entry which can have no effect is a mistake.
 	CheckApprovals bool `json:"check_approvals,omitempty"`
+	// Conversation is set if the run is a turn of one.
+	Conversation *run.TurnOf `json:"conversation,omitempty"`
 	// Journal is the run's events so far, from the first, as {"event":{…}}.
 	Journal []json.RawMessage `json:"journal"`
 }

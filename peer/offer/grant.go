@@ -70,21 +70,29 @@ func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer
 		}
 		plain = plain || offer == nil
 	}
-	added := missingScopes(g, a)
-	shared := tool.SharesMemory(a) || hasMemory(added) && g.Agents == nil
+	searches, err := c.reach(r, g.LocalTenantID, []*agent.Agent{a}, c.hasSearch)
+	if err != nil {
+		return nil, err
+	}
+	shared, err := c.sharesMemory(r, a)
+	if err != nil {
+		return nil, err
+	}
+	added := missingScopes(g, a, searches)
+	shared = shared || hasMemory(added) && g.Agents == nil
 	switch {
 	case shared || o.ShareMemory:
 	case hasMemory(added):
-		shared, err = c.reachSharedMemory(r, g.LocalTenantID, append(others, a))
+		shared, err = c.reach(r, g.LocalTenantID, append(others, a), c.sharesMemory)
 	case hasMemory(g.Scopes):
-		shared, err = c.reachSharedMemory(r, g.LocalTenantID, []*agent.Agent{a})
+		shared, err = c.reach(r, g.LocalTenantID, []*agent.Agent{a}, c.sharesMemory)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if shared && !o.ShareMemory {
 		return nil, fault.New(fault.Conflict, "The partner's runs could read and overwrite memory that other runs use. Set memory_owner "+
-			"of the grant's agents, and of those that they call, to partner, user or run, or confirm it with --share-memory.").
+			"of the grant's agents, and of those that they call, to partner, user or run, and bind their searches; or confirm it with --share-memory.").
 			With("field", "offer.share_memory")
 	}
 	if g.Scopes = append(g.Scopes, added...); plain && len(added) > 0 {
@@ -104,9 +112,9 @@ func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer
 
 // missingScopes returns the scopes that g lacks for runs of a. Memory is granted only if a uses it now,
 // so that a later change of the agent doesn't share any.
-func missingScopes(g *registry.Grant, a *agent.Agent) []tenancy.Scope {
+func missingScopes(g *registry.Grant, a *agent.Agent, searches bool) []tenancy.Scope {
 	needed := []tenancy.Scope{tenancy.RunsCreate, tenancy.RunsRead, tenancy.RunsCancel, tenancy.ToolsInvoke}
-	if slices.Contains(a.ToolIDs, tool.KVGet) {
+	if searches || slices.Contains(a.ToolIDs, tool.KVGet) {
 		needed = append(needed, tenancy.MemoryRead)
 	}
 	if slices.Contains(a.ToolIDs, tool.KVPut) {
@@ -119,13 +127,39 @@ func hasMemory(scopes []tenancy.Scope) bool {
 	return slices.Contains(scopes, tenancy.MemoryRead) || slices.Contains(scopes, tenancy.MemoryWrite)
 }
 
-// reachSharedMemory reports whether one of the agents, or one that they call at any depth, shares
-// its memory. A called agent has the scopes of its caller.
-func (c *Commands) reachSharedMemory(r storage.Reader, tenantID string, agents []*agent.Agent) (bool, error) {
+// searchesOf returns a's tools of kind search.
+func (c *Commands) searchesOf(r storage.Reader, a *agent.Agent) (searches []*agent.Tool, err error) {
+	for _, toolID := range a.ToolIDs {
+		t, err := c.agents.Tool(r, a.TenantID, toolID)
+		if err == nil && t.Kind == agent.KindSearch {
+			searches = append(searches, t)
+		} else if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+	}
+	return searches, nil
+}
+
+func (c *Commands) hasSearch(r storage.Reader, a *agent.Agent) (bool, error) {
+	searches, err := c.searchesOf(r, a)
+	return len(searches) > 0, err
+}
+
+// sharesMemory reports whether a's callers would use the same memory.
+func (c *Commands) sharesMemory(r storage.Reader, a *agent.Agent) (bool, error) {
+	searches, err := c.searchesOf(r, a)
+	return tool.SharesMemory(a) || slices.ContainsFunc(searches, func(t *agent.Tool) bool { return tool.Shares(a, t) }), err
+}
+
+// reach reports whether is holds for one of the agents, or for one that they call at any depth. A called
+// agent has the scopes of its caller.
+func (c *Commands) reach(
+	r storage.Reader, tenantID string, agents []*agent.Agent, is func(storage.Reader, *agent.Agent) (bool, error),
+) (bool, error) {
 	seen := make(map[string]bool) // by tool id
 	for ; len(agents) > 0; agents = agents[1:] {
-		if tool.SharesMemory(agents[0]) {
-			return true, nil
+		if found, err := is(r, agents[0]); found || err != nil {
+			return found, err
 		}
 		for _, toolID := range agents[0].ToolIDs {
 			if seen[toolID] {

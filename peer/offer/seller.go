@@ -218,7 +218,7 @@ func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, erro
 	if t.Kind == "mcp" && t.Server == "" {
 		return nil, fault.Invalid("offer.tool_id", "%s is a server; offer one of its tools.", t.ID)
 	}
-	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.InputSchema, t.ID
+	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.ModelSchema(), t.ID
 	return a, nil
 }
 
@@ -290,6 +290,11 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 				continue
 			}
 			details := a.Details()
+			if a.OnlyTool != "" {
+				if t, err := s.commands.agents.Tool(r, o.TenantID, a.OnlyTool); err == nil && t.Card != nil {
+					details.Outside = &agent.Outside{FileTypes: append([]string{}, t.Card.InputModes...)}
+				}
+			}
 			list = append(list, Published{Details: details, OfferSummary: registry.OfferSummary{
 				TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions, Digest: details.Digest(),
 			}})

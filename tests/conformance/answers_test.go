@@ -69,6 +69,7 @@ func definesObject(o *conformance.Operation) bool {
 func unprovoked() map[string][]int {
 	return map[string][]int{
 		"POST /v1/memory/{ns}:search": {404}, // a search in a namespace without entries finds nothing
+		"GET /v1/memory/{ns}":         {404},
 		"POST /a2a/{agent_id}":        {415}, // it is an error of JSON-RPC
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/a2aserver"
 	"github.com/nexixai/agentos/tests/conformance"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -208,6 +209,7 @@ func TestAnswers_FederationListener(t *testing.T) {
 	stranger.want(t, 401, notify, request{body: object{"runs": []any{news}}}, "")
 	at.syncsLedger(t, stranger, w, from, to)
 	at.sendsFile(t, from, func(scope string) string { return at.token(t, from, to, scope) })
+	at.fetchesResult(t, from, func(scope string) string { return at.token(t, from, to, scope) })
 	at.want(t, 200, "POST /v1/federation/peerings:probe", request{}, "")
 	stranger.want(t, 401, "POST /v1/federation/peerings:probe", request{}, "")
 	at.answers(t, from, func(scope string) string { return at.token(t, from, to, scope) })
@@ -238,6 +240,34 @@ func (d *listenerClient) sendsFile(t *testing.T, from harness.Answer, token func
 	d.want(t, 403, put, piece, token("runs:read"))
 	d.want(t, 200, put, piece, token("runs:create"))
 	d.want(t, 200, forward, request{body: body}, token("runs:create"))
+}
+
+// fetchesResult forwards a run whose outside agent returns a file. token returns a new token with these scopes.
+func (d *listenerClient) fetchesResult(t *testing.T, from harness.Answer, token func(scope string) string) {
+	t.Helper()
+	d.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/tnt_demo", `{"tenant_update":{"entitlements":{"tool_ids_allowed":null}}}`)
+	admin := d.As(suite.Shared(t).Org(t, "acme").Key(t, "tnt_demo", "tenant_admin"))
+	agent, toolID, params := fresh("agt"), "tool."+fresh("a"), map[string]string{"run_id": fresh("run")}
+	admin.Want(t, 201, "PUT", "/v1/tools/"+toolID, harness.JSON(
+		`{"tool":{"kind":"a2a","config":{"url":%q,"max_data_classification":"restricted"}}}`, a2aserver.Start(t).URL))
+	admin.Want(t, 201, "PUT", "/v1/agents/"+agent, harness.JSON(`{"agent":{"only_tool":%q}}`, toolID))
+	body := forwardedRun(from, params["run_id"])
+	run := body["forward"].(object)
+	run["run_request"] = harness.JSON(`{"agent_id":%q,"input":{"type":"text","text":"files"}}`, agent)
+	run["origin"].(object)["run_waiting"] = true
+	run["origin"].(object)["journal"].([]any)[0].(object)["event"].(object)["agent_id"] = agent
+	d.want(t, 200, "POST /v1/federation/runs:forward", request{body: body}, token("runs:create runs:read tools:invoke"))
+	if !harness.Poll(soon, 20*time.Millisecond, func() bool {
+		params["file_id"] = admin.Want(t, 200, "GET", "/v1/runs/"+params["run_id"], nil).Str("run.output.artifacts.0.file_id")
+		return params["file_id"] != ""
+	}) {
+		t.Fatal("the run never has a file")
+	}
+	const get = "GET /v1/federation/runs/{run_id}/files/{file_id}"
+	d.want(t, 200, get, request{params: params}, token("runs:read"))
+	d.want(t, 403, get, request{params: params}, token("runs:create"))
+	params["file_id"] = admin.Want(t, 201, "POST", "/v1/files?name=own.txt", "The host's own.").Str("file.file_id")
+	d.want(t, 404, get, request{params: params}, token("runs:read"))
 }
 
 // answers forwards a run that asks a question, and answers it. token returns a new token with these scopes.

@@ -77,7 +77,7 @@ func TestGrants_SharedTenant(t *testing.T) {
 			t.Fatalf("%v, %d %s", err, a.Status, a.Body)
 		}
 		other := set("caller_tenant_id", c.here.ID)
-		for _, x := range [][2]string{{"GET", id}, {"GET", id + "/events"}, {"POST", id + ":cancel"}, {"POST", id + ":conclude"}} {
+		for _, x := range [][2]string{{"GET", id}, {"GET", id + "/events"}, {"GET", id + "/files/file_x"}, {"POST", id + ":cancel"}, {"POST", id + ":conclude"}} {
 			var body any
 			if strings.HasSuffix(x[1], ":conclude") {
 				body = map[string]any{"final": map[string]any{"sequence": 3, "event_id": "evt_1"}}

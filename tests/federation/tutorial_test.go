@@ -59,6 +59,7 @@ func followTutorial(t *testing.T, name string) {
 	d.StateDir = filepath.Join(d.Dir, ".agentos")
 	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "AGENTOS_BASE_PORT=" + strconv.Itoa(d.BasePort)}
 	for _, step := range steps {
+		step.command = strings.ReplaceAll(step.command, "localhost:8420", "localhost:"+strconv.Itoa(d.BasePort))
 		var out harness.Outcome
 		run := func() bool {
 			out = harness.Command(t, harness.UpBound, d.Dir, env, "sh", "-c", "exec 2>&1\n"+step.command)

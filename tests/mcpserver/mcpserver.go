@@ -27,11 +27,12 @@ type Tool struct {
 
 // Call is what a client sends to call a tool.
 type Call struct {
-	ID             json.RawMessage `json:"-"` // of the request, for responses that a tool writes by itself
-	Name           string          `json:"name"`
-	Arguments      json.RawMessage `json:"arguments"`
-	InputResponses json.RawMessage `json:"inputResponses"`
-	RequestState   string          `json:"requestState"`
+	ID             json.RawMessage            `json:"-"` // of the request, for responses that a tool writes by itself
+	Name           string                     `json:"name"`
+	Arguments      json.RawMessage            `json:"arguments"`
+	InputResponses json.RawMessage            `json:"inputResponses"`
+	RequestState   string                     `json:"requestState"`
+	Meta           map[string]json.RawMessage `json:"_meta"`
 }
 
 // Text is the result of a call that gives one text.

@@ -2,6 +2,7 @@ package onenode_test
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -31,11 +32,20 @@ func TestApply_Document(t *testing.T) {
 	followGuides(t, "apply")
 }
 
-// copyExample copies the support desk's files to where the guide expects them, with another port for the shop.
+// TestCompanyData_Document does the same for the guide to documents and callers.
+//
+// Requirements: A8.
+func TestCompanyData_Document(t *testing.T) {
+	t.Parallel()
+	followGuides(t, "company-data")
+}
+
+// copyExample copies the guides and the support desk's files to where the guides expect them, with another port for the shop.
 func copyExample(t *testing.T, dir string, shop int) {
 	t.Helper()
 	to := filepath.Join(dir, "docs/examples/desk")
-	err := os.CopyFS(to, os.DirFS("../../docs/examples/desk"))
+	err := errors.Join(
+		os.CopyFS(to, os.DirFS("../../docs/examples/desk")), os.CopyFS(filepath.Join(dir, "docs/how-to"), os.DirFS("../../docs/how-to")))
 	files, _ := filepath.Glob(to + "/*/*.yaml")
 	for i := 0; i < len(files) && err == nil; i++ {
 		var text []byte

@@ -48,7 +48,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
-		w.version10, w.version11,
+		w.version10, w.version11, w.version12,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -337,6 +337,17 @@ func (w *fixtureWriter) version10() {
 		w.t.Fatalf("there is no closing statement: %s", a.Body)
 	}
 	w.expect(w.admin, statements)
+}
+
+// version12 adds a bound search with a run that has used it, and a tool that is told its caller.
+func (w *fixtureWriter) version12() {
+	const bound = `"bind":{"user":"user_id"},"input_schema":{"properties":{"query":{},"user":{"type":"string"}}}`
+	w.put(w.tenant, "/v1/tools/tool.find", `{"tool":{"kind":"search","config":{"namespace":"papers"},`+bound+`}}`)
+	w.put(w.tenant, "/v1/tools/tool.told", `{"tool":{"kind":"worker","config":{"queue":"told"},"send_caller":true}}`)
+	w.put(w.tenant, "/v1/memory/papers/one", `{"value":"A lamp.","metadata":{"user":"ann"}}`)
+	w.put(w.tenant, "/v1/agents/agt_finder", `{"agent":{"only_tool":"tool.find"}}`)
+	question := harness.Question(`{"query":"lamp"}`, `"context":{"user_id":"ann"}`)
+	w.finish(w.send(w.tenant, "POST", "/v1/agents/agt_finder/runs", question).Str("run.run_id"))
 }
 
 // version11 adds a managed agent that pins its runs, a candidate, and a replay.

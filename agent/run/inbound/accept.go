@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -138,12 +139,17 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	}
 	from := state.InboundRecord{
 		Origin: in.Origin, Hash: a.Hash, Withheld: in.Withheld, Terms: limits.terms(in.Terms), Hops: in.Hops,
-		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory,
+		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory, Via: in.Via,
 	}
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {
 		return err
+	}
+	if in.Turn != nil && feature.OutsideAgents.Enabled(tx) {
+		if err := st.ContinueTurns(tx, &in.Origin, in.Turn.Earlier); err != nil {
+			return err
+		}
 	}
 	if err := limits.open(tx, st); err != nil {
 		return err

@@ -107,7 +107,11 @@ type Inbound struct {
 	// Settlement says that the origin bills the run under that feature.
 	Settlement bool `json:"settlement,omitempty"`
 	// Hops is how many more organisations the run may cross.
-	Hops   int                `json:"hops,omitempty"`
+	Hops int `json:"hops,omitempty"`
+	// Turn is set if the run is a turn of a conversation at its origin.
+	Turn *run.TurnOf `json:"turn,omitempty"`
+	// Via has the trust domains that the run has passed before its sender.
+	Via    []string           `json:"via,omitempty"`
 	Create service.CreateArgs `json:"create"`
 	inboundFiles
 }
@@ -147,6 +151,9 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	}
 	if len(a.Journal) == 0 || len(a.Journal) > outbound.MaxPrefix {
 		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", outbound.MaxPrefix)
+	}
+	if t := a.Turn; t != nil && (len(t.Earlier) > run.MaxEarlierTurns || slices.ContainsFunc(t.Earlier, func(s string) bool { return !id.Valid(s) })) {
+		return nil, fault.Invalid("forward.origin.conversation", "earlier_run_ids has up to %d run ids.", run.MaxEarlierTurns)
 	}
 	if err := a.restrictCheck(); err != nil {
 		return nil, err

@@ -94,6 +94,9 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte) er
 	if st.Status.Final() {
 		followTotalUsage(st, v.Payload)
 	}
+	if err := st.NoteResults(tx, event.Type(v.Type), v.Payload); err != nil {
+		return err
+	}
 	if err := st.NotifyOrigin(tx, event.Type(v.Type)); err != nil {
 		return err
 	}

@@ -280,6 +280,15 @@ func (s *Screener) ScreenMessage(ctx context.Context, tenantID, agentID, text st
 	return o.check("the message", []string{text})
 }
 
+// ScreenMessageFile is ScreenMessage for a file of the message.
+func (s *Screener) ScreenMessageFile(ctx context.Context, tenantID, agentID, fileID string) error {
+	o, err := s.outboundRules(ctx, tenantID, agentID, "")
+	if err != nil || len(o.blocking) == 0 {
+		return err
+	}
+	return s.screenFile(ctx, o, tenantID, fileID)
+}
+
 // DryRun returns what the policy would do to a run that goes to another organisation.
 func (s *Screener) DryRun(ctx context.Context, a *service.CreateArgs, req *run.Request, placed *run.Placed) (*model.PolicyOutcome, error) {
 	o, err := s.outboundRules(ctx, a.TenantID, a.AgentID, placed.Redact)

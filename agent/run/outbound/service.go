@@ -108,6 +108,8 @@ type Forward struct {
 	LastID string
 	// Input is what the executor gets as the run's input: the request's, after what was said before in its conversation.
 	Input run.Input
+	// Turn is set while a turn of a conversation is offered.
+	Turn *run.TurnOf
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
@@ -155,6 +157,11 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 		f.history = before.Messages
 		if f.Input, err = f.InputAfter(r, before.Messages); err != nil {
 			return err
+		}
+		if f.Phase == run.Offered {
+			if f.Turn, err = turnAt(r, st, f.Target()); err != nil {
+				return err
+			}
 		}
 		f.Unsent = f.Phase == run.Offered && f.Attempt == 1 && f.FirstEpoch == l.Epoch
 		if f.Waits = st.Phase() == state.AwaitingCalls; !st.Status.Final() {

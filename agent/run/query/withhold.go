@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -229,6 +230,9 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	if e.Details["reason"] == FeatureOutputSchema { // the misfit itself would quote the withheld answer
 		out.Details["reason"] = FeatureOutputSchema
 		out.Message = payload.Text("The answer at " + w.organization + " doesn't fit the run's output_schema, and is withheld.")
+	}
+	if said, ok := e.Details[a2a.ForCaller].(string); ok {
+		out.Details[a2a.ForCaller], out.Message = said, payload.Text("The agent at "+w.organization+" can't do this: "+strings.TrimSuffix(said, ".")+".")
 	}
 	for _, name := range []string{"resets_at", "timeout_ms"} {
 		if value, ok := e.Details[name]; ok {

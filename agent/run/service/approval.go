@@ -58,7 +58,7 @@ func (s *Service) prepareApproval(ctx context.Context, k state.Keys, c *state.Ca
 	if err != nil || forwarded || s.checks.CheckToolInput == nil { // only the executor has the tool's schema
 		return err
 	}
-	if err := s.checks.CheckToolInput(ctx, k.TenantID, c.ToolID, r.Input); err != nil {
+	if err := s.checks.CheckToolInput(ctx, k.TenantID, c.ToolID, r.Input, c.Input); err != nil {
 		return err
 	}
 	return s.screenEdit(ctx, k, r.Input)

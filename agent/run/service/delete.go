@@ -77,6 +77,9 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 		tx.Delete(state.ConversationKey(tenantID, e.ConversationID))
 	}
 	st.UnlinkFromSource(tx)
+	if err := st.DeleteResults(tx); err != nil {
+		return false, err
+	}
 	if e.First {
 		tx.DeleteRange(storage.Prefix((&state.ConversationRecord{FirstRunID: k.RunID}).RunsPrefix(tenantID)))
 	}

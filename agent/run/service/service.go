@@ -50,8 +50,8 @@ type Options struct {
 type Checks struct {
 	// CheckAnswer checks an answer against the schema in the input of its call.
 	CheckAnswer func(input, output json.RawMessage) error
-	// CheckToolInput checks the input of an approval against the schema of its tool.
-	CheckToolInput func(ctx context.Context, tenantID, toolID string, input json.RawMessage) error
+	// CheckToolInput checks the input of an approval against its tool. original is the call's own.
+	CheckToolInput func(ctx context.Context, tenantID, toolID string, input, original json.RawMessage) error
 	// InputValue checks the text of an input against an agent's input schema.
 	InputValue func(schema json.RawMessage, text string) (json.RawMessage, error)
 	// CheckOutputSchema rejects schemas that answers can't be checked against.

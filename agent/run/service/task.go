@@ -18,7 +18,10 @@ import (
 
 const (
 	firstPoll = 250 * time.Millisecond
-	lastPoll  = time.Minute
+	// A task is polled every promptPoll for its first promptPolls times, which last six minutes.
+	promptPoll  = 2 * time.Second
+	promptPolls = 180
+	lastPoll    = time.Minute
 	// PollFirst is the time of an entry that precedes all of its tenant's polls.
 	PollFirst = 1
 	// TaskGrace is how long the end of a run waits for its tasks to be canceled.
@@ -29,7 +32,11 @@ const (
 func SchedulePoll(tx storage.Tx, st *state.State, c *state.CallRecord) {
 	var ms int64
 	if c.Needs == run.NeedsRun { // otherwise the task waits for an answer
-		ms = tx.Now().Add(retry.Backoff(firstPoll, lastPoll, c.Task.Polls)).UnixMilli()
+		pause := retry.Backoff(firstPoll, promptPoll, c.Task.Polls)
+		if c.Task.Polls > promptPolls {
+			pause = retry.Backoff(promptPoll, lastPoll, c.Task.Polls-promptPolls)
+		}
+		ms = tx.Now().Add(pause).UnixMilli()
 	}
 	if c.Until != nil && (ms == 0 || c.Until.UnixMilli() < ms) {
 		ms = c.Until.UnixMilli()
@@ -124,35 +131,53 @@ func updateTasks(tx storage.Tx, st *state.State, u *TaskUpdates) error {
 			return err
 		}
 	}
-	if len(u.Contexts) == 0 || st.ConversationID == "" {
+	if len(u.Contexts) == 0 {
 		return nil
+	}
+	if st.ConversationID == "" {
+		turn, err := st.ReadPartnerTurn(tx)
+		if turn == nil {
+			return err
+		}
+		turn.ToolContexts = withContexts(turn.ToolContexts, u.Contexts)
+		return turn.Save(tx, st.Keys)
 	}
 	c, err := state.ReadConversation(tx, st.TenantID, st.ConversationID)
 	if c == nil || c.LastRunID != st.RunID {
 		return err
 	}
-	if c.ToolContexts == nil {
-		c.ToolContexts = make(map[string]json.RawMessage)
-	}
-	for _, toolID := range slices.Sorted(maps.Keys(u.Contexts)) {
-		if c.ToolContexts[toolID] != nil || len(c.ToolContexts) < maxContexts {
-			c.ToolContexts[toolID] = u.Contexts[toolID]
-		}
-	}
+	c.ToolContexts = withContexts(c.ToolContexts, u.Contexts)
 	return c.Save(tx, st.TenantID, st.ConversationID)
 }
 
-// toolContexts returns the contexts of the run's conversation. It is nil for a run without one.
+// withContexts returns stored, which may be nil, with as many of the updates as there is room for.
+func withContexts(stored, updates map[string]json.RawMessage) map[string]json.RawMessage {
+	if stored == nil {
+		stored = make(map[string]json.RawMessage)
+	}
+	for _, toolID := range slices.Sorted(maps.Keys(updates)) {
+		if stored[toolID] != nil || len(stored) < maxContexts {
+			stored[toolID] = updates[toolID]
+		}
+	}
+	return stored
+}
+
+// toolContexts returns the contexts of the run's conversation, which may be a partner's. It is nil for
+// a run without one.
 func toolContexts(r storage.Reader, st *state.State) (map[string]json.RawMessage, error) {
 	if st.ConversationID == "" {
-		return nil, nil
+		turn, err := st.ReadPartnerTurn(r)
+		if turn == nil {
+			return nil, err
+		}
+		return withContexts(nil, turn.ToolContexts), nil
 	}
-	contexts := make(map[string]json.RawMessage)
 	c, err := state.ReadConversation(r, st.TenantID, st.ConversationID)
-	if c != nil {
-		maps.Copy(contexts, c.ToolContexts)
+	if c == nil {
+		return withContexts(nil, nil), err
 	}
-	return contexts, err
+	return withContexts(nil, c.ToolContexts), nil
 }
 
 // reserveCharge returns fault.QuotaExceeded if the price doesn't fit, and fault.RateLimited if other

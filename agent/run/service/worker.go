@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -33,6 +34,8 @@ type Work struct {
 	Withheld bool
 	// PrivateMemory is set for a partner's run whose offer doesn't share memory, and for the runs below it.
 	PrivateMemory bool
+	// Caller is whom the run works for, or nil if the partner's run above it can't be read.
+	Caller *caller.Caller
 	// Turns has what vendors want back of the answers in the journal.
 	Turns []run.Turn
 	// Reserved is the reservation for the model call that is still open in the journal, or nil if there is none.
@@ -184,10 +187,25 @@ func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (
 	}
 	w.CanPark = (!st.Remote.FromPeer() || st.Remote.MayWait()) && feature.WaitingRuns.Require(r) == nil
 	w.NoQuestions = a.Origin != "" && st.ParentID != "" && !a.Chain.LiftsCalls()
-	if w.Withheld, err = s.queries.IsWithheld(r, st); err == nil {
-		w.PrivateMemory, err = privateMemory(r, st)
+	if w.Withheld, err = s.queries.IsWithheld(r, st); err != nil {
+		return err
 	}
+	_, in, err := st.InboundRoot(r)
+	w.PrivateMemory, w.Caller = in != nil && in.PrivateMemory, s.callerOf(a, in)
 	return err
+}
+
+// callerOf returns whom a run works for. in is the record of the partner's run that it is or is below, or nil.
+func (s *Service) callerOf(a *run.Assignment, in *state.InboundRecord) *caller.Caller {
+	c := &caller.Caller{
+		Organization: s.org, TenantID: a.TenantID, PrincipalID: a.Auth.Principal.ID, UserID: a.Request.Context.UserID, AgentID: a.AgentID,
+	}
+	if in != nil {
+		c.Organization, c.TenantID, c.TrustDomain, c.Via = in.Organization, in.TenantID, in.TrustDomain, in.Via
+	} else if a.Origin != "" {
+		return nil
+	}
+	return c
 }
 
 // LoadNews reads what others have done to a run since its journal had after events: Journal has those that follow, and Open, Approved and
@@ -400,10 +418,4 @@ func appended(r storage.Reader, a *Append, st *state.State) (last uint64, err er
 		}
 	}
 	return last, nil
-}
-
-// privateMemory reports whether st is, or is below, a partner's run that must not use shared memory.
-func privateMemory(r storage.Reader, st *state.State) (bool, error) {
-	_, in, err := st.InboundRoot(r)
-	return in != nil && in.PrivateMemory, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -68,6 +69,8 @@ type FetchedCall struct {
 	EffectID string `json:"idempotency_key"`
 	// RemainingMS is how long the result is waited for. It is relative because the worker's clock may differ.
 	RemainingMS int64 `json:"remaining_ms"`
+	// Caller is set if the tool has send_caller.
+	Caller *caller.Caller `json:"caller,omitempty"`
 }
 
 func (f *Fetch) validate() error {
@@ -339,6 +342,7 @@ func (f *fetching) give(k state.Keys, callID string, again bool) error {
 	}
 	f.out.Calls = append(f.out.Calls, FetchedCall{
 		RunID: k.RunID, ID: callID, ToolID: c.ToolID, Name: c.Name, Input: c.Input, EffectID: effectID(c), RemainingMS: max(left-now, 0),
+		Caller: c.Caller,
 	})
 	f.has, f.next, f.size = f.has+1, min(f.next, c.StopsMS), f.size+len(c.Input)
 	return nil

@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // Limits of what is read from a program, in bytes.
@@ -37,13 +39,17 @@ func newCommand(ctx context.Context, words []string) *exec.Cmd {
 // Each returns a function that makes each call by starting a program. The program reads the call's input from its standard input, as JSON, and
 // writes its output to its standard output; what isn't JSON is taken as a text. If its exit code isn't 0, the call has failed, and the model
 // reads what the program wrote to its standard error. AGENTOS_TOOL_ID, AGENTOS_RUN_ID and AGENTOS_IDEMPOTENCY_KEY are in its environment; the
-// last stays the same if a model repeats a call that may have had its effect.
+// last stays the same if a model repeats a call that may have had its effect. AGENTOS_CALLER has the caller as JSON, if the tool is told it.
 func Each(words []string) func(context.Context, client.FetchedCall) (json.RawMessage, error) {
 	return func(ctx context.Context, c client.FetchedCall) (json.RawMessage, error) {
 		cmd := newCommand(ctx, words)
 		output, failure := &limited{most: maxOutput}, &tail{most: maxErrors}
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(append(bytes.TrimSpace(c.Input), '\n')), output, failure
 		cmd.Env = append(os.Environ(), "AGENTOS_TOOL_ID="+c.ToolID, "AGENTOS_RUN_ID="+c.RunID, "AGENTOS_IDEMPOTENCY_KEY="+c.IdempotencyKey)
+		cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "AGENTOS_CALLER=") })
+		if c.Caller != nil {
+			cmd.Env = append(cmd.Env, "AGENTOS_CALLER="+string(rawjson.MustMarshal(c.Caller)))
+		}
 		if err := cmd.Start(); err != nil {
 			return nil, &client.CallError{Code: "dependency_unavailable", Message: fmt.Sprintf("The program could not be started: %v", err)}
 		}

@@ -16,8 +16,10 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/worker"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/truncate"
 )
@@ -347,6 +349,9 @@ var errStateful = errors.New("program: the server has sessions")
 // call makes a call in the session of its run. Runs share a connection only if it has no session.
 func (s *Server) call(ctx context.Context, c *client.FetchedCall) (result mcp.Result, lost bool, err error) {
 	source, shared := mcp.Source{Connect: s.open}, mcp.Key{}
+	if c.Caller != nil {
+		ctx = mcp.WithMeta(ctx, caller.MetaKey, rawjson.MustMarshal(c.Caller))
+	}
 	if !s.stateful.Load() {
 		result, _, err = s.sessions.Call(ctx, shared, source, func(session *mcp.Session) (mcp.Result, error) {
 			if session.State() != (mcp.State{}) {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -68,7 +69,7 @@ func (st *State) resolution(t event.Type, body []byte) run.Resolution {
 	switch {
 	case err == nil && t == event.RunCompleted && o.Output != nil:
 		if r.Output = o.Output.Value; r.Output == nil {
-			r.Output, err = payload.Encode(childOutput{Text: payload.Text(o.Output.Text), Truncated: o.Output.Truncated})
+			r.Output, err = payload.Encode(childOutput{Text: payload.Text(o.Output.Text), Truncated: o.Output.Truncated, Files: o.Output.Artifacts})
 		}
 	case err == nil && t == event.RunFailed && o.Error != nil:
 		r.Error = &run.CallError{Code: o.Error.Code, Message: "The agent failed: " + o.Error.Message}
@@ -86,8 +87,9 @@ func (st *State) resolution(t event.Type, body []byte) run.Resolution {
 
 // childOutput is the output of a call of an agent.
 type childOutput struct {
-	Text      payload.Text `json:"text"`
-	Truncated bool         `json:"truncated,omitempty"`
+	Text      payload.Text    `json:"text"`
+	Truncated bool            `json:"truncated,omitempty"`
+	Files     json.RawMessage `json:"files,omitempty"`
 }
 
 // abandon lets the leader's task look at the run of a call that has ended without it, and cancel it: a command that ended all runs below would

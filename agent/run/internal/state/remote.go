@@ -57,6 +57,8 @@ type InboundRecord struct {
 	Superseded bool `json:"superseded,omitempty"`
 	// Hops is how many more organisations the run could cross when it arrived.
 	Hops int `json:"hops,omitempty"`
+	// Via is that of Inbound.
+	Via []string `json:"via,omitempty"`
 	// LiftsCalls and MayApprove are those of Inbound. Lifted is a digest of the calls below the run
 	// that its last run.waiting event stands for.
 	LiftsCalls bool   `json:"lifts_calls,omitempty"`

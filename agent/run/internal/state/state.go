@@ -311,6 +311,9 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 		}
 	}
 	st.storeEvent(tx, d)
+	if err := st.NoteResults(tx, d.Type, d.Payload); err != nil {
+		return err
+	}
 	if err := st.Notify(tx, d.ID, d.Type, at); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
@@ -17,12 +18,16 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 )
 
+// maxBlocking is the time-out of a connected agent's runs. While the agent blocks, a run holds its slot
+// and doesn't count as waiting.
+const maxBlocking = time.Hour
+
 // connectFlags are the flags of "agents connect".
 type connectFlags struct {
 	tool                client.Tool
 	config              tool.A2AConfig
 	headerFile, keyFile string
-	maxWait             time.Duration
+	maxWait, timeout    time.Duration
 }
 
 func agentsConnectCommand(a *cli.App) *cobra.Command {
@@ -33,10 +38,10 @@ func agentsConnectCommand(a *cli.App) *cobra.Command {
 		Long: `Connect an external agent that speaks the Agent2Agent protocol (A2A). This creates a tool, which other
 agents can call, and an agent that only calls this tool: agt_travel gets tool.travel.
 
-The node reads the agent's card and pins it. If the card changes, calls fail until "agentos tools refresh".
+The node reads the agent's card and pins it. If more than its version changes, calls fail until "agentos tools refresh".
 
-Repeating the command replaces the tool's settings except for its approval, so give the headers again. The agent
-keeps what "agentos agents put" has set.`,
+Repeating the command replaces the tool's settings except for its approval and --send-caller, so give the headers
+again. The agent keeps what "agentos agents put" has set.`,
 		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal
   agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
 		Args: cli.ExactArgs(1, "one agent id"),
@@ -57,6 +62,8 @@ keeps what "agentos agents put" has set.`,
 	f.StringVar(&o.keyFile, "card-key", "", "`FILE` with the public key (PEM or JWK) that must have signed the card")
 	f.StringSliceVar(&o.config.AllowedHosts, "allow-host", nil, "another `HOST[:PORT]` that the card may name; it gets the headers too")
 	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")
+	f.DurationVar(&o.timeout, "timeout", 0, "how long the agent may take to respond to a message, up to 10m; by default as long as the run may")
+	f.BoolVar(&o.tool.SendCaller, "send-caller", false, "tell the agent the organisation, tenant, principal, user, run and trace of each message")
 	f.StringVar(&o.tool.Description, "description", "", "description for models; by default the card's")
 	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
@@ -77,7 +84,10 @@ func (o *connectFlags) read(agentID string) (err error) {
 		return cli.UsageError("--per-call is 0 to 1000000 USD")
 	case o.maxWait < 0 || o.maxWait.Milliseconds() > agent.MaxWaitMS:
 		return cli.UsageError("--max-wait is at most 720h")
+	case o.timeout < 0 || o.timeout > tool.MaxTimeout:
+		return cli.UsageError("--timeout is at most %v", tool.MaxTimeout)
 	}
+	o.config.TimeoutMS = o.timeout.Milliseconds()
 	if o.config.Headers, err = cli.ReadHeaders(o.headerFile); err != nil {
 		return err
 	}
@@ -131,6 +141,9 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 			return err
 		}
 		defaults.MaxWaitMS = new(o.maxWait.Milliseconds())
+		if blocks := min(o.maxWait, maxBlocking).Milliseconds(); defaults.TimeoutMS == nil && blocks > run.DefaultTimeoutMS {
+			defaults.TimeoutMS = &blocks
+		}
 		v.RunDefaults, _ = json.Marshal(defaults) // it was decoded from JSON
 	}
 	if _, err := c.With(call).PutAgent(ctx, agentID, *v); err != nil {
@@ -149,5 +162,6 @@ func cardRows(t *cli.Table, card *client.AgentCard) {
 		return
 	}
 	t.Row("card", strings.TrimSpace(card.Name+" "+card.Version))
+	t.Row("takes files", cmp.Or(strings.Join(card.InputModes, ", "), "none"))
 	t.Row("interface", card.URL+" ("+card.Binding+" "+card.ProtocolVersion+")")
 }

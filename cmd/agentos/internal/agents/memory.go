@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/documents"
 )
 
 func memoryCommand(a *cli.App) *cobra.Command {
@@ -39,6 +40,8 @@ func memoryCommand(a *cli.App) *cobra.Command {
 			}),
 		},
 		memorySearchCommand(a),
+		documents.LoadCommand(a),
+		documents.UnloadCommand(a),
 	)
 }
 

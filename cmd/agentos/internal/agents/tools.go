@@ -1,6 +1,9 @@
 package agents
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
@@ -54,6 +57,12 @@ func toolRows(t *cli.Table, v *client.Tool) {
 	}
 	if v.SeparateApprover {
 		t.Row("approver", "not the requester")
+	}
+	if v.SendCaller {
+		t.Row("caller", "sent with each call")
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.Bind)) {
+		t.Row("bound", name+" = "+v.Bind[name])
 	}
 	t.Row("description", v.Description)
 	if v.Kind != "mcp" || v.Server != "" {

@@ -87,6 +87,8 @@ the settings that were removed.`,
 	f.StringVar(&v.Description, "description", "", "description of the tool; models see it for an agent, but not for an MCP server")
 	f.StringVar(&v.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&v.SeparateApprover, "separate-approver", false, "with --approval always: the requester of a call may not approve it")
+	f.BoolVar(&v.SendCaller, "send-caller", false, sendCallerUsage)
+	f.StringToStringVar(&v.Bind, "bind", nil, bindUsage)
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
 	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
 	agent.register(cmd)
@@ -188,3 +190,9 @@ func agentToolConfig(a *cli.App, f *agentToolFlags) (_ json.RawMessage, err erro
 	}
 	return json.Marshal(config)
 }
+
+// The help of the flags that tell a tool its caller.
+const (
+	sendCallerUsage = "tell the tool the organisation, tenant, principal and user of each call"
+	bindUsage       = "fill in an argument from the caller, as `NAME=SOURCE`; the source is user_id, principal_id or partner"
+)

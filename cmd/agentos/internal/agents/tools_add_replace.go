@@ -16,7 +16,7 @@ import (
 )
 
 // replaceTool puts the tool that "tools add" describes. An existing tool keeps its approval
-// settings, and the put fails if somebody else changes it in between.
+// and caller settings, and the put fails if somebody else changes it in between.
 func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v client.Tool) (*client.Tool, error) {
 	before, err := c.GetTool(cmd.Context(), toolID)
 	switch {
@@ -28,6 +28,12 @@ func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v c
 
 	if err := keepApprovals(&v, before, cmd.Flags().Changed("separate-approver")); err != nil {
 		return nil, err
+	}
+	if v.Kind == before.Kind { // dropping these would open the tool to all callers
+		v.SendCaller = v.SendCaller || before.SendCaller && !cmd.Flags().Changed("send-caller")
+		if len(v.Bind) == 0 {
+			v.Bind = before.Bind
+		}
 	}
 	after, err := c.With(client.Call{IfMatch: c.ETag()}).PutTool(cmd.Context(), toolID, v)
 	if err != nil {

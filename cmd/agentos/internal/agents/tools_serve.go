@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os/exec"
 	"reflect"
 	"slices"
@@ -23,14 +24,15 @@ import (
 
 // serveFlags are the flags of tools serve.
 type serveFlags struct {
-	queue, tool          string
-	mcp, mcpURL, command string
-	headerFile           string
-	description, schema  string
-	idempotent           bool
-	timeout              time.Duration
-	parallel, sessions   int
-	fallbacks, only      []string
+	queue, tool            string
+	mcp, mcpURL, command   string
+	headerFile             string
+	description, schema    string
+	idempotent, sendCaller bool
+	bind                   map[string]string
+	timeout                time.Duration
+	parallel, sessions     int
+	fallbacks, only        []string
 }
 
 func toolsServeCommand(a *cli.App) *cobra.Command {
@@ -62,6 +64,8 @@ The key needs the scope tools:serve, which the roles tenant_worker and tenant_ad
 	flags.StringVar(&f.tool, "tool", "", "id of the tool; tool.QUEUE when left out")
 	flags.StringVar(&f.description, "description", "", "description for models; only for a new tool")
 	flags.StringVar(&f.schema, "input-schema", "", "file with the JSON Schema of the input; only for a new tool, with --command")
+	flags.BoolVar(&f.sendCaller, "send-caller", false, sendCallerUsage)
+	flags.StringToStringVar(&f.bind, "bind", nil, bindUsage)
 	flags.BoolVar(&f.idempotent, "idempotent", false, "calls may be retried if their worker is lost; only for a new tool")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long a call may take, 30s when left out; only for a new tool")
 	flags.IntVar(&f.parallel, "parallel", 4, "how many calls to make at a time")
@@ -214,7 +218,7 @@ func servedTool(a *cli.App, cmd *cobra.Command, f *serveFlags) (t client.Tool, e
 	if f.timeout > 0 {
 		config["timeout_ms"] = f.timeout.Milliseconds()
 	}
-	t = client.Tool{Kind: "worker", Description: f.description, Idempotent: f.idempotent}
+	t = client.Tool{Kind: "worker", Description: f.description, Idempotent: f.idempotent, SendCaller: f.sendCaller, Bind: f.bind}
 	if f.command == "" {
 		t.Kind = "mcp"
 	}
@@ -237,6 +241,10 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 		}
 		if _ = json.Unmarshal(there.Config, &config); there.Kind != t.Kind || config.Queue != f.queue {
 			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), "choose another id with --tool")
+		}
+		if t.SendCaller && !there.SendCaller || len(t.Bind) > 0 && !maps.Equal(t.Bind, there.Bind) {
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s is there already, with another send_caller or bind", f.tool),
+				"change them with agentos tools put")
 		}
 		sayIgnored(a, there, &t)
 	case fault.Is(err, fault.NotFound):

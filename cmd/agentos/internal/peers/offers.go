@@ -193,6 +193,10 @@ func entryRows(t *cli.Table, e *client.CatalogEntry) {
 		t.Row("description", d.Description)
 		t.Row("input schema", cli.ReadableJSON(string(d.InputSchema)))
 		t.Row("output schema", cli.ReadableJSON(string(d.OutputSchema)))
+		if d.Outside != nil {
+			t.Row("takes files", cmp.Or(strings.Join(d.Outside.FileTypes, ", "), "none"))
+			t.Row("limits", "an outside agent: it doesn't stream, call your tools or read your output schema")
+		}
 	}
 	termsRows(t, e.Terms, e.Announced, e.Journal)
 	t.Row("state", e.State)

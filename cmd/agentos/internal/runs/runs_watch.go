@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/retry"
@@ -166,6 +167,9 @@ func printOutcome(a *cli.App, r *client.Run) error {
 // printOutput prints a run's output, and says if it is incomplete.
 func printOutput(a *cli.App, r *client.Run) error {
 	_, err := fmt.Fprintln(a.Out, "\n"+cli.EscapeLines(cli.ReadableJSON(r.Output.Text)))
+	for _, f := range file.Results(r.ID, r.Output.Artifacts) {
+		a.Say("the output has the file %s: agentos files get %s --out FILE", cli.Escape(f.Name), f.ID)
+	}
 	if r.Output.Truncated {
 		a.Say("the output is truncated: it has reached a limit on tokens, cost or size")
 	}

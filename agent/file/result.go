@@ -1,0 +1,108 @@
+package file
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Limits on the files of one result.
+const (
+	MaxResults     = 16
+	MaxResultBytes = MaxBytes // together
+)
+
+// keptForPartner is how long a result stays that a partner is going to fetch.
+const keptForPartner = 7 * 24 * time.Hour
+
+// A Result is a file that a run has produced.
+type Result struct {
+	TenantID, RunID string
+	// Name and MediaType are what its producer says, and may be anything.
+	Name, MediaType string
+	Content         []byte
+	// ForPartner says that the run is another organisation's, which keeps its own copy.
+	ForPartner bool
+	// Paid says that the tenant owes its price, so that it is stored even beyond the tenant's quota.
+	Paid bool
+}
+
+// ResultID returns the id of a run's result with this hash. It is the same in every organisation that
+// the run has crossed, and a partner can't choose that of another file.
+func ResultID(runID, sha string) string {
+	const ordered = len(id.File) + 10 // the prefix and the time, by which files are listed
+	return id.Derive(id.File, runID, 0)[:ordered] + id.Derive(id.File, runID+"/"+sha, 0)[ordered:]
+}
+
+// Results returns the files among the artifacts of a run's output, which may be another organisation's.
+func Results(runID string, artifacts json.RawMessage) (files []Description) {
+	if len(artifacts) == 0 || json.Unmarshal(artifacts, &files) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(files, func(d Description) bool { return d.ID != ResultID(runID, d.SHA256) })
+}
+
+// Links says where results are, for clients whose protocol returns no files.
+func Links(files []Description) string {
+	lines := make([]string, len(files))
+	for i, f := range files {
+		lines[i] = fmt.Sprintf("File %q: /v1/files/%s/content", f.Name, f.ID)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// DeleteResult deletes a result of a run that is being deleted, unless an unfinished run names it.
+func DeleteResult(tx storage.Tx, tenantID, fileID string) error {
+	table := newTable()
+	f, err := table.Get(tx, tenantID, fileID)
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if runID, err := namedBy(tx, tenantID, fileID); runID != "" || err != nil {
+		return err
+	}
+	if err := forget(tx, f); err != nil {
+		return err
+	}
+	return table.Delete(tx, tenancy.By{TenantID: tenantID, Principal: tenancy.NodePrincipal}, fileID)
+}
+
+// SaveResult stores a result that isn't empty. Saving it again is harmless.
+func (s *Service) SaveResult(ctx context.Context, r Result) (*Description, error) {
+	sum := sha256.Sum256(r.Content)
+	one := stored{File: File{ID: ResultID(r.RunID, hex.EncodeToString(sum[:])), TenantID: r.TenantID}, Result: true}
+	if r.ForPartner {
+		one.KeepMS = keptForPartner.Milliseconds()
+	}
+	var err error
+	if one.Name, err = cleanName(r.Name); err != nil {
+		one.Name = "result"
+	}
+	f, _, err := s.Get(ctx, storage.Read{}, r.TenantID, one.ID)
+	if fault.Is(err, fault.NotFound) {
+		u := Upload{MediaType: r.MediaType, Size: int64(len(r.Content)), Body: bytes.NewReader(r.Content), paid: r.Paid}
+		var done committed
+		if _, err = s.write(ctx, &one, &u, false); err == nil { // a retry continues what is left, or that expires
+			by := tenancy.By{TenantID: r.TenantID, Principal: tenancy.NodePrincipal}
+			done, _, err = s.c.commit.Do(ctx, s.store, "", commitArgs{By: by, File: one})
+		}
+		f = &done.File
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Description{ID: f.ID, Name: one.Name, MediaType: f.MediaType, Bytes: f.Bytes, SHA256: f.SHA256}, nil
+}

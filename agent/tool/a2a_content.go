@@ -1,0 +1,183 @@
+package tool
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/truncate"
+	"github.com/nexixai/agentos/model"
+)
+
+// A2AFiles stores the files that outside agents get and return.
+type A2AFiles interface {
+	model.Files
+	SaveResult(context.Context, file.Result) (*file.Description, error)
+}
+
+const (
+	// maxSentBytes limits the files of one message together.
+	maxSentBytes = 8 << 20
+	// maxTranscript limits what a message has of the earlier ones, in bytes.
+	maxTranscript = 64 << 10
+)
+
+// CheckFiles returns fault.InvalidRequest unless the outside agent t takes all of the files. The error
+// is meant for the run's creator, also in another organisation.
+func (s *Set) CheckFiles(ctx context.Context, t *agent.Tool, files []model.File) error {
+	kind, ok := s.kinds[t.Kind].(*A2A)
+	if !ok || t.Card == nil || kind.Files == nil {
+		return nil
+	}
+	refuse := func(format string, args ...any) error {
+		text := fmt.Sprintf(format, args...)
+		return fault.Invalid("input", "%s", text).With(a2a.ForCaller, text)
+	}
+	var size int64
+	for _, f := range files {
+		f, err := kind.Files.Describe(ctx, t.TenantID, f.ID)
+		switch size += f.Bytes; {
+		case err != nil:
+			return err
+		case len(t.Card.InputModes) == 0:
+			return refuse("The agent takes no files, such as %q.", f.Name)
+		case !t.Card.Takes(f.MediaType):
+			return refuse("The file %q is %s, and the agent takes only %s.", f.Name, f.MediaType, fault.Enumerate(t.Card.InputModes))
+		case size > maxSentBytes:
+			return refuse("The agent takes at most %d MiB of files in one message.", maxSentBytes>>20)
+		}
+	}
+	return nil
+}
+
+// attach adds to a call's first message what the invocation has beside its input.
+func (k *A2A) attach(ctx context.Context, m *a2a.Message, in *Invocation) error {
+	if in.Exchange == nil || k.Files == nil {
+		return nil
+	}
+	for _, f := range in.Exchange.Files {
+		f, err := k.Files.Describe(ctx, in.Auth.TenantID, f.ID)
+		if err == nil {
+			f.Data, err = k.Files.Load(ctx, in.Auth.TenantID, f.ID)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", errUnsent, err)
+		}
+		m.Files = append(m.Files, a2a.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Content: f.Data})
+	}
+	return nil
+}
+
+// metadataOf returns the metadata of a call's messages, which is nil unless the tool is told its caller.
+func metadataOf(in *Invocation) map[string]json.RawMessage {
+	if in.Caller == nil {
+		return nil
+	}
+	return map[string]json.RawMessage{
+		caller.MetaKey: rawjson.MustMarshal(in.Caller), "agentos/run_id": rawjson.Quote(in.RunID), "traceparent": rawjson.Quote(in.Traceparent),
+	}
+}
+
+// transcript returns the latest of a conversation's earlier messages as one text, or "".
+func transcript(earlier []model.Message) string {
+	var lines []string
+	room := maxTranscript
+	for _, m := range slices.Backward(earlier) {
+		if m.Content == "" || m.Role != "user" && m.Role != "assistant" {
+			continue
+		}
+		lines = append(lines, m.Role+": "+truncate.Text(m.Content, room))
+		if room -= len(lines[len(lines)-1]); room <= 0 {
+			break
+		}
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	slices.Reverse(lines)
+	return "Before this message, the conversation was:\n\n" + strings.Join(lines, "\n\n")
+}
+
+// saveFiles stores the files that a result has inline, and adds their ids to it.
+func (c *a2aCall) saveFiles(ctx context.Context, result *a2a.Content) error {
+	if c.files == nil || c.state.RunID == "" { // an earlier release has sent the message
+		return nil
+	}
+	saved := 0
+	for i := range result.Files {
+		f := &result.Files[i]
+		if len(f.Content) == 0 {
+			continue
+		}
+		if saved++; saved > file.MaxResults {
+			return fault.New(fault.Unavailable, "The agent has returned more than %d files. %s", file.MaxResults, CheckFirst).Unknown()
+		}
+		d, err := c.files.SaveResult(ctx, file.Result{
+			TenantID: c.tenantID, RunID: c.state.RunID, Name: f.Name, MediaType: f.MediaType, Content: f.Content, ForPartner: c.state.ForPartner,
+		})
+		if fault.Is(err, fault.QuotaExceeded) {
+			return fault.New(fault.Unavailable, "The agent's file can't be stored. %s %s", fault.Of(err).Message, CheckFirst).Unknown()
+		} else if err != nil {
+			return fmt.Errorf("%w: %w", errNotSaved, err)
+		}
+		f.ID, f.Name, f.MediaType, f.SHA256 = d.ID, d.Name, d.MediaType, d.SHA256
+	}
+	return nil
+}
+
+// encodeResult returns a result as a call's output. If that would be cut, its stored files come first.
+func encodeResult(result a2a.Content) (json.RawMessage, error) {
+	const roomForFiles = 16 << 10
+	raw, err := rawjson.Marshal(result)
+	stored := slices.DeleteFunc(slices.Clone(result.Files), func(f a2a.File) bool { return f.ID == "" })
+	if err != nil || len(raw) <= MaxOutput-roomForFiles || len(stored) == 0 {
+		return raw, err
+	}
+	for i := range stored {
+		stored[i].Text = ""
+	}
+	text, cut := CutText(result.Text, MaxOutput-2*roomForFiles)
+	return rawjson.Marshal(a2a.Content{Text: text, Files: stored, Truncated: cut || len(result.Data) > 0 || len(stored) < len(result.Files)})
+}
+
+// A2AResult is an outside agent's output, taken apart for the run that only calls that agent.
+type A2AResult struct {
+	// Text is the agent's words, and Data its only data part, or nil.
+	Text string
+	Data json.RawMessage
+	// Files describes the files that were stored, or is nil.
+	Files json.RawMessage
+	// More says that the output has further data parts, links, or the texts of files.
+	More      bool
+	Truncated bool
+}
+
+// A2AResultOf takes an outside agent's output apart.
+func A2AResultOf(output json.RawMessage) (r A2AResult) {
+	var c a2a.Content
+	if json.Unmarshal(output, &c) != nil {
+		return A2AResult{More: true}
+	}
+	var files []file.Description
+	for _, f := range c.Files {
+		if r.More = r.More || f.Text != "" || f.ID == "" && (f.URL != "" || f.Bytes > 0); f.ID != "" {
+			files = append(files, file.Description{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Bytes: int64(f.Bytes), SHA256: f.SHA256})
+		}
+	}
+	if r.Text, r.More = c.Text, cmp.Or(r.More, len(c.Data) > 1); len(c.Data) == 1 {
+		r.Data = c.Data[0]
+	}
+	if r.Truncated = c.Truncated; files != nil {
+		r.Files = rawjson.MustMarshal(files)
+	}
+	return r
+}

@@ -1,0 +1,141 @@
+package tool
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Limits of a search.
+const (
+	defaultResults = 5
+	maxResults     = 50
+	maxResultBytes = 32 << 10 // of all results together
+)
+
+// queryArgument is the one argument of a search that isn't a filter.
+const queryArgument = "query"
+
+// SearchConfig is the config of a tool of kind search.
+type SearchConfig struct {
+	// Namespace is searched; "" stands for the run's memory, as its agent's memory_owner decides.
+	Namespace string `json:"namespace,omitempty"`
+	Mode      string `json:"mode,omitempty"`
+	Limit     int    `json:"limit,omitempty"`
+}
+
+// Search is the kind of tools that search the memory.
+type Search struct{ Memory *memory.Store }
+
+var _ Kind = Search{}
+
+func searchConfigOf(t *agent.Tool) (c SearchConfig) {
+	_ = json.Unmarshal(t.Config, &c) // Check has accepted it, or it is empty
+	return c
+}
+
+// Check implements Kind.
+func (Search) Check(t *agent.Tool) error {
+	var c SearchConfig
+	if len(t.Config) > 0 {
+		if err := strictjson.Decode(t.Config, &c); err != nil {
+			return strictjson.Within("tool.config", err)
+		}
+	}
+	switch {
+	case c.Namespace != "" && !memory.ValidName(c.Namespace):
+		return fault.Invalid("tool.config.namespace", "A namespace has 1 to %d of the characters A-Z a-z 0-9 . _ -.", memory.MaxName)
+	case c.Namespace == kvNamespace || strings.HasPrefix(c.Namespace, kvNamespace+"."):
+		return fault.Invalid("tool.config.namespace", "kv holds the memory of runs; leave the namespace out to search a run's own.")
+	case c.Mode != "" && c.Mode != memory.Keyword && c.Mode != memory.Vector && c.Mode != memory.Hybrid:
+		return fault.Invalid("tool.config.mode", "The mode must be keyword, vector or hybrid.")
+	case c.Limit < 0 || c.Limit > maxResults:
+		return fault.Invalid("tool.config.limit", "A search returns 1 to %d results.", maxResults)
+	case caller.Properties(t.InputSchema)[queryArgument] == nil:
+		return fault.Invalid("tool.input_schema", "The schema of a search needs the property query. All others are filters.")
+	case t.Bind[queryArgument] != "":
+		return fault.Invalid("tool.bind.query", "A bound query confines nothing; bind a property that filters by metadata.")
+	}
+	return nil
+}
+
+// Repeatable implements Kind.
+func (Search) Repeatable(*agent.Tool, json.RawMessage) bool { return true }
+
+// Invoke implements Kind.
+func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, err error) {
+	c := searchConfigOf(in.Tool)
+	if c.Namespace == "" {
+		c.Namespace, err = in.namespace(tenancy.MemoryRead)
+	} else {
+		err = in.checkGrant(tenancy.MemoryRead)
+	}
+	if err != nil {
+		return nil, err
+	}
+	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults)}
+	if json.Unmarshal(in.Input, &q.Filters) != nil {
+		return nil, fault.Invalid("input", "The input is not an object with a query.")
+	}
+	q.Query, _ = q.Filters[queryArgument].(string)
+	declared := caller.Properties(in.Tool.InputSchema)
+	for name, value := range q.Filters {
+		if name == queryArgument || declared[name] == nil || value == nil { // models write null for what they leave out
+			delete(q.Filters, name)
+		}
+	}
+	found, _, err := k.Memory.Search(ctx, storage.Read{}, in.Auth, c.Namespace, q)
+	if err != nil {
+		return nil, err
+	}
+	return encodeResults(found.Results)
+}
+
+// searchResult is a match as a model reads it.
+type searchResult struct {
+	Key       string          `json:"key"`
+	Text      string          `json:"text"`
+	Truncated bool            `json:"truncated,omitempty"`
+	Metadata  json.RawMessage `json:"metadata"`
+}
+
+// encodeResults returns the best results that fit into maxResultBytes. The last one may be cut.
+func encodeResults(found []memory.Result) (json.RawMessage, error) {
+	const overhead, leastText = 64, 256 // names and punctuation, and what is worth reading
+	results, room := []searchResult{}, maxResultBytes-overhead
+	for _, f := range found {
+		if room -= overhead + len(f.Key) + len(f.Metadata); room < leastText {
+			break
+		}
+		text, cut := CutText(rawjson.TextOrRaw(f.Value), room)
+		results, room = append(results, searchResult{f.Key, text, cut, f.Metadata}), room-EncodedLen(text)
+	}
+	return rawjson.Marshal(struct {
+		Results []searchResult `json:"results"`
+	}{results})
+}
+
+// Shares is like the function, but leaves alone a kind that a program has added under the name search.
+func (s *Set) Shares(a *agent.Agent, t *agent.Tool) bool {
+	_, builtin := s.kinds[t.Kind].(Search)
+	return (builtin || t.Kind != agent.KindSearch) && Shares(a, t)
+}
+
+// Shares reports whether a's calls of t would give a partner's run memory that other runs use too. A
+// bound search is confined to its caller.
+func Shares(a *agent.Agent, t *agent.Tool) bool {
+	if t.Kind != agent.KindSearch {
+		return (t.ID == KVGet || t.ID == KVPut) && ownerShares(a)
+	}
+	return len(t.Bind) == 0 && (searchConfigOf(t).Namespace != "" || ownerShares(a))
+}

@@ -1,0 +1,120 @@
+package documents
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+// LoadCommand returns "memory load".
+func LoadCommand(a *cli.App) *cobra.Command {
+	var metadata []string
+	l := new(load)
+	cmd := &cobra.Command{
+		Use: "load NAMESPACE DIR", Short: "Load a directory of documents, for agents to search",
+		Long: `Split the text and Markdown files in and below DIR into passages of up to 2 KB, and store them with their source and
+title. Hidden files are ignored. PDFs, other binary files, editors' backups and links that leave DIR are skipped
+and named.
+
+Repeat the command after a change: it writes only the passages that differ, and resumes a load that was interrupted.`,
+		Example: `  agentos memory load manual ./docs --prune
+  agentos memory load contracts ./acme --metadata partner=acme.example/tnt_sales`,
+		Args: cli.ExactArgs(2, "a namespace and a directory"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := l.setScope(args[0], metadata); err != nil {
+				return err
+			}
+			return l.run(cmd.Context(), a, args[1])
+		},
+	}
+	cmd.Flags().StringArrayVar(&metadata, "metadata", nil, "`NAME=VALUE` for all passages, which searches can filter by; may be repeated")
+	cmd.Flags().BoolVar(&l.prune, "prune", false, "delete the passages of files that are gone, if they were loaded with the same metadata")
+	return cmd
+}
+
+// UnloadCommand returns "memory unload".
+func UnloadCommand(a *cli.App) *cobra.Command {
+	var metadata []string
+	var confirmed bool
+	cmd := &cobra.Command{
+		Use: "unload NAMESPACE --yes-really", Short: "Delete the documents that were loaded with some metadata",
+		Long:    `Delete all passages that "memory load" has stored with exactly this --metadata, or with none. Other values stay.`,
+		Example: "  agentos memory unload contracts --metadata partner=acme.example/tnt_sales --yes-really",
+		Args:    cli.ExactArgs(1, "one namespace"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			l := &load{prune: true, report: report{Skipped: []skippedFile{}}}
+			if err := l.setScope(args[0], metadata); err != nil {
+				return err
+			}
+			if !confirmed {
+				return cli.UsageError("this deletes the documents; confirm it with --yes-really")
+			}
+			return l.apply(cmd.Context(), a, nil)
+		},
+	}
+	cmd.Flags().StringArrayVar(&metadata, "metadata", nil, "`NAME=VALUE` as it was given to the load; may be repeated")
+	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "confirm the deletion")
+	return cmd
+}
+
+// setScope sets which passages the command works on.
+func (l *load) setScope(namespace string, metadata []string) error {
+	if !memory.ValidName(namespace) {
+		return cli.UsageError("a namespace has 1 to %d letters, digits, '.', '_' and '-'", memory.MaxName)
+	}
+	l.namespace, l.metadata, l.outdated = namespace, make(map[string]string), make(map[string]bool)
+	for _, pair := range metadata {
+		name, value, ok := strings.Cut(pair, "=")
+		if _, twice := l.metadata[name]; !ok || twice || name == "" || name == sourceMember || name == titleMember {
+			return cli.UsageError("--metadata %q is not NAME=VALUE with a new name; source and title are taken", pair)
+		}
+		l.metadata[name] = value
+	}
+	return nil
+}
+
+func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return cli.UsageError("there is no directory %s", cli.Escape(dir))
+	}
+	documents, skipped, err := readDirectory(dir)
+	if err != nil {
+		return cli.UsageError("%s", cli.Escape(err.Error()))
+	}
+	l.Files, l.Skipped = len(documents), append([]skippedFile{}, skipped...)
+	for _, f := range skipped {
+		a.Say("warning: skipped %s: %s", cli.Escape(f.Source), f.Reason)
+	}
+	if !hasText(documents) && (l.prune || len(documents) == 0) {
+		return cli.UsageError("%s has no text to load, so nothing was changed", cli.Escape(dir))
+	}
+	return l.apply(ctx, a, documents)
+}
+
+// apply stores the documents, and prints the report.
+func (l *load) apply(ctx context.Context, a *cli.App, documents []document) error {
+	return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
+		if err := l.store(ctx, a, c, documents); err != nil {
+			if l.Written > 0 {
+				a.Say("%d passages were written; repeat the command to resume", l.Written)
+			}
+			return err
+		}
+		return a.PrintResult(l.report, func(t *cli.Table) { t.Row(l.Files, len(l.Skipped), l.Written, l.Unchanged, l.Deleted) },
+			"files", "skipped", "passages written", "unchanged", "deleted")
+	})
+}
+
+func hasText(documents []document) bool {
+	for _, d := range documents {
+		if len(d.passages) > 0 {
+			return true
+		}
+	}
+	return false
+}

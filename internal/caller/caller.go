@@ -1,0 +1,68 @@
+package caller
+
+import (
+	"regexp"
+
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// MetaKey is the name of the caller in the metadata of MCP and A2A requests.
+const MetaKey = "agentos/caller"
+
+// Caller is whom a run works for.
+type Caller struct {
+	// Organization and TenantID are this organisation's, or the direct partner's as its peering proves them.
+	Organization string `json:"organization"`
+	TenantID     string `json:"tenant_id"`
+	// PrincipalID has created the run. A partner's ends in @ and the partner's trust domain.
+	PrincipalID string `json:"principal_id"`
+	// UserID is what the creator says in context.user_id.
+	UserID string `json:"user_id,omitempty"`
+	// AgentID is the agent that makes the call.
+	AgentID string `json:"agent_id"`
+	// Via has the trust domains that the run passed before the direct partner, as that partner reports them.
+	Via []string `json:"via,omitempty"`
+
+	// TrustDomain is the direct partner's, or "" for a run of this organisation.
+	TrustDomain string `json:"-"`
+}
+
+// The sources of a bound argument.
+const (
+	UserID      = "user_id"
+	PrincipalID = "principal_id"
+	Partner     = "partner"
+)
+
+// qualified matches the ids of partners' users.
+var qualified = regexp.MustCompile(`@[^@/]+/[^@/]+$`)
+
+// ErrUnknown returns the error for a call that needs a caller and has none.
+func ErrUnknown() error {
+	return fault.New(fault.Forbidden, "The tool needs to know its caller, who can't be determined.")
+}
+
+// value returns the value of a source, or fault.Forbidden if the run has none. c may be nil.
+func (c *Caller) value(source string) (string, error) {
+	if c == nil {
+		return "", ErrUnknown()
+	}
+	partner := c.TrustDomain + "/" + c.TenantID
+	switch own := c.TrustDomain == ""; {
+	case source == UserID && c.UserID == "":
+		return "", fault.New(fault.Forbidden, "The tool needs the run's user, and the run has no context.user_id.")
+	case source == UserID && own && qualified.MatchString(c.UserID):
+		return "", fault.New(fault.Forbidden, "The run's context.user_id has the form that is reserved for partners' users.")
+	case source == UserID && own:
+		return c.UserID, nil
+	case source == UserID:
+		return c.UserID + "@" + partner, nil
+	case source == PrincipalID && own:
+		return c.PrincipalID, nil
+	case source == PrincipalID:
+		return c.PrincipalID + "/" + c.TenantID, nil
+	case source == Partner && !own:
+		return partner, nil
+	}
+	return "", fault.New(fault.Forbidden, "The tool serves only partners, and the run is this organisation's own.")
+}

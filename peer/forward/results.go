@@ -1,0 +1,87 @@
+package forward
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+// Results stores the files that executors return.
+type Results interface {
+	SaveResult(context.Context, file.Result) (*file.Description, error)
+}
+
+// resultTime limits the download of one file.
+const resultTime = 5 * time.Minute
+
+// resultsOf returns the files that the payload of run.completed lists.
+func resultsOf(runID string, payload []byte) []file.Description {
+	var completed struct{ Output run.Output }
+	if !bytes.Contains(payload, []byte(`"artifacts"`)) || json.Unmarshal(payload, &completed) != nil {
+		return nil
+	}
+	return file.Results(runID, completed.Output.Artifacts)
+}
+
+// fetchResults copies the files of a run's output from its executor. The run ends here only afterwards,
+// so that whoever sees it completed, and pays for it, can download them.
+func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) error {
+	if r.f.o.Results == nil {
+		return nil
+	}
+	room := int64(file.MaxResultBytes)
+	for i, d := range files {
+		if i == file.MaxResults || d.Bytes <= 0 || d.Bytes > room {
+			return &event.Rejection{Reason: event.Malformed, Detail: "the files of the output are empty, too large or too many"}
+		}
+		room -= d.Bytes
+		content, err := r.download(peer, &d)
+		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusMethodNotAllowed {
+			r.log().Warn("a run's files stay at its executor, because the peer in between has an earlier release")
+			return nil
+		} else if err != nil {
+			return err
+		}
+		result := file.Result{
+			TenantID: r.it.TenantID, RunID: r.it.RunID, Name: d.Name, MediaType: d.MediaType, Content: content,
+			ForPartner: r.it.Origin != "", Paid: true,
+		}
+		if err := r.store(func() error { _, err := r.f.o.Results.SaveResult(r.ctx, result); return err }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, resultTime)
+	defer cancel()
+	response, err := r.f.o.Wire.Do(ctx, r.f.to(r.it, peer, http.MethodGet, runPath+r.it.RunID+"/files/"+d.ID, nil))
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, refusalOf(response)
+	}
+	content, err := io.ReadAll(io.LimitReader(response.Body, d.Bytes+1))
+	if err != nil {
+		return nil, err
+	}
+	r.seen(r.f.o.Now())
+	if sum := sha256.Sum256(content); int64(len(content)) != d.Bytes || hex.EncodeToString(sum[:]) != d.SHA256 {
+		return nil, &event.Rejection{Reason: event.Malformed, Detail: "a file of the output differs from its description"}
+	}
+	return content, nil
+}
