@@ -111,7 +111,8 @@ func (t *Tool) unboundWarnings() (warnings []string) {
 			}
 		}
 		if len(without) > 0 {
-			warnings = append(warnings, fmt.Sprintf("These tools have no argument %s, so they serve all callers alike: %s.", name, fault.Enumerate(without)))
+			const format = "These tools have no argument %s, so they serve all callers alike: %s."
+			warnings = append(warnings, fmt.Sprintf(format, name, fault.Enumerate(without)))
 		}
 	}
 	return warnings

@@ -57,7 +57,8 @@ func (c *call) sendResult() error {
 			return err
 		}
 	}
-	if r.Output == nil || !slices.ContainsFunc(file.Results(runID, r.Output.Artifacts), func(d file.Description) bool { return d.ID == c.param("file_id") }) {
+	wanted := func(d file.Description) bool { return d.ID == c.param("file_id") }
+	if r.Output == nil || !slices.ContainsFunc(file.Results(runID, r.Output.Artifacts), wanted) {
 		return fault.New(fault.NotFound, "The run's output has no such file.")
 	}
 	return c.fileContent()

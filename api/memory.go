@@ -23,9 +23,10 @@ func (c *call) getMemory() error {
 }
 
 func (c *call) listMemory() error {
-	return listSome(c, "memories", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]memory.Item, string, uint64, error) {
+	page := func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]memory.Item, string, uint64, error) {
 		return c.s.o.Memory.List(ctx, r, tenantID, c.param("ns"), cursor, limit)
-	})
+	}
+	return listSome(c, "memories", page)
 }
 
 func (c *call) putMemory() error {

@@ -92,7 +92,8 @@ func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer
 	}
 	if shared && !o.ShareMemory {
 		return nil, fault.New(fault.Conflict, "The partner's runs could read and overwrite memory that other runs use. Set memory_owner "+
-			"of the grant's agents, and of those that they call, to partner, user or run, and bind their searches; or confirm it with --share-memory.").
+			"of the grant's agents, and of those that they call, to partner, user or run, and bind their searches; "+
+			"or confirm it with --share-memory.").
 			With("field", "offer.share_memory")
 	}
 	if g.Scopes = append(g.Scopes, added...); plain && len(added) > 0 {

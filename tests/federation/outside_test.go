@@ -74,7 +74,7 @@ func TestOutsideAgent(t *testing.T) {
 	o := &outsideTrade{newBazaar(t), harness.NewClient(outsideURL, ""), make(map[string]float64)}
 	for _, binding := range []string{"rpc", "rest", "old"} {
 		commandAs(t, o.globex, o.seller.Key, true, "agents", "connect", "agt_"+binding, "--a2a", outsideURL+"/"+binding,
-			"--max-class", "internal", "--send-caller="+strconv.FormatBool(binding != "rest"))
+			"--max-class", "internal", "--send-caller="+strconv.FormatBool(binding != "rest"), "--idempotent="+strconv.FormatBool(binding == "old"))
 		o.sell(t, "agt_"+binding, "--per-run", "0.02")
 	}
 	o.agent.Want(t, 200, "POST", "/release", nil)
@@ -85,7 +85,7 @@ func TestOutsideAgent(t *testing.T) {
 	o.wait(t)
 	defer o.expireResults(t)
 
-	if sent := o.agent.Want(t, 200, "GET", "/messages", nil).Int("messages"); int(sent) != len(o.fees)-1 { // one run was refused
+	if sent := o.messages(t); int(sent) != len(o.fees) { // one run was refused, and one was sent again
 		t.Errorf("%d messages for %d runs", sent, len(o.fees))
 	}
 	for runID, fee := range o.fees {
@@ -97,6 +97,11 @@ func TestOutsideAgent(t *testing.T) {
 			t.Errorf("the run should cost %v: %s", fee, receipt.Body)
 		}
 	}
+}
+
+// messages returns how many messages the agent has got.
+func (o *outsideTrade) messages(t *testing.T) int64 {
+	return o.agent.Want(t, 200, "GET", "/messages", nil).Int("messages")
 }
 
 // ended waits for a run that costs fee.
@@ -212,7 +217,12 @@ func (o *outsideTrade) wait(t *testing.T) {
 	if rounds(0, 1) == 1 {
 		seconds = []int{17, 35, 65, 300}
 	}
-	runIDs := []string{acme.Ask(t, "agt_rpc", fmt.Sprint("block ", rounds(1, 90)))}
+	before := o.messages(t)
+	runIDs := []string{acme.Ask(t, "agt_old", fmt.Sprint("block ", rounds(3, 90)))}
+	if !harness.Poll(bound, 10*time.Millisecond, func() bool { return o.messages(t) > before }) {
+		t.Fatal("the agent never gets the message")
+	}
+	crash(t, o.globex, o.seller) // the agent is declared idempotent, so the message is sent again
 	for _, s := range seconds {
 		runIDs = append(runIDs, acme.Ask(t, "agt_rpc", fmt.Sprint("work ", s)))
 	}

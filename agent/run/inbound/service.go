@@ -152,7 +152,8 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if len(a.Journal) == 0 || len(a.Journal) > outbound.MaxPrefix {
 		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", outbound.MaxPrefix)
 	}
-	if t := a.Turn; t != nil && (len(t.Earlier) > run.MaxEarlierTurns || slices.ContainsFunc(t.Earlier, func(s string) bool { return !id.Valid(s) })) {
+	invalid := func(runID string) bool { return !id.Valid(runID) }
+	if t := a.Turn; t != nil && (len(t.Earlier) > run.MaxEarlierTurns || slices.ContainsFunc(t.Earlier, invalid)) {
 		return nil, fault.Invalid("forward.origin.conversation", "earlier_run_ids has up to %d run ids.", run.MaxEarlierTurns)
 	}
 	if err := a.restrictCheck(); err != nil {

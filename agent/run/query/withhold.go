@@ -232,7 +232,8 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 		out.Message = payload.Text("The answer at " + w.organization + " doesn't fit the run's output_schema, and is withheld.")
 	}
 	if said, ok := e.Details[a2a.ForCaller].(string); ok {
-		out.Details[a2a.ForCaller], out.Message = said, payload.Text("The agent at "+w.organization+" can't do this: "+strings.TrimSuffix(said, ".")+".")
+		out.Details[a2a.ForCaller] = said
+		out.Message = payload.Text("The agent at " + w.organization + " can't do this: " + strings.TrimSuffix(said, ".") + ".")
 	}
 	for _, name := range []string{"resets_at", "timeout_ms"} {
 		if value, ok := e.Details[name]; ok {
