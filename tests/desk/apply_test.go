@@ -77,16 +77,28 @@ func (r *repository) run(code int, command string, texts ...string) harness.Outc
 	return out
 }
 
-// state returns everything that a write would change: all objects, and the newest audit record.
+// state returns everything that a write would change: all objects, and the audit records of changes.
+// Those of refused requests are left out: they are written in the background.
 func (r *repository) state() (all string) {
 	r.t.Helper()
-	for _, path := range []string{"agents", "tools", "policy/rulesets", "federation/routes", "schedules", "webhooks", "admin/audit"} {
+	for _, path := range []string{"agents", "tools", "policy/rulesets", "federation/routes", "schedules", "webhooks"} {
 		var body map[string]json.RawMessage
 		if err := json.Unmarshal(r.Want(r.t, 200, "GET", "/v1/"+path+"?limit=500", nil).Body, &body); err != nil {
 			r.t.Fatal(err)
 		}
 		delete(body, "correlation_id")
 		all += fmt.Sprintf("%s\n", body)
+	}
+	var audit struct {
+		Records []struct{ Action, Resource string }
+	}
+	if err := json.Unmarshal(r.Want(r.t, 200, "GET", "/v1/admin/audit?limit=500", nil).Body, &audit); err != nil || len(audit.Records) == 0 {
+		r.t.Fatalf("%d audit records: %v", len(audit.Records), err)
+	}
+	for _, record := range audit.Records {
+		if !strings.HasPrefix(record.Action, "http.") {
+			all += fmt.Sprintln(record)
+		}
 	}
 	return all
 }
