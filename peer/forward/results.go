@@ -67,7 +67,9 @@ func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) erro
 func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, resultTime)
 	defer cancel()
-	response, err := r.f.o.Wire.Do(ctx, r.f.to(r.it, peer, http.MethodGet, runPath+r.it.RunID+"/files/"+d.ID, nil))
+	c := r.f.to(r.it, peer, http.MethodGet, runPath+r.it.RunID+"/files/"+d.ID, nil)
+	c.MaxResponse = file.MaxResultBytes + 1 // so that a longer one is found to differ, and isn't fetched again
+	response, err := r.f.o.Wire.Do(ctx, c)
 	if err != nil {
 		return nil, err
 	}

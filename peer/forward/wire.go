@@ -110,6 +110,8 @@ type Call struct {
 	// Claims are nil for a call that acts for no tenant.
 	Claims *trust.ForwardClaims
 	Header http.Header
+	// MaxResponse limits the body of the answer, in bytes; 0 means the wire's default.
+	MaxResponse int64
 }
 
 // Wire sends calls. It sends each at most once, over a mutually authenticated connection.

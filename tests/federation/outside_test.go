@@ -174,7 +174,7 @@ func (o *outsideTrade) exchangeFiles(t *testing.T) {
 			{"role":"user","content":[{"type":"text","text":%q},{"type":"file","file_id":%q}]}]}}`, text, fileID)).Str("run.run_id")
 	}
 	for i, agentID := range []string{"agt_rpc", "agt_rest", "agt_old"} {
-		pdf := make([]byte, []int{rounds(1<<20, 8<<20), 1000, 1000}[i])
+		pdf := make([]byte, []int{8 << 20, 1000, 1000}[i])
 		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(pdf)
 		copy(pdf, "%PDF-1.7\n")
 		runID := send(agentID, "sign "+[]string{"2", "0", "0"}[i], "order.pdf", pdf)
