@@ -1,15 +1,11 @@
 package apply
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 
-	"github.com/rogpeppe/go-internal/diff"
-
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/jsondiff"
-	"github.com/nexixai/agentos/internal/objectfile"
 )
 
 // printJSON prints all steps, if the output is JSON.
@@ -59,9 +55,6 @@ func (s *session) printDiff() error {
 	return s.printJSON()
 }
 
-// maxInline is the length up to which a value is printed on the line of its name, in bytes.
-const maxInline = 100
-
 // changeLines describes a change. Values of several lines are compared line by line.
 func changeLines(c jsondiff.Change, created bool) []string {
 	label := cli.Escape(c.Member)
@@ -81,42 +74,12 @@ func changeLines(c jsondiff.Change, created bool) []string {
 	case c.After == nil:
 		sign, value = "- ", before
 	}
-	if isBlock(c.Before) || isBlock(c.After) {
-		return append([]string{sign + label + ":"}, lineDiff(text(c.Before), text(c.After))...)
+	if !c.Multiline() {
+		return []string{sign + label + ": " + value}
 	}
-	return []string{sign + label + ": " + value}
-}
-
-// isBlock reports whether a value needs lines of its own.
-func isBlock(value json.RawMessage) bool {
-	return len(value) > maxInline || strings.Contains(decoded[string](value), "\n")
-}
-
-// text returns a string as it is, and any other value as YAML.
-func text(value json.RawMessage) []byte {
-	if value == nil {
-		return nil
-	}
-	if value[0] == '"' {
-		return []byte(decoded[string](value) + "\n")
-	}
-	yaml, _ := objectfile.YAML(value) // it is valid JSON
-	return yaml
-}
-
-// lineDiff returns the lines that differ, with three lines of context.
-func lineDiff(before, after []byte) (lines []string) {
-	const header = 4 // three lines about the files, and the position of the first difference
-	n := 0
-	for line := range strings.Lines(string(diff.Diff("", before, "", after))) {
-		switch line = strings.TrimSuffix(line, "\n"); {
-		case n < header:
-			n++
-		case strings.HasPrefix(line, "@@"):
-			lines = append(lines, "    …")
-		default:
-			lines = append(lines, strings.TrimRight("    "+line[:1]+" "+strings.ReplaceAll(line[1:], "\r", `\r`), " "))
-		}
+	lines := []string{sign + label + ":"}
+	for _, l := range c.Lines() {
+		lines = append(lines, strings.TrimRight("    "+l.Sign+" "+strings.ReplaceAll(l.Text, "\r", `\r`), " "))
 	}
 	return lines
 }

@@ -7,12 +7,10 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
-
-// comparisonLabel marks the runs of --against. Its value is the id of the source.
-const comparisonLabel = "compared_with"
 
 // findOffer returns the offer that --against names, if runs may be repeated there.
 func (s *session) findOffer(ctx context.Context) (*client.CatalogEntry, error) {
@@ -64,7 +62,7 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 	}
 	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, client.RunCreate{
 		Input: *source.Input, OutputSchema: source.OutputSchema, PolicyContext: source.PolicyContext,
-		Context: &client.RunContext{Labels: map[string]string{comparisonLabel: source.ID}},
+		Context: &client.RunContext{Labels: map[string]string{runcompare.Label: source.ID}},
 		// With a time-out alone, the run doesn't wait for people beyond it.
 		Options: &client.RunOptions{TimeoutMS: source.Options.TimeoutMS, MaxCostUSD: limit, StreamEvents: new(false)},
 	})

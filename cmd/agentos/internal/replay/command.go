@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -76,8 +76,9 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 	return a.WithConn(role, func(c *cli.Conn) error {
 		s.c = c
 		s.candidate.WarnOfUntested(ctx, c)
-		sources, err := s.selectRuns(ctx, agentID)
-		if err != nil {
+		var sources []client.Run
+		selection := runcompare.Selection{AgentID: agentID, Last: o.last, Partners: o.includePartners}
+		if sources, s.fromPartners, err = selection.Runs(ctx, c.Client); err != nil {
 			return err
 		}
 		if o.against != "" {
@@ -111,41 +112,4 @@ func (s *session) hintAtRuns() string {
 		return "partners have sent some; --include-partners replays them"
 	}
 	return "agentos runs list shows which runs there are"
-}
-
-// selectRuns returns the agent's newest runs that aren't themselves tests.
-func (s *session) selectRuns(ctx context.Context, agentID string) (runs []client.Run, err error) {
-	for r, err := range s.c.Runs(client.RunFilter{AgentID: agentID}).All(ctx) {
-		if err != nil {
-			return nil, err
-		}
-		if r.ReplayOf != "" || r.Candidate || r.Labels[fleet.ProbeLabel] != "" || r.Labels[comparisonLabel] != "" {
-			continue
-		}
-		if !s.includePartners {
-			if partner, err := s.forPartner(ctx, &r); err != nil {
-				return nil, err
-			} else if partner {
-				s.fromPartners++
-				continue
-			}
-		}
-		if runs = append(runs, r); len(runs) == s.last {
-			break
-		}
-	}
-	return runs, nil
-}
-
-// forPartner reports whether a partner has sent the run, or the one at the top of its tree. A child run
-// whose parent has been deleted may be a partner's, and counts as one.
-func (s *session) forPartner(ctx context.Context, r *client.Run) (_ bool, err error) {
-	for r.Placement.ForwardedFrom == "" && r.ParentRunID != "" {
-		if r, err = s.c.GetRun(ctx, r.ParentRunID); fault.Is(err, fault.NotFound) {
-			return true, nil
-		} else if err != nil {
-			return false, err
-		}
-	}
-	return r.Placement.ForwardedFrom != "", nil
 }

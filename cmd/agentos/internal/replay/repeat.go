@@ -3,11 +3,11 @@ package replay
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
@@ -24,7 +24,7 @@ type session struct {
 	offer     *client.CatalogEntry // nil without --against
 
 	fromPartners int // how many of the newest runs were left out because partners have sent them
-	results      []result
+	results      []runcompare.Result
 	spentNUSD    int64
 	exhausted    bool // --max-cost leaves no room for another run
 }
@@ -36,8 +36,8 @@ func (s *session) repeatAll(ctx context.Context, sources []client.Run) error {
 	bar := s.a.NewProgress(len(sources))
 	defer bar.Clear()
 	for i := range sources {
-		bar.Show(i, fmt.Sprintf("%s USD spent, %d diverged or failed", formatCost(quota.USD(s.spentNUSD)), s.count(diverged)+s.count(failed)))
-		r := result{SourceID: sources[i].ID, Outcome: skipped}
+		bar.Show(i, fmt.Sprintf("%s USD spent, %d diverged or failed", formatCost(quota.USD(s.spentNUSD)), s.regressions()))
+		r := runcompare.Result{SourceID: sources[i].ID, Outcome: runcompare.Skipped}
 		if err := s.repeat(ctx, &sources[i], &r); err != nil {
 			return err
 		}
@@ -47,15 +47,12 @@ func (s *session) repeatAll(ctx context.Context, sources []client.Run) error {
 }
 
 // repeat repeats one run, and fills in r. An error ends the command.
-func (s *session) repeat(ctx context.Context, source *client.Run, r *result) (err error) {
+func (s *session) repeat(ctx context.Context, source *client.Run, r *runcompare.Result) (err error) {
 	limit := s.remaining()
-	switch {
+	switch r.Reason = runcompare.SkipReason(source); {
 	case s.exhausted:
 		r.Reason = usedUp
-	case !source.Final():
-		r.Reason = "it has not ended"
-	case source.Status == "canceled": // its journal ends at an arbitrary point
-		r.Reason = "it was canceled"
+	case r.Reason != "":
 	case s.offer != nil && source.Status != "completed": // its agent's ruleset may have refused the input
 		r.Reason = "it has failed"
 	default:
@@ -64,7 +61,7 @@ func (s *session) repeat(ctx context.Context, source *client.Run, r *result) (er
 	if r.Before != nil && err == nil {
 		call := client.Call{IdempotencyKey: id.New(id.Idempotency)}
 		err = s.c.Persist(ctx, func() (err error) {
-			r.RunID, err = s.start(ctx, s.c.With(call), r.Before.run, limit)
+			r.RunID, err = s.start(ctx, s.c.With(call), r.Before.Run, limit)
 			return err
 		})
 	}
@@ -79,7 +76,7 @@ func (s *session) repeat(ctx context.Context, source *client.Run, r *result) (er
 	if s.exhausted = exceeds(r.After.Error, limit); s.exhausted {
 		r.Reason = usedUp
 	} else {
-		r.compare(s.offer == nil)
+		r.Compare(s.offer == nil)
 	}
 	return nil
 }
@@ -123,15 +120,14 @@ func (s *session) start(ctx context.Context, c *client.Client, source *client.Ru
 }
 
 // refused notes in r why a run wasn't repeated, or returns the error if the others would fare no better.
-func (s *session) refused(r *result, err error) error {
+func (s *session) refused(r *runcompare.Result, err error) error {
 	if err == nil {
 		return nil
 	}
 	switch f := fault.Of(err); {
-	case f.Code == fault.Conflict, f.Code == fault.NotFound, f.Code == fault.PolicyBlocked,
-		f.Code == fault.UnsupportedCapability && f.Details["candidates"] != nil: // its class or region keeps it from there
+	case runcompare.ConcernsOneRun(f):
 	case f.Code == fault.InvalidRequest && s.offer != nil: // the offer takes other inputs
-		r.Outcome = failed
+		r.Outcome = runcompare.Failed
 	default:
 		return err
 	}
@@ -147,42 +143,16 @@ func (s *session) abandon(ctx context.Context, runID string) {
 }
 
 // read waits for the end of a run, and returns what it did.
-func (s *session) read(ctx context.Context, runID string) (*side, error) {
-	one := new(side)
-	var journalUSD float64
-	for f, err := range s.c.Journal(ctx, runID) {
-		if err != nil {
-			return nil, err
-		}
-		if f.Event == nil {
-			continue
-		}
-		var p struct {
-			LatencyMS int64        `json:"latency_ms"`
-			Usage     client.Spent `json:"usage"`
-			ToolID    string       `json:"tool_id"`
-		}
-		switch _ = json.Unmarshal(f.Event.Payload, &p); f.Event.Type { // a partner may withhold members
-		case "agentos.model.completed":
-			one.ModelMS, journalUSD = one.ModelMS+p.LatencyMS, journalUSD+p.Usage.CostUSD
-		case "agentos.tool.call.completed":
-			one.ToolCalls = append(one.ToolCalls, p.ToolID)
-		}
-	}
-	err := s.c.Persist(ctx, func() (err error) {
-		one.run, err = s.c.With(client.Call{Consistency: client.Linearizable}).GetRun(ctx, runID)
-		return err
+func (s *session) read(ctx context.Context, runID string) (*runcompare.Side, error) {
+	one, err := runcompare.Read(s.c.Journal(ctx, runID), func() (r *client.Run, err error) {
+		err = s.c.Persist(ctx, func() (err error) {
+			r, err = s.c.With(client.Call{Consistency: client.Linearizable}).GetRun(ctx, runID)
+			return err
+		})
+		return r, err
 	})
-	if err != nil {
-		return nil, err
+	if err == nil && s.offer != nil { // the partner's price covers the whole work, so child runs count too
+		one.CostUSD = cmp.Or(one.Run.TotalUsage, &one.Run.Usage).CostUSD
 	}
-	r := one.run
-	one.Output, one.Error, one.CostUSD = r.Output, r.Error, quota.USD(quota.NUSD(journalUSD))
-	if s.offer != nil { // the partner's price covers the whole work, so child runs count too
-		one.CostUSD = cmp.Or(r.TotalUsage, &r.Usage).CostUSD
-	}
-	if r.CompletedAt != nil {
-		one.DurationMS = r.CompletedAt.Sub(r.CreatedAt).Milliseconds()
-	}
-	return one, nil
+	return one, err
 }

@@ -1,0 +1,134 @@
+// Package runcompare selects the runs on which a change of an agent is tested, and compares each with
+// its repetition. The command line and the console share it. It uses only the public API.
+package runcompare
+
+import (
+	"encoding/json"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/approval"
+	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// The outcomes of a repeated run.
+const (
+	Same     = "same"
+	Changed  = "answer_changed"
+	Diverged = "diverged"
+	Failed   = "failed"
+	Skipped  = "skipped"
+)
+
+// Result compares a run with its repetition.
+type Result struct {
+	SourceID string `json:"source_run_id"`
+	RunID    string `json:"run_id,omitempty"`
+	Outcome  string `json:"outcome"`
+	Reason   string `json:"reason,omitempty"`
+	Before   *Side  `json:"before,omitempty"`
+	After    *Side  `json:"after,omitempty"`
+}
+
+// Side is what one of the two runs did.
+type Side struct {
+	Output *client.Text     `json:"output"`
+	Error  *client.RunError `json:"error"`
+	// CostUSD is that of the run's own model calls.
+	CostUSD    float64 `json:"cost_usd"`
+	ModelMS    int64   `json:"model_ms"`
+	DurationMS int64   `json:"duration_ms"`
+	// ToolCalls are the ids of the tools that it called, once for each call.
+	ToolCalls []string `json:"tool_calls,omitempty"`
+
+	Run *client.Run `json:"-"`
+}
+
+// Read consumes a run's journal to its end, then gets the run, and returns what it did.
+func Read(journal iter.Seq2[client.Frame, error], get func() (*client.Run, error)) (*Side, error) {
+	one := new(Side)
+	var journalUSD float64
+	for f, err := range journal {
+		if err != nil {
+			return nil, err
+		}
+		if f.Event == nil {
+			continue
+		}
+		var p struct {
+			LatencyMS int64        `json:"latency_ms"`
+			Usage     client.Spent `json:"usage"`
+			ToolID    string       `json:"tool_id"`
+		}
+		switch _ = json.Unmarshal(f.Event.Payload, &p); f.Event.Type { // a partner may withhold members
+		case "agentos.model.completed":
+			one.ModelMS, journalUSD = one.ModelMS+p.LatencyMS, journalUSD+p.Usage.CostUSD
+		case "agentos.tool.call.completed":
+			one.ToolCalls = append(one.ToolCalls, p.ToolID)
+		}
+	}
+	r, err := get()
+	if err != nil {
+		return nil, err
+	}
+	one.Run, one.Output, one.Error, one.CostUSD = r, r.Output, r.Error, quota.USD(quota.NUSD(journalUSD))
+	if r.CompletedAt != nil {
+		one.DurationMS = r.CompletedAt.Sub(r.CreatedAt).Milliseconds()
+	}
+	return one, nil
+}
+
+// Compare sets the outcome. recorded says that the repetition was a replay, whose calls are comparable.
+func (r *Result) Compare(recorded bool) {
+	before, after := r.Before, r.After
+	left := slices.Clone(before.ToolCalls)
+	for _, toolID := range after.ToolCalls {
+		if i := slices.Index(left, toolID); i >= 0 {
+			left = slices.Delete(left, i, i+1)
+		}
+	}
+	switch e := after.Error; {
+	case e != nil && e.Details["reason"] == "replay_diverged" && before.Error != nil && e.Details["recorded"] == nil:
+		r.Outcome, r.Reason = Skipped, "it failed before its next call had a result"
+	case e != nil && e.Details["reason"] == "replay_diverged":
+		call, instead := describeCall(e.Details["call"]), describeCall(e.Details["recorded"])
+		if r.Outcome, r.Reason = Diverged, call+" instead of "+instead; call == instead {
+			r.Reason = "the definition doesn't allow " + call
+		}
+	case e != nil && before.Error != nil && e.Code == before.Error.Code && recorded:
+		r.Outcome, r.Reason = Same, "both failed with "+string(e.Code)
+	case e != nil:
+		r.Outcome, r.Reason = Failed, string(e.Code)+": "+e.Message
+	case after.Output == nil:
+		r.Outcome, r.Reason = Failed, "it was "+after.Run.Status
+	case recorded && len(left) > 0:
+		r.Outcome, r.Reason = Diverged, "it answered without calling "+strings.Join(left, ", ")
+	case before.Output != nil && sameAnswer(before.Output, after.Output):
+		r.Outcome = Same
+	default:
+		r.Outcome = Changed
+	}
+}
+
+// describeCall describes a call in the details of a divergence.
+func describeCall(details any) string {
+	var c struct {
+		ToolID    string          `json:"tool_id"`
+		Arguments json.RawMessage `json:"arguments"`
+	}
+	if raw, err := json.Marshal(details); err != nil || json.Unmarshal(raw, &c) != nil || c.ToolID == "" {
+		return "no further call"
+	}
+	return strings.TrimSpace(c.ToolID + " " + string(strictjson.Readable(c.Arguments)))
+}
+
+func sameAnswer(a, b *client.Text) bool {
+	sameCall := func(x, y client.ClientCall) bool {
+		return x.Name == y.Name && approval.SameInput(x.Arguments, y.Arguments)
+	}
+	sameValue := len(a.Value) > 0 && approval.SameInput(a.Value, b.Value)
+	return (a.Text == b.Text || sameValue) && slices.EqualFunc(a.ToolCalls, b.ToolCalls, sameCall)
+}
