@@ -64,7 +64,7 @@ func (c *call) getBackend() error {
 func (c *call) modelsAt(name string) []model.Info {
 	for _, b := range c.s.o.Models.Backends() {
 		if b.Name == name && b.Models != nil {
-			return c.markUnpriced(b.Models)
+			return c.withPrices(b.Models)
 		}
 	}
 	return []model.Info{}

@@ -96,7 +96,7 @@ func (c *call) models(r storage.Read) ([]model.Info, error) {
 		return nil, err
 	}
 	infos, err := c.s.o.Models.Models(c.ctx(), t)
-	return c.markUnpriced(infos), err
+	return c.withPrices(infos), err
 }
 
 // listModels responds with the API's own format and OpenAI's format in one object.

@@ -17,7 +17,7 @@ import (
 
 // Cluster manages the membership of this node's cluster.
 type Cluster interface {
-	Describe(ctx context.Context) *cluster.Description
+	Describe(ctx context.Context, brief bool) *cluster.Description
 	CreateToken(ctx context.Context, by tenancy.Actor, ttl time.Duration, uses int) (*cluster.Token, bool, uint64, error)
 	Transfer(ctx context.Context, by tenancy.Actor, to string) (bool, uint64, error)
 	SetState(ctx context.Context, by tenancy.Actor, stackID string, state registry.MemberState) (*registry.Member, bool, uint64, error)
@@ -39,8 +39,14 @@ var _ Cluster = (*cluster.Membership)(nil)
 
 // getCluster responds with the state of the cluster's members. It works without a leader.
 func (c *call) getCluster() error {
-	_, err := c.read()
-	return c.cluster(false, 0, err)
+	if _, err := c.read(); err != nil {
+		return err
+	}
+	brief, err := c.flag("brief")
+	if err != nil {
+		return err
+	}
+	return c.result(0, nil, http.StatusOK, member{"cluster", c.s.o.Cluster.Describe(c.ctx(), brief)})
 }
 
 // cluster responds with the state of the cluster after a change.
@@ -48,7 +54,7 @@ func (c *call) cluster(replayed bool, index uint64, err error) error {
 	if err != nil {
 		return err
 	}
-	return c.result(index, nil, c.replayed(replayed), member{"cluster", c.s.o.Cluster.Describe(c.ctx())})
+	return c.result(index, nil, c.replayed(replayed), member{"cluster", c.s.o.Cluster.Describe(c.ctx(), false)})
 }
 
 // createJoinToken creates a token that lets nodes join; it is only returned once.

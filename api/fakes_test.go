@@ -45,7 +45,7 @@ func (nobody) Backup(context.Context, tenancy.Actor) (*replica.Backup, error) {
 	return &replica.Backup{ReadCloser: io.NopCloser(strings.NewReader("all")), Index: 1, Size: 3}, nil
 }
 
-func (nobody) Describe(context.Context) *cluster.Description {
+func (nobody) Describe(context.Context, bool) *cluster.Description {
 	return &cluster.Description{ClusterID: "clu_a"}
 }
 

@@ -57,6 +57,7 @@ var apiRoutes = []Route{
 	at("POST", "/v1/agents/{agent_id}/runs", tenancy.RunsCreate, (*call).createRun),
 	at("GET", "/v1/runs", tenancy.RunsRead, (*call).listRuns),
 	at("GET", "/v1/runs/{run_id}", tenancy.RunsRead, (*call).getRun),
+	at("GET", "/v1/run-stats", tenancy.RunsRead, (*call).runStats),
 	at("POST", "/v1/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelRun),
 	at("POST", "/v1/runs/{run_id}:replay", tenancy.RunsCreate, (*call).replayRun),
 	at("GET", "/v1/runs/{run_id}/events", tenancy.RunsRead, (*call).runEvents),

@@ -223,8 +223,16 @@ type Info struct {
 	Created             int64    `json:"-"` // Unix seconds
 	// Unpriced is set in the API's lists for a model without a price, which costs the default price.
 	Unpriced bool `json:"unpriced,omitempty"`
+	// Price is set in the API's lists.
+	Price *ListPrice `json:"price,omitempty"`
 	// Placeholder is set for models that only stand in for real ones. They serve a tier only for tenants who may use no real model of it.
 	Placeholder bool `json:"-"`
+}
+
+// ListPrice is the price of a million tokens in US dollars, without cache or long context.
+type ListPrice struct {
+	Input  float64 `json:"input_usd_per_million"`
+	Output float64 `json:"output_usd_per_million"`
 }
 
 // Provider is the interface to a model backend. Implementations must be safe for concurrent use, return promptly when ctx ends,

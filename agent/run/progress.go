@@ -142,6 +142,8 @@ type ChildRun struct {
 	Usage        Usage      `json:"usage"`        // its own
 	Waiting      *Waiting   `json:"waiting,omitempty"`
 	Children     []ChildRun `json:"children"`
+	CreatedAt    time.Time  `json:"created_at,omitzero"`
+	CompletedAt  *time.Time `json:"completed_at,omitempty"`
 }
 
 // Spend is what runs have spent on models. The cost is in nano-dollars.

@@ -107,6 +107,12 @@ func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	return get[Cluster](ctx, c, "cluster", "/v1/admin/cluster")
 }
 
+// BriefCluster is Cluster without RunStorage, which takes longer the more tenants there are.
+func (c *Client) BriefCluster(ctx context.Context) (*Cluster, error) {
+	r := Request{Method: http.MethodGet, Path: "/v1/admin/cluster", Query: url.Values{"brief": {"true"}}}
+	return request[Cluster](ctx, c, r, "cluster")
+}
+
 // JoinToken lets nodes join. Token is only returned on creation.
 type JoinToken struct {
 	ID            string    `json:"token_id"`

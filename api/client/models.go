@@ -25,6 +25,14 @@ type Model struct {
 	Tiers               []string `json:"tiers"`
 	// Unpriced means that no price is known for the model, so that it costs the default price.
 	Unpriced bool `json:"unpriced,omitempty"`
+	// Price is nil if the node doesn't report it.
+	Price *ListPrice `json:"price,omitempty"`
+}
+
+// ListPrice is the price of a million tokens in US dollars, without cache or long context.
+type ListPrice struct {
+	Input  float64 `json:"input_usd_per_million"`
+	Output float64 `json:"output_usd_per_million"`
 }
 
 // Models lists the models that the tenant may use.

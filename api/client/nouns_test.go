@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/model"
@@ -31,6 +32,7 @@ import (
 func TestNouns(t *testing.T) {
 	for _, pair := range [][2]any{
 		{client.Run{}, run.Run{}},
+		{client.RunStats{}, query.Stats{}},
 		{client.DryRun{}, service.DryRun{}},
 		{client.RunContext{}, run.Context{}},
 		{client.Tooling{}, run.Tooling{}},

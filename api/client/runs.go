@@ -192,6 +192,8 @@ type ChildRun struct {
 	Usage        Spent      `json:"usage"`        // its own
 	Waiting      *Waiting   `json:"waiting"`      // as in Run
 	Children     []ChildRun `json:"children"`
+	CreatedAt    time.Time  `json:"created_at,omitzero"`
+	CompletedAt  *time.Time `json:"completed_at,omitempty"`
 }
 
 // Waiting says what a run is waiting for.

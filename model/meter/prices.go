@@ -74,10 +74,9 @@ func (p *Prices) use(stored cache.Records) {
 	}
 }
 
-// Has reports whether a model has a price of its own, in the list or a public one.
-func (p *Prices) Has(backend, name string) bool {
-	_, known := p.o.Meter.price(backend, name)
-	return known
+// Of returns the price of a model. It is the default price unless known is set.
+func (p *Prices) Of(backend, name string) (price Price, known bool) {
+	return p.o.Meter.price(backend, name)
 }
 
 // Default returns the price of the models that have none.

@@ -70,7 +70,8 @@ const describeTimeout = time.Second
 
 // Describe asks all members for their state. Those that don't respond within describeTimeout are described by what is already known.
 // It works without a leader.
-func (m *Membership) Describe(ctx context.Context) *Description {
+// brief leaves out RunStorage, which takes longer the more tenants there are.
+func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	states := m.probeAll(ctx, describeTimeout)
 	own, c, upgrade := m.o.Status(), m.o.Members.Cluster(), m.o.Members.Upgrade()
 	d := &Description{
@@ -120,7 +121,7 @@ func (m *Membership) Describe(ctx context.Context) *Description {
 	if m.o.Warnings != nil {
 		d.Warnings = append(d.Warnings, m.o.Warnings()...)
 	}
-	if m.o.RunStorage != nil {
+	if m.o.RunStorage != nil && !brief {
 		d.RunStorage = m.o.RunStorage(ctx)
 	}
 	return d

@@ -80,7 +80,8 @@ func firstEntry(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return state.SortableMS(t.Add(time.Millisecond - time.Nanosecond).UnixMilli())
+	const latestMS = 1e13 - 1 // later times have more digits, and wouldn't sort
+	return state.SortableMS(min(t.Add(time.Millisecond-time.Nanosecond).UnixMilli(), latestMS))
 }
 
 // index chooses the index to scan, and those that must contain an entry as well.

@@ -230,7 +230,7 @@ func readChildren(r storage.Reader, k state.Keys, n *int) ([]run.ChildRun, error
 			return nil, err
 		}
 		c := run.ChildRun{ID: runID, AgentID: one.AgentID, Status: one.Status, Organization: one.Placement.Organization, Usage: one.Usage}
-		c.Waiting = one.Waiting
+		c.Waiting, c.CreatedAt, c.CompletedAt = one.Waiting, one.CreatedAt, one.CompletedAt
 		if c.Children, err = readChildren(r, at, n); err != nil {
 			return nil, err
 		}

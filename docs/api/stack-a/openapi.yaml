@@ -190,6 +190,49 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/run-stats:
+    get:
+      operationId: runStatsGet
+      tags: [runs]
+      summary: Count the tenant's runs by status, and measure their latency
+      description: Replays, candidates and the runs of `agentos validate` are left out of the newest 200 runs of each status.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - name: from
+          in: query
+          description: Ended runs count if they were created then or later. The default is 24 hours ago.
+          schema: {type: string, format: date-time}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The statistics.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunStatsAnswer"}
+              examples:
+                stats: {externalValue: examples/run-stats.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/runs/{run_id}:
     get:
       operationId: runsGet
@@ -3547,6 +3590,10 @@ paths:
         - apiKey: []
       x-agentos-scope: platform:admin
       parameters:
+        - name: brief
+          in: query
+          description: Leave out `run_storage`, which takes longer the more tenants there are.
+          schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -5757,6 +5804,8 @@ components:
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
         status: {$ref: "#/components/schemas/RunStatus"}
         organization: {type: string, description: Which executes it.}
+        created_at: {type: string, format: date-time}
+        completed_at: {type: string, format: date-time, description: Absent until it has ended.}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         waiting: {$ref: "#/components/schemas/Waiting"}
         children: {type: array, items: {$ref: "#/components/schemas/ChildRun"}}
@@ -6091,6 +6140,31 @@ components:
       properties:
         runs: {type: array, items: {$ref: "#/components/schemas/Run"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    RunStatsAnswer:
+      type: object
+      required: [run_stats, tenant_id, correlation_id]
+      properties:
+        run_stats:
+          type: object
+          required: [from, queued, running, completed, failed, canceled, count_limit, latency]
+          properties:
+            from: {type: string, format: date-time}
+            queued: {type: integer, minimum: 0, description: Whenever they were created.}
+            running: {type: integer, minimum: 0, description: "Whenever they were created, including those that wait."}
+            completed: {type: integer, minimum: 0}
+            failed: {type: integer, minimum: 0}
+            canceled: {type: integer, minimum: 0}
+            count_limit: {type: integer, minimum: 1, description: The number at which each count stops.}
+            latency:
+              type: object
+              description: The time from creation to completion of the newest completed runs.
+              required: [runs, p50_ms, p95_ms]
+              properties:
+                runs: {type: integer, minimum: 0, description: How many runs were measured.}
+                p50_ms: {type: integer, format: int64, minimum: 0}
+                p95_ms: {type: integer, format: int64, minimum: 0}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     DryRunAnswer:
@@ -8320,6 +8394,13 @@ components:
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         tiers: {type: array, items: {type: string}, description: The tiers that it serves.}
+        price:
+          type: object
+          description: What calls are charged, without cache or long context.
+          required: [input_usd_per_million, output_usd_per_million]
+          properties:
+            input_usd_per_million: {type: number, minimum: 0}
+            output_usd_per_million: {type: number, minimum: 0}
         unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
     ModelSettings:
       type: object

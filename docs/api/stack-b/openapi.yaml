@@ -1874,6 +1874,13 @@ components:
         unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
+        price:
+          type: object
+          description: What calls are charged, without cache or long context.
+          required: [input_usd_per_million, output_usd_per_million]
+          properties:
+            input_usd_per_million: {type: number, minimum: 0}
+            output_usd_per_million: {type: number, minimum: 0}
         unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
         tiers:
           type: array
