@@ -19,26 +19,33 @@ func (b *bench) console() {
 		made += b.load(b.runsOrder("post", "hello", 64)).Count
 	}
 	b.drained()
-	browser := harness.NewClient(b.tenant.Base, "")
-	in := browser.Do(b.stage, "POST", "/console/sign-in", url.Values{"key": {b.tenant.Key}}.Encode(),
-		"Content-Type", "-", "Content-Type", "application/x-www-form-urlencoded")
-	cookie, _, _ := strings.Cut(in.Header.Get("Set-Cookie"), ";")
 	for _, page := range []struct{ name, path string }{
 		{fmt.Sprintf("console: a run with %d events", len(events)), "/console/runs/" + run.Str("run.run_id")},
 		{fmt.Sprintf("console: the list of %d runs", runs), "/console/runs"},
 	} {
-		var took []float64
-		for range b.rounds {
-			begun := time.Now()
-			b.wantPage(browser.Do(b.stage, "GET", page.path, nil, "Cookie", cookie))
-			took = append(took, ms(time.Since(begun)))
-		}
-		b.table.add(page.name, "ms", took, nil, "")
+		b.timePage(page.name, b.tenant.Client, page.path)
 	}
 }
 
+// timePage measures how long a page takes for the holder of a client's key. The first load counts too.
+func (b *bench) timePage(name string, c *harness.Client, path string) {
+	browser := harness.NewClient(c.Base, "")
+	defer browser.Close()
+	in := browser.Do(b.stage, "POST", "/console/sign-in", url.Values{"key": {c.Key}}.Encode(),
+		"Content-Type", "-", "Content-Type", "application/x-www-form-urlencoded")
+	cookie, _, _ := strings.Cut(in.Header.Get("Set-Cookie"), ";")
+	var took []float64
+	for range b.rounds {
+		begun := time.Now()
+		b.wantPage(browser.Do(b.stage, "GET", path, nil, "Cookie", cookie))
+		took = append(took, ms(time.Since(begun)))
+	}
+	b.table.add(name, "ms", took, nil, "")
+}
+
 func (b *bench) wantPage(a harness.Answer) {
-	if a.Status != 200 || !strings.Contains(string(a.Body), "Sign out") {
+	page := string(a.Body)
+	if a.Status != 200 || !strings.Contains(page, "Sign out") || strings.Contains(page, "Not available") {
 		b.stage.Fatalf("the console answers %d: %.500s", a.Status, a.Body)
 	}
 }

@@ -20,6 +20,9 @@ func (b *bench) growth() {
 	for _, g := range both {
 		g.settle()
 	}
+	b.timePage("full store: the overview of a tenant's administrator", both[1].tenant.Client, "/console/")
+	b.timePage("full store: the overview of an operator", both[1].admin, "/console/")
+	b.table.flush(os.Stdout)
 	small, large := both[0].idle(time.Minute), both[1].idle(time.Minute)
 	b.table.add("full store: an idle minute", "ms", []float64{ms(large)}, []float64{ms(small)}, "a hundredth")
 	for _, q := range questions() {

@@ -30,13 +30,13 @@ func signedIn(t *testing.T, tenant *harness.Tenant) *console {
 	return c
 }
 
-// signIn fills in the form to sign in, and awaits the list of runs.
+// signIn fills in the form to sign in, and awaits the overview.
 func (c *console) signIn(key string) {
 	c.t.Helper()
 	c.await(`document.querySelector("#key") !== null`)
 	c.fill("#key", key)
 	c.click("form[action='/console/sign-in'] button")
-	c.await(`location.pathname === "/console/runs" && document.querySelector("h1") !== null`)
+	c.await(`location.pathname === "/console/" && document.querySelector("h1") !== null`)
 }
 
 // fill types into a field, and click clicks an element. Both wait for it.
@@ -92,10 +92,8 @@ func TestConsole_Run(t *testing.T) {
 // Requirements: O7.
 func TestConsole_Unsaved(t *testing.T) {
 	c := openConsole(t)
-	c.goTo(c.base + "/console/agents/" + c.Agent)
-	asks := func() bool {
-		return eval[bool](c.tab, `(() => { const e = new Event("beforeunload", {cancelable: true}); dispatchEvent(e); return e.defaultPrevented })()`)
-	}
+	c.goTo(c.base + "/console/agents/" + c.Agent + "?editor=json")
+	asks := c.warnsOnLeaving
 	if asks() {
 		t.Error("it asks although nothing has been changed")
 	}
@@ -147,6 +145,7 @@ func TestConsole_Others(t *testing.T) {
 	made := c.Root.Want(t, 201, "POST", "/v1/admin/tenants/"+c.ID+"/keys", map[string]any{"principal_id": "usr_soon_gone", "roles": []string{"tenant_user"}})
 	c.click("form.who button")
 	c.signIn(made.Str("key.secret"))
+	c.open("runs")
 	c.Root.Want(t, 204, "DELETE", "/v1/admin/tenants/"+c.ID+"/keys/"+made.Str("key.key_id"), nil)
 	c.await(`document.querySelector("#key") !== null`) // the list looks for news, and is led to the form
 	c.shows("the key isn’t valid any more")

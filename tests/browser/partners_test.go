@@ -226,7 +226,7 @@ func (p *partners) otherTenant(t *testing.T, c *console) {
 	c.has("h1", "Not found")
 
 	c.switchTo(p.acme.Issue(t, "usr_uma", []string{"tenant_user"}, nil).Key)
-	c.lacks(".side nav", "Offers", "Routes", "Peerings")
+	c.awaitCount(".side a:is([href$=offers], [href$=routes], [href$=peerings])", 0)
 	c.open("catalog/initech/agt_stock")
 	c.has("main", `"days"`, "agentos offers use initech/agt_stock")
 	c.lacks("main", "Accept these terms")

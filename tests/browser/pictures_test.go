@@ -17,7 +17,10 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-var update = flag.Bool("update", false, "write the pictures of the console into docs/pictures")
+var (
+	update   = flag.Bool("update", false, "write the pictures of the console into docs/pictures")
+	pictures = flag.String("pictures", "", "write pictures of all visited pages into this `directory`")
+)
 
 // look sets the size of the page and its colours, light or dark.
 func (b *tab) look(width, height int64, colours string) {
@@ -51,7 +54,10 @@ func desk(t *testing.T) (d *harness.Deployment, tenant *harness.Tenant, waits st
 	d = harness.NewDeployment(t, suite.Binary(t))
 	d.Shape = []string{"--orgs", "2", "--nodes", "1"}
 	d.Up(t)
-	d.Admin(t).Want(t, 200, "PUT", "/v1/admin/tenants/tnt_demo/quotas", map[string]any{"quota_config": harness.UnlimitedQuotas()})
+	quotas := harness.UnlimitedQuotas()
+	quotas["models"] = harness.JSON(`{"token_budget":{"window":"day","max_tokens":200000},` +
+		`"max_tokens_per_request":null,"max_requests_per_minute":null}`)
+	d.Admin(t).Want(t, 200, "PUT", "/v1/admin/tenants/tnt_demo/quotas", map[string]any{"quota_config": quotas})
 	tenant = &harness.Tenant{Client: d.Client(d.Key(t, "tnt_demo", "tenant_admin")), ID: "tnt_demo", Agent: "agt_support"}
 	tenant.Want(t, 201, "PUT", "/v1/agents/agt_support", map[string]any{"agent": map[string]any{
 		"name": "Support", "model_ref": "tier:fast", "instructions": "Help the customers of the shop.", "tool_ids": []string{"tool.kv.get", "tool.kv.put", "tool.summarize"},
@@ -76,8 +82,9 @@ func desk(t *testing.T) (d *harness.Deployment, tenant *harness.Tenant, waits st
 		tenant.Complete(t, "/error policy_blocked", nil)
 		tenant.Complete(t, "/say There are three left in your size. Shall I put one aside?", nil)
 	}
-	waits = tenant.Create(t, `/call tool.kv.get {"key":"order.4711"}
-/call tool.summarize {"text":"The parcel arrived wet, and the customer wants the money back."}
+	waits = tenant.Create(t, `/wait 400ms
+/call tool.kv.get {"key":"order.4711"}
+/call tool.summarize {"text":"/wait 600ms\nThe parcel arrived wet, and the customer wants the money back."}
 /call tool.kv.put {"key":"refund.4711","value":{"usd":49.9}}`, map[string]any{
 		"context": map[string]any{"labels": map[string]string{"shop": "berlin"}},
 		"tooling": map[string]any{"require_approval": []string{"tool.kv.put"}}, "run_options": map[string]any{"max_wait_ms": 600_000},
@@ -101,6 +108,12 @@ func TestConsole_Pictures(t *testing.T) {
 	d, tenant, waits := desk(t)
 	c := signedIn(t, tenant)
 	c.visit([]view{
+		{"overview", "/console/", true},
+		{"new-agent", "/console/agents/new", false},
+		{"hosted-agent", "/console/agents/agt_globex_summarizer_v1", false},
+		{"models", "/console/models", false},
+		{"policy", "/console/policies/pol_default", false},
+		{"keys", "/console/keys", false},
 		{"runs", "/console/runs", true},
 		{"run", "/console/runs/" + waits, true},
 		{"run-conversation", "/console/runs/" + waits + "/conversation", false},
@@ -119,6 +132,7 @@ func TestConsole_Pictures(t *testing.T) {
 	d.Admin(t).Want(t, 201, "PUT", "/v1/admin/backup-targets/nightly", map[string]any{"backup_target": map[string]any{"directory": t.TempDir()}})
 	operator := signedIn(t, &harness.Tenant{Client: d.Admin(t)})
 	operator.visit([]view{
+		{"operator-overview", "/console/", false},
 		{"tenants", "/console/tenants", false},
 		{"tenant", "/console/tenants/tnt_demo", false},
 		{"issuer", "/console/issuers/new", false},
@@ -128,28 +142,45 @@ func TestConsole_Pictures(t *testing.T) {
 	})
 }
 
+// screen is a size and a colour scheme, with the suffix of its pictures.
+type screen struct {
+	suffix        string
+	width, height int64
+	colours       string
+}
+
+var looks = []screen{{"", 1280, 800, "light"}, {"-phone", 390, 800, "dark"}}
+
 // visit opens pages on a screen and on a phone.
 func (c *console) visit(pages []view) {
 	c.t.Helper()
-	root, err := harness.Root()
-	if err != nil {
-		c.t.Fatal(err)
-	}
 	for _, page := range pages {
-		for _, look := range []struct {
-			name          string
-			width, height int64
-			colours       string
-		}{{"", 1280, 800, "light"}, {"-phone", 390, 800, "dark"}} {
+		for _, look := range looks {
 			c.look(look.width, look.height, look.colours)
 			c.goTo(c.base + page.path)
-			if wide := eval[int](c.tab, `document.documentElement.scrollWidth`); wide > int(look.width) {
-				c.t.Errorf("%s is %d pixels wide on a screen of %d", page.path, wide, look.width)
-			}
-			if *update && page.documented {
-				c.picture(filepath.Join(root, "docs", "pictures", page.name+look.name+".png"))
-			}
+			c.inspect(page.name, look, page.documented)
 		}
 	}
 	c.check(c.base)
+}
+
+// inspect checks that the open page fits the screen, and writes its picture if a flag asks for that.
+func (b *tab) inspect(name string, look screen, documented bool) {
+	b.t.Helper()
+	if wide := eval[int](b, `document.documentElement.scrollWidth`); wide > int(look.width) {
+		b.t.Errorf("%s is %d pixels wide on a screen of %d", name, wide, look.width)
+	}
+	name += look.suffix + ".png"
+	if *update && documented {
+		root, err := harness.Root()
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		b.picture(filepath.Join(root, "docs", "pictures", name))
+	}
+	if *pictures != "" {
+		b.look(look.width, eval[int64](b, `document.documentElement.scrollHeight`), look.colours)
+		b.picture(filepath.Join(*pictures, name))
+		b.look(look.width, look.height, look.colours)
+	}
 }

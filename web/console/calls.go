@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -94,19 +95,28 @@ type callsView struct {
 
 // listCalls shows the approvals and questions that wait for a person, oldest first.
 func (q *request) listCalls() error {
-	var v callsView
-	for _, needs := range []string{"approval", "answer"} {
-		page, err := q.api.Calls(client.CallFilter{Needs: needs}).Page(q.r.Context(), "", 0)
-		if err != nil {
-			return err
-		}
-		for i := range page.Items {
-			v.Calls = append(v.Calls, q.callCard(&page.Items[i], ""))
-		}
-		v.More = v.More || page.Next != ""
+	calls, more, err := q.callsForPeople(q.r.Context(), 0)
+	if err != nil {
+		return err
 	}
-	slices.SortStableFunc(v.Calls, func(a, b callCard) int { return a.RequestedAt.Compare(b.RequestedAt) })
+	v := callsView{More: more}
+	for i := range calls {
+		v.Calls = append(v.Calls, q.callCard(&calls[i], ""))
+	}
 	return q.show("calls.html", "Waiting for you", v)
+}
+
+// callsForPeople returns a page of approvals and one of questions, oldest first.
+func (q *request) callsForPeople(ctx context.Context, limit int) (calls []client.OpenCall, more bool, err error) {
+	for _, needs := range []string{"approval", "answer"} {
+		page, err := q.api.Calls(client.CallFilter{Needs: needs}).Page(ctx, "", limit)
+		if err != nil {
+			return nil, false, err
+		}
+		calls, more = append(calls, page.Items...), more || page.Next != ""
+	}
+	slices.SortStableFunc(calls, func(a, b client.OpenCall) int { return a.RequestedAt.Compare(b.RequestedAt) })
+	return calls, more, nil
 }
 
 // resolveCall approves, denies or answers a call, and shows the page that the form was on, with what came of it.

@@ -20,14 +20,24 @@ import (
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/internal/truncate"
+	"github.com/nexixai/agentos/web/console/internal/markdown"
 )
 
 // functions are those of the templates, beside the parts in parts.html.
 var functions = template.FuncMap{
 	"count": count, "size": size, "money": money, "took": took, "utc": utc, "stamp": stamp, "short": short, "clip": clip, "pretty": pretty, "line": line, "path": joinPath, "label": label,
 	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,
-	"unlisted": unlistedAgents,
-	"age":      func(t time.Time) string { return took(time.Since(t)) },
+	"unlisted": unlistedAgents, "markdown": renderMarkdown, "input": inputText,
+	"millis": func(ms int64) string { return took(time.Duration(ms) * time.Millisecond) },
+	"age":    func(t time.Time) string { return took(time.Since(t)) },
+}
+
+// renderMarkdown returns "" for JSON, whose escapes Markdown would change.
+func renderMarkdown(text string) template.HTML {
+	if json.Valid([]byte(text)) {
+		return ""
+	}
+	return markdown.Render(text)
 }
 
 // modified is the time of static files, which are told apart by their ETag.

@@ -14,7 +14,7 @@ import (
 func hostile() *answers {
 	const run = `{"run_id":"EVIL","agent_id":"EVIL","status":"running","conversation_id":"EVIL","parent_run_id":"EVIL","labels":{"EVIL":"EVIL"},"context":{"user_id":"EVIL"},"policy_context":{"data_classification":"EVIL"},"input":{"type":"messages","messages":[{"role":"EVIL","content":[{"type":"text","text":"EVIL"},{"type":"file","file_id":"EVIL"}]}]},"output":{"type":"text","text":"EVIL"},
 		"error":{"code":"EVIL","message":"EVIL"},"placement":{"organization":"EVIL","stack_id":"EVIL","forwarded_from":"EVIL"},"waiting":{"for":"call","calls":[{"tool_id":"EVIL","needs":"EVIL"}]},
-		"children":[{"run_id":"EVIL","agent_id":"EVIL","status":"EVIL","organization":"EVIL"}]}`
+		"replay_of":"EVIL","children":[{"run_id":"EVIL","agent_id":"EVIL","status":"EVIL","organization":"EVIL"}]}`
 	const event = "event: agentos.event\nid: 1\ndata: {\"event\":{\"sequence\":1,\"time\":\"2026-11-25T04:19:53Z\",\"type\":\"EVIL\",\"run_id\":\"EVIL\",\"payload\":{\"EVIL\":\"EVIL\"}}}\n\n"
 	const call = `{"tool_call_id":"EVIL","run_id":"EVIL","agent_id":"EVIL","tool_id":"EVIL","needs":"answer","requested_by":{"organization":"EVIL","principal_id":"EVIL","user_id":"EVIL"},"input":{"question":"EVIL","schema":{"EVIL":"EVIL"}}}`
 	const agent = `{"agent_id":"EVIL","name":"EVIL","description":"EVIL","status":"EVIL","model_ref":"EVIL","instructions":"EVIL","tool_ids":["EVIL"],"EVIL":"EVIL","hosted_by":[{"organization":"EVIL"}]}`
@@ -60,8 +60,9 @@ func hostile() *answers {
 		"GET /v1/federation/peerings/EVIL/statements": `{"month":"EVIL","statements":[{"role":"EVIL","state":"EVIL","sha256":"EVIL","problems":["EVIL"],
 			"totals":{"EVIL":{"runs":1}},"statement":{"ledger":"EVIL","origin":{"organization":"EVIL"},"executor":{"organization":"EVIL"},
 			"rows":[{"state":"EVIL","month":"EVIL","origin_tenant":"EVIL","executor_tenant":"EVIL","agent_id":"EVIL"}]}}]}`,
-		"GET /v1/federation/offers": page("offers", offer),
-		"GET /readyz":               `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
+		"GET /v1/agents/EVIL/revisions": last("revisions", agent),
+		"GET /v1/federation/offers":     page("offers", offer),
+		"GET /readyz":                   `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
 		"GET /v1/usage": `{"usage":{"rows":[{"group":{"window":"EVIL","model":"EVIL","agent":"EVIL","principal":"EVIL","organization":"EVIL","executor":"EVIL"},"requests":1},
 			{"group":{"window":"` + time.Now().UTC().Format(time.DateOnly) + `","model":"EVIL"},"requests":1}],"budgets":[{"level":"EVIL","unit":"EVIL","window":"EVIL"}]}}`,
 		"GET /v1/federation/peers":           `{"peers":[` + peer + `],"unreachable":[{"stack_id":"EVIL","organization":"EVIL","address":"EVIL","reason":"EVIL"}],"next_cursor":null}`,
@@ -78,11 +79,11 @@ func TestPages_HostileText(t *testing.T) {
 	part := regexp.MustCompile(`\{[a-z_]+\}`)
 	for _, pattern := range console.Addresses() {
 		switch pattern {
-		case "/{$}", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}", "/usage.csv",
+		case "/keys", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}", "/usage.csv",
 			"/peerings/{peering_id}/statements.csv": // they lead to others, or are no page
 			continue
 		}
-		address := part.ReplaceAllStringFunc(pattern, func(name string) string {
+		address := part.ReplaceAllStringFunc(strings.TrimSuffix(pattern, "{$}"), func(name string) string {
 			if name == "{sequence}" {
 				return "1"
 			}
@@ -92,6 +93,7 @@ func TestPages_HostileText(t *testing.T) {
 		for _, name := range []string{"agent", "text", "conversation", "action", "first", "second", "organization", "user", "like"} {
 			query.Set(name, evil)
 		}
+		query.Set("chat", "workbench-1")
 		query.Set("label", evil+":"+evil)
 		status, page := b.do("GET", base+address+"?"+query.Encode(), nil)
 		if blank := strings.HasSuffix(pattern, "/new") && pattern != "/runs/new"; status != 200 || !blank && !strings.Contains(page, "alert(1)") {

@@ -13,12 +13,12 @@ import (
 // agents, tools, models and policies are the kinds of objects that have pages.
 var (
 	agents = &objects{
-		Title: "Agents", One: "agent", Page: "agents", path: "/v1/agents", noun: "agent", plural: "agents", id: "agent_id", writes: "agents:write", tries: "runs:create",
+		Title: "Agents", One: "agent", Page: "agents", path: "/v1/agents", noun: "agent", plural: "agents", id: "agent_id", writes: "agents:write",
 		empty:    func() any { return new(client.Agent) },
 		Explains: "An agent is a model with instructions and tools. Runs are its work.",
 		fixed:    []string{"agent_id", "tenant_id", "created_at", "updated_at", "revision"},
-		Blank:    "{\n  \"name\": \"Support\",\n  \"model_ref\": \"tier:fast\",\n  \"instructions\": \"Answer questions about orders.\",\n  \"tool_ids\": []\n}",
-		line:     agentLine, Hint: "Start a run with this input",
+		Blank:    "{\n  \"model_ref\": \"tier:fast\",\n  \"instructions\": \"\",\n  \"tool_ids\": []\n}",
+		line:     agentLine, page: showAgent,
 	}
 	tools = &objects{
 		Title: "Tools", One: "tool", Page: "tools", path: "/v1/tools", noun: "tool", plural: "tools", id: "tool_id", writes: "tools:write",
@@ -75,6 +75,9 @@ func modelLine(raw json.RawMessage) (objectLine, bool) {
 	l := objectLine{ID: m.ID, Tags: append(slices.Clone(m.Capabilities), m.Tiers...)}
 	if m.ContextWindowTokens > 0 {
 		l.Gist = "up to " + count(m.ContextWindowTokens) + " tokens"
+	}
+	if p := m.Price; p != nil {
+		l.Price = dollars(p.Input) + " in, " + dollars(p.Output) + " out per million tokens"
 	}
 	if m.Unpriced {
 		l.Tags = append(l.Tags, "no price known")

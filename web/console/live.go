@@ -43,7 +43,10 @@ func (q *request) followRun() error {
 	}
 	l := &live{
 		q: q, runID: runID, once: q.query("once"), after: after, out: pusher{q.w, http.NewResponseController(q.w)}, texts: make(map[string]string),
-		t: timeline{keep: window, began: head.CreatedAt, at: head.Elsewhere},
+		t: timeline{keep: window, began: head.CreatedAt, at: head.Elsewhere}, file: "run.html",
+	}
+	if q.query("view") == "chat" {
+		l.file, l.t.chat = "agent.html", runID
 	}
 	q.w.Header().Set("Content-Type", "text/event-stream")
 	q.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold messages back
@@ -80,6 +83,7 @@ func (q *request) read(ctx context.Context, runID string, after uint64, frames c
 type live struct {
 	q     *request
 	runID string
+	file  string // has the templates items and head
 	once  string
 	after uint64
 	out   pusher
@@ -160,7 +164,7 @@ func (l *live) flush(ctx context.Context) bool {
 		l.out.push("cut", "", []byte("-"))
 	}
 	if len(l.changed) > 0 {
-		items, err := l.q.c.render("run.html", "items", itemsView{l.runID, l.changed})
+		items, err := l.q.c.render(l.file, "items", itemsView{RunID: l.runID, Items: l.changed})
 		if err != nil {
 			l.q.c.log.Error("a timeline can't be rendered: " + err.Error())
 			return false
@@ -188,7 +192,7 @@ func (l *live) flush(ctx context.Context) bool {
 	if !head.Final() {
 		head.Took = 0 // the page counts by itself
 	}
-	part, err := l.q.c.render("run.html", "head", head)
+	part, err := l.q.c.render(l.file, "head", head)
 	if err != nil || bytes.Equal(part, l.head) {
 		return err == nil
 	}

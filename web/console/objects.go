@@ -44,6 +44,8 @@ type objects struct {
 	// beside reads what the page of one shows beside its definition; nil means nothing. acts are its further buttons, by the value of do.
 	beside func(q *request, v *objectView, raw json.RawMessage) error
 	acts   map[string]action
+	// page shows one; nil means object.html.
+	page func(q *request, v *objectView) error
 }
 
 // action does something with one object, and returns the page to which that leads.
@@ -52,6 +54,7 @@ type action func(q *request, objectID string) (path string, err error)
 // objectLine is an object as the list shows it.
 type objectLine struct {
 	ID, Name, Gist, Status string
+	Price                  string
 	Tags                   []string
 	Last, Next             *time.Time // when it has done something by itself, and when it will
 }
@@ -131,6 +134,9 @@ func (o *objects) get(q *request) error {
 }
 
 func (o *objects) show(q *request, v *objectView) error {
+	if o.page != nil {
+		return o.page(q, v)
+	}
 	v.Once = id.New(id.Idempotency)
 	return q.show("object.html", cmp.Or(v.ID, "New "+o.One), v)
 }
@@ -242,7 +248,7 @@ func (o *objects) put(q *request) error {
 func (o *objects) correct(q *request, v *objectView) error {
 	q.status = cmp.Or(q.status, http.StatusBadRequest)
 	q.address = joinPath(o.Page, cmp.Or(q.r.PathValue("id"), "new"))
-	v.objects, v.Own = o, true
+	v.objects, v.Own, v.ManagedBy = o, true, q.form("managed_by")
 	return o.show(q, v)
 }
 
@@ -310,14 +316,6 @@ func (o *objects) taken(objectID string) error {
 	return fault.New(fault.Conflict, "There is already %s %s %s.", article, o.One, objectID).With("field", o.id)
 }
 
-func (o *objects) remove(q *request, objectID string) error {
-	_, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodDelete, Path: o.path + "/" + url.PathEscape(objectID)})
-	if err != nil {
-		return q.again(err, joinPath(o.Page, objectID), o.get)
-	}
-	return q.redirect(Root + o.Page)
-}
-
 // tryOut tries an object with the text of the form, and shows the result beside it.
 func (o *objects) tryOut(q *request) error {
 	objectID := q.r.PathValue("id")
@@ -355,9 +353,6 @@ func decoded[T any](raw json.RawMessage) T {
 func some(texts ...string) []string {
 	return slices.DeleteFunc(texts, func(t string) bool { return t == "" })
 }
-
-// Runs reports whether trying one means to start a run, which has a page of its own.
-func (o *objects) Runs() bool { return o.Hint != "" && o.try == nil }
 
 // Example is an id for a new one.
 func (o *objects) Example() string {

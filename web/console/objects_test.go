@@ -12,15 +12,17 @@ import (
 
 func TestObjects_List(t *testing.T) {
 	api := of(map[string]string{
-		"GET /v1/agents":          `{"agents":[{"agent_id":"agt_a","name":"Desk","model_ref":"tier:fast"},{"agent_id":"agt_g","hosted_by":[{"organization":"globex"},{"organization":"globex"}]}],"next_cursor":"c2"}`,
-		"GET /v1/tools":           `{"tools":[{"tool_id":"tool.x","kind":"http","approval":"always"}],"next_cursor":null}`,
-		"GET /v1/models":          `{"models":[{"model_id":"openai/gpt","context_window_tokens":128000,"tiers":["fast"]}],"next_cursor":null}`,
+		"GET /v1/agents": `{"agents":[{"agent_id":"agt_a","name":"Desk","model_ref":"tier:fast"},{"agent_id":"agt_g","hosted_by":[{"organization":"globex"},{"organization":"globex"}]}],"next_cursor":"c2"}`,
+		"GET /v1/tools":  `{"tools":[{"tool_id":"tool.x","kind":"http","approval":"always"}],"next_cursor":null}`,
+		"GET /v1/models": `{"models":[{"model_id":"openai/gpt","context_window_tokens":128000,
+			"price":{"input_usd_per_million":0.4,"output_usd_per_million":1.6},"tiers":["fast"]}],"next_cursor":null}`,
 		"GET /v1/policy/rulesets": `{"rulesets":[],"next_cursor":null}`,
 	})
 	b, base := signedIn(t, api)
 	for path, want := range map[string][]string{
 		"/agents": {"/console/agents/agt_a", "tier:fast", "at globex", "cursor=c2", "New agent"}, "/tools": {"needs approval"},
-		"/models": {"/console/models/openai%2Fgpt", "128,000 tokens"}, "/policies": {"There are none yet"},
+		"/models":   {"/console/models/openai%2Fgpt", "128,000 tokens", "$0.40 in, $1.60 out", "Manage your keys"},
+		"/policies": {"There are none yet"},
 	} {
 		page := b.page(base + path)
 		for _, w := range want {
@@ -38,7 +40,7 @@ func TestObjects_List(t *testing.T) {
 func TestObjects_Managed(t *testing.T) {
 	b, base := signedIn(t, of(map[string]string{"GET /v1/agents/agt_a": `{"agent":{"agent_id":"agt_a","managed_by":"desk"}}`}))
 	page := b.page(base + "/agents/agt_a")
-	if !strings.Contains(page, "Managed by the set <code>desk</code>") || strings.Contains(page, "managed_by") {
+	if !strings.Contains(page, "Managed by the set <code>desk</code>") || strings.Contains(page, "&#34;managed_by") {
 		t.Errorf("the set is missing, or is part of the definition:\n%s", page)
 	}
 }
@@ -47,7 +49,7 @@ func TestObjects_Edit(t *testing.T) {
 	const agent = `{"agent":{"agent_id":"agt_a","tenant_id":"tnt_red","name":"Desk","tool_ids":[],"created_at":"2026-12-01T00:00:00Z"},"warnings":["There is no tool tool.none; runs go on without it."]}`
 	api := of(map[string]string{"GET /v1/agents/agt_a": agent, "PUT /v1/agents/agt_a": agent, "DELETE /v1/agents/agt_a": "{}", "GET /v1/agents": `{"agents":[],"next_cursor":null}`})
 	b, base := signedIn(t, api)
-	page := b.page(base + "/agents/agt_a")
+	page := b.page(base + "/agents/agt_a?editor=json")
 	if !strings.Contains(page, "\n{\n  &#34;name&#34;: &#34;Desk&#34;,\n  &#34;tool_ids&#34;: []\n}</textarea>") {
 		t.Errorf("the definition isn't as one would write it:\n%s", page)
 	}
@@ -167,7 +169,7 @@ func TestForms_KeepText(t *testing.T) {
 		}
 		return html.UnescapeString(found[1])
 	}
-	page := b.page(base + "/agents/agt_a")
+	page := b.page(base + "/agents/agt_a?editor=json")
 	definition := text(page)
 	if !strings.Contains(definition, `<R&D>`) || !strings.Contains(definition, `\udb40\udc67`) {
 		t.Errorf("the definition isn't readable: %q", definition)

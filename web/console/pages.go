@@ -23,7 +23,7 @@ type page struct {
 
 // pages are all addresses of the console. One that changes something has the method POST.
 var pages = []page{
-	{pattern: "GET /{$}", serve: (*request).start},
+	{pattern: "GET /{$}", serve: (*request).showOverview},
 	{pattern: "GET /sign-in", serve: (*request).showSignIn, open: true},
 	{pattern: "POST /sign-in", serve: (*request).signIn, open: true},
 	{pattern: "GET /sign-in/with/{issuer}", serve: (*request).askIssuer, open: true},
@@ -36,6 +36,7 @@ var pages = []page{
 	{pattern: "GET /runs/{run_id}", serve: (*request).showRun},
 	{pattern: "GET /runs/{run_id}/live", serve: (*request).followRun},
 	{pattern: "GET /runs/{run_id}/conversation", serve: (*request).showConversation},
+	{pattern: "GET /runs/{run_id}/comparison", serve: (*request).showComparison},
 	{pattern: "GET /runs/{run_id}/events/{sequence}", serve: (*request).showEvent},
 	{pattern: "POST /runs/{run_id}/cancel", serve: (*request).cancelRun},
 	{pattern: "POST /runs/{run_id}/again", serve: (*request).runAgain},
@@ -53,9 +54,11 @@ var pages = []page{
 
 	{pattern: "GET /agents", serve: agents.list},
 	{pattern: "GET /agents/new", serve: agents.blank},
-	{pattern: "POST /agents/new", serve: agents.put},
+	{pattern: "POST /agents/new", serve: (*request).postAgent},
 	{pattern: "GET /agents/{id}", serve: agents.get},
-	{pattern: "POST /agents/{id}", serve: agents.put},
+	{pattern: "POST /agents/{id}", serve: (*request).postAgent},
+	{pattern: "GET /agents/{id}/revisions", serve: (*request).listRevisions},
+	{pattern: "POST /agents/{id}/revisions", serve: (*request).revertAgent},
 	{pattern: "GET /tools", serve: tools.list},
 	{pattern: "GET /tools/new", serve: tools.blank},
 	{pattern: "POST /tools/new", serve: tools.put},
@@ -108,6 +111,7 @@ var pages = []page{
 
 	{pattern: "GET /audit", serve: (*request).showAudit},
 
+	{pattern: "GET /keys", serve: (*request).showKeys},
 	{pattern: "GET /tenants", serve: (*request).listTenants},
 	{pattern: "POST /tenants", serve: (*request).createTenant},
 	{pattern: "GET /tenants/{tenant_id}", serve: (*request).showTenant},
@@ -128,38 +132,6 @@ var pages = []page{
 
 	{pattern: "GET /cluster", serve: (*request).showCluster},
 	{pattern: "POST /cluster/members/{stack_id}", serve: (*request).changeMember},
-}
-
-// entry is an entry of the menu.
-type entry struct {
-	Path, Name string
-	Scope      string // that its page needs
-	Operators  bool   // only where there are admin calls
-}
-
-// menu leads to the pages. An entry is the current one on all pages whose addresses begin with its path.
-var menu = []entry{
-	{Path: "runs", Name: "Runs", Scope: "runs:read"},
-	{Path: "calls", Name: "Waiting for you", Scope: "runs:read"},
-	{Path: "conversations", Name: "Conversations", Scope: "runs:read"},
-	{Path: "schedules", Name: "Schedules", Scope: "runs:create"},
-	{Path: "agents", Name: "Agents", Scope: "agents:read"},
-	{Path: "tools", Name: "Tools", Scope: "agents:read"},
-	{Path: "models", Name: "Models", Scope: "models:list"},
-	{Path: "policies", Name: "Policies", Scope: "tenants:admin"},
-	{Path: "files", Name: "Files", Scope: "runs:read"},
-	{Path: "webhooks", Name: "Webhooks", Scope: "tenants:admin"},
-	{Path: "catalog", Name: "Catalogue", Scope: "agents:read"},
-	{Path: "offers", Name: "Offers", Scope: "tenants:admin"},
-	{Path: "routes", Name: "Routes", Scope: "tenants:admin"},
-	{Path: "peers", Name: "Peers", Scope: "peers:read"},
-	{Path: "peerings", Name: "Peerings", Scope: "platform:admin"},
-	{Path: "usage", Name: "Usage", Scope: "tenants:admin"},
-	{Path: "audit", Name: "Audit", Scope: "tenants:admin", Operators: true},
-	{Path: "tenants", Name: "Tenants", Scope: "platform:admin", Operators: true},
-	{Path: "issuers", Name: "Issuers", Scope: "platform:admin", Operators: true},
-	{Path: "backups", Name: "Backups", Scope: "platform:admin", Operators: true},
-	{Path: "cluster", Name: "Cluster", Scope: "platform:admin", Operators: true},
 }
 
 //go:embed templates static
@@ -197,7 +169,9 @@ type frame struct {
 	TenantID     string
 	// Token is the hidden field of every form: {{template "token" .Token}}.
 	Token string
-	Menu  []menuEntry
+	Menu  []*menuGroup
+	// Operators says that there are admin calls.
+	Operators bool
 	// Problem is why a form could not be applied; nil if none was sent. Address is then that of the page, since the form has its own.
 	Problem any
 	Address string
@@ -205,11 +179,6 @@ type frame struct {
 	Done *done
 	// View is what the page is about.
 	View any
-}
-
-type menuEntry struct {
-	entry
-	Current bool
 }
 
 // show responds with the page in the template file name, which shows view.
@@ -221,10 +190,7 @@ func (q *request) show(name, title string, view any) error {
 	if q.session != nil {
 		f.TenantID = q.session.TenantID
 		here, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(q.address, q.r.URL.Path), Root), "?")
-		f.rights = q.rights()
-		for _, e := range q.entries() {
-			f.Menu = append(f.Menu, menuEntry{e, here == e.Path || strings.HasPrefix(here, e.Path+"/")})
-		}
+		f.rights, f.Menu, f.Operators = q.rights(), q.menuAt(here), q.c.o.Operators
 	}
 	page, err := q.c.render(name, "layout", f)
 	if err != nil {

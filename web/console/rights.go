@@ -43,19 +43,6 @@ func (q *request) need(scope string) error {
 	return fault.New(fault.Forbidden, "This needs the scope %s, which your key doesn't have.", scope)
 }
 
-// entries returns the menu of the reader.
-func (q *request) entries() []entry {
-	return slices.DeleteFunc(slices.Clone(menu), func(e entry) bool { return e.Operators && !q.c.o.Operators || !q.rights().May(e.Scope) })
-}
-
-// start leads to the first page that the reader may see.
-func (q *request) start() error {
-	if all := q.entries(); len(all) > 0 {
-		return q.redirect(Root + all[0].Path)
-	}
-	return q.redirect(Root + "runs")
-}
-
 // tabsView is the view of the template peer-tabs.
 type tabsView struct {
 	rights

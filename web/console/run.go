@@ -30,6 +30,7 @@ type runView struct {
 type itemsView struct {
 	RunID string
 	Items []*item
+	Total time.Duration // of the run; 0 leaves the bars to the script
 }
 
 // runHead is what is above a run's timeline, and changes while the run works.
@@ -52,6 +53,14 @@ func (h runHead) Spent() *client.Spent {
 		return h.TotalUsage
 	}
 	return &h.Usage
+}
+
+// Revisions returns those of its agent by which the run has worked in this cluster.
+func (h runHead) Revisions() []int64 {
+	if len(h.AgentRevisions) == 0 && h.AgentRevision > 0 {
+		return []int64{h.AgentRevision}
+	}
+	return h.AgentRevisions
 }
 
 // Stops returns the organisations that the run passes through, if there are several.
@@ -94,7 +103,7 @@ func (q *request) showRun() error {
 	if err := q.readJournal(ctx, &t, head.Run, before); err != nil {
 		return err
 	}
-	v.Items = itemsView{runID, t.newest()}
+	v.Items = itemsView{runID, t.newest(), head.Took}
 	here := joinPath("runs", runID)
 	if t.cut {
 		v.Earlier = fmt.Sprintf("%s?before=%d", here, v.Items.Items[0].First)
@@ -103,7 +112,7 @@ func (q *request) showRun() error {
 	case before > 0:
 		v.Latest = here
 	case !head.Final():
-		v.Follow = fmt.Sprintf("%s/live?from=%d&once=%s&after=%d", here, t.oldestOpen(), v.Once, t.last)
+		v.Follow = t.followPath(head)
 	}
 	return q.show("run.html", head.AgentID+" "+short(runID), v)
 }

@@ -23,6 +23,8 @@ type timeline struct {
 	// began is the time of the journal's first event, and at the organisation that works on the run if that isn't this one.
 	began time.Time
 	at    string
+	// chat is the run's id if the timeline is a turn of a chat, where it keeps the ids of items unique.
+	chat string
 }
 
 // item is one line of a timeline.
@@ -31,6 +33,7 @@ type item struct {
 	Last  uint64 // sequence of its newest event, which has the whole text of what is cut here
 	Time  time.Time
 	Since time.Duration // from the beginning of the run
+	Until time.Duration // the same for its newest event
 	Kind  string        // model, tool, run or end
 	Title string
 	State string // a badge; "" for none
@@ -40,6 +43,8 @@ type item struct {
 	Usage *client.Spent
 	Input, Output,
 	Error string
+	// Remark is what a model has written beside its tool calls.
+	Remark string
 	// Child is the run that the call created.
 	Child string
 	// At is the organisation where it happened, if it isn't this node's.
@@ -47,14 +52,15 @@ type item struct {
 	// Withheld says that that organisation has blanked the call's name, content and cost.
 	Withheld bool
 
-	due bool // it has to be sent to the page
+	chat string // as in timeline
+	due  bool   // it has to be sent to the page
 }
 
 // withheldTool is the id that a partner reports for a tool whose name it withholds.
 const withheldTool = "tool.withheld"
 
 // ID returns the item's id in the page.
-func (i *item) ID() string { return fmt.Sprintf("event-%d", i.First) }
+func (i *item) ID() string { return fmt.Sprintf("%sevent-%d", i.chat, i.First) }
 
 // journalPayload has every member of an event's payload that a timeline shows.
 type journalPayload struct {
@@ -126,7 +132,7 @@ func (t *timeline) add(f *client.Frame) []*item {
 	ended := t.end(e, &p)
 	changed := t.fold(e, &p)
 	for _, i := range changed {
-		i.Last = e.Sequence
+		i.Last, i.Until = e.Sequence, e.Time.Sub(t.began)
 		if p.Withheld && (i.Kind == "model" || i.Title == withheldTool) {
 			i.Withheld = true
 		}
@@ -147,7 +153,7 @@ func (t *timeline) end(e *client.Event, p *journalPayload) (changed []*item) {
 		how = "timeout"
 	}
 	for _, i := range t.open {
-		i.State = how
+		i.State, i.Until = how, e.Time.Sub(t.began)
 		changed = append(changed, i)
 	}
 	clear(t.open)
@@ -215,6 +221,7 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 	_ = json.Unmarshal(p.Output, &answer)
 	i.Output = clip(cmp.Or(answer.Message.Content, p.Summary))
 	if len(answer.ToolCalls) > 0 {
+		i.Remark = i.Output
 		names := make([]string, len(answer.ToolCalls))
 		for n, c := range answer.ToolCalls {
 			names[n] = cmp.Or(c.ToolID, c.Name)
@@ -318,7 +325,7 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 }
 
 func (t *timeline) newItem(e *client.Event, kind, title string) *item {
-	return &item{First: e.Sequence, Time: e.Time, Since: e.Time.Sub(t.began), Kind: kind, Title: title, At: t.at}
+	return &item{First: e.Sequence, Time: e.Time, Since: e.Time.Sub(t.began), Kind: kind, Title: title, At: t.at, chat: t.chat}
 }
 
 // begin appends an item that later events change.
@@ -346,6 +353,11 @@ func (t *timeline) newest() []*item {
 		return t.items[len(t.items)-t.keep:]
 	}
 	return t.items
+}
+
+// followPath returns the address at which a page gets what happens after the timeline's last event.
+func (t *timeline) followPath(h *runHead) string {
+	return fmt.Sprintf("%s?from=%d&once=%s&after=%d", joinPath("runs", h.ID, "live"), t.oldestOpen(), h.Once, t.last)
 }
 
 // oldestOpen returns the sequence from which the journal has to be read again to know all that is still open.

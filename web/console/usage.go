@@ -33,6 +33,13 @@ type budgetBar struct {
 	Percent float64 // of the bar, at most 100
 }
 
+func budgetBars(budgets []client.Budget) (bars []budgetBar) {
+	for _, b := range budgets {
+		bars = append(bars, budgetBar{b, percent(b.Spent+b.Reserved, b.Limit)})
+	}
+	return bars
+}
+
 // usageRow is what was used on a day, or by one of a group.
 type usageRow struct {
 	Name     string
@@ -146,8 +153,8 @@ func percent(part, whole float64) float64 {
 func (v *usageView) add(u *client.Usage, rows []usageRow, from time.Time, days int) {
 	tokens, cost := chart{Name: "Tokens", Width: 10 * days}, chart{Name: "Cost", Width: 10 * days}
 	var perDay struct{ tokens, cost float64 }
+	v.Budgets = budgetBars(u.Budgets)
 	for _, b := range u.Budgets {
-		v.Budgets = append(v.Budgets, budgetBar{b, percent(b.Spent+b.Reserved, b.Limit)})
 		if b.Level == "tenant" && b.Window == "day" && b.Unit == "usd" {
 			perDay.cost = b.Limit
 		} else if b.Level == "tenant" && b.Window == "day" {

@@ -1,4 +1,5 @@
-// What the pages do beyond links and forms: times in the reader's zone, parts that stay up to date, and a run's timeline that grows.
+// What the pages do beyond links and forms: times in the reader's zone, parts that stay up to date, a run's timeline that grows,
+// and forms that are sent without leaving the page.
 // Every page works without it, but stands still.
 "use strict";
 
@@ -31,12 +32,17 @@
   const busy = e => e.contains(document.activeElement) && document.activeElement.matches("input, textarea, select") ||
     [...e.querySelectorAll("textarea, input:not([type=hidden])")].some(f => f.value !== f.defaultValue);
 
+  // held has the newest version of the parts that were left alone because the reader was writing in them.
+  const held = document.createDocumentFragment();
+
   // renew replaces the parts of the page that have changed, by their ids. What the reader has unfolded stays so.
   function renew(root) {
     for (const e of root.querySelectorAll("[data-live][id]")) {
       const old = document.getElementById(e.id);
-      if (!old || busy(old) || old.innerHTML === e.innerHTML) continue;
-      replace(old, e);
+      held.getElementById(e.id)?.remove();
+      if (!old || old.innerHTML === e.innerHTML) continue;
+      if (busy(old)) held.append(e);
+      else replace(old, e);
     }
   }
 
@@ -49,7 +55,7 @@
       if (same) same.open = true;
     }
     old.replaceWith(e);
-    if (at >= 0) e.querySelectorAll(places)[at]?.focus({preventScroll: true});
+    if (at >= 0) (e.querySelectorAll(places)[at] ?? e.closest("[tabindex]"))?.focus({preventScroll: true});
   }
 
   // load fetches this page again. If the session has ended, the node answers with the form to sign in instead.
@@ -74,6 +80,20 @@
       const s = Math.max(0, Math.floor((Date.now() - new Date(e.dataset.since)) / 1000)), min = Math.floor(s / 60), h = Math.floor(min / 60);
       e.textContent = h >= 24 ? `${Math.floor(h / 24)} d ${h % 24} h` : h ? `${h} h ${min % 60} min` : min ? `${min} min ${s % 60} s` : `${s} s`;
     }
+    scale();
+  }
+
+  // scale fits the bars of a run that was unfinished when its page was loaded, as spanOf does in bars.go.
+  function scale() {
+    if (!document.querySelector("#timeline[data-follow]")) return;
+    const took = document.getElementById("took").dataset, bars = [...document.querySelectorAll(".bar rect")];
+    const total = Number(took.total) || Math.max(1, Date.now() - new Date(took.since) || 0, ...bars.map(e => e.dataset.to ?? e.dataset.from));
+    for (const e of bars) {
+      const x = Math.min(Math.max(100 * e.dataset.from / total, 0), 99);
+      const width = 100 * ((e.dataset.to ?? total) - e.dataset.from) / total;
+      e.setAttribute("x", x + "%");
+      e.setAttribute("width", Math.min(Math.max(width, 1), 100 - x) + "%");
+    }
   }
 
   // The most items that a timeline has in the page, and how many remain when there are more. The node has the others.
@@ -83,11 +103,13 @@
   function follow(list) {
     const address = new URL(list.dataset.follow, location.href);
     const earlier = document.getElementById("earlier");
+    const chat = list.closest(".turn") !== null; // its page holds a draft, so it is never scrolled or left
     let source, cut = false;
+    list.stop = () => { source?.close(); source = null; };
 
     function shorten(to) {
       while (list.children.length > to) list.firstElementChild.remove();
-      if (!list.firstElementChild) return;
+      if (!list.firstElementChild || chat) return;
       earlier.hidden = false;
       earlier.querySelector("a").search = "?before=" + list.firstElementChild.dataset.first;
     }
@@ -102,7 +124,8 @@
       }
       if (cut || list.children.length > most) shorten(remain);
       cut = false;
-      if (atEnd) root.scrollTop = root.scrollHeight;
+      if (atEnd && !chat) root.scrollTop = root.scrollHeight;
+      scale();
     }
 
     function open() {
@@ -116,8 +139,7 @@
       on("cut", () => { list.replaceChildren(); cut = true; }); // more has happened than a page shows
       on("text", data => write(JSON.parse(data)));
       on("end", () => {
-        source.close();
-        source = null;
+        list.stop();
         const replacement = document.querySelector("#replacement a"); // the work goes on there
         if (replacement) location.assign(replacement.href);
       });
@@ -127,6 +149,7 @@
 
     // reopen loads the page again as soon as the node answers.
     function reopen() {
+      if (chat) return setTimeout(() => source?.readyState === EventSource.CLOSED && !document.hidden && open(), 3000);
       setTimeout(() => fetch(location.href).then(a => a.redirected ? location.assign(a.url) : a.status < 500 ? location.reload() : reopen(), reopen), 2000);
     }
 
@@ -141,7 +164,7 @@
         e.dir = "auto";
         item.querySelector(".event").append(e);
       }
-      e.textContent = (e.textContent + text).slice(-2000);
+      e.textContent = (e.textContent + text).slice(chat ? 0 : -2000);
     }
 
     // A browser keeps few connections to a node, so that a hidden page gives up its own.
@@ -153,17 +176,107 @@
     open();
   }
 
+  // poll replaces unfinished parts, one at a time, by the element with the same id at their address.
+  async function poll() {
+    const old = document.hidden ? null : document.querySelector("[data-poll]");
+    let e;
+    try {
+      const answer = old && await fetch(old.dataset.poll, {headers: {Accept: "text/html"}});
+      const page = answer && parse(await answer.text());
+      e = page?.getElementById(old.id);
+      if (e) replace(old, e);
+      else if (answer?.status === 404) old.remove(); // retention has deleted the run
+    } catch {} // the node may be away for a moment
+    setTimeout(poll, e && !e.dataset.poll ? 0 : 700);
+  }
+
+  // post sends a form without leaving the page, and passes the answer to use, which says whether it was
+  // of use. Otherwise the reason appears in part, and everything that was typed stays.
+  async function post(form, button, part, use) {
+    if (part.ariaBusy === "true") return;
+    part.ariaBusy = "true";
+    let problem = "";
+    try {
+      const body = new URLSearchParams(new FormData(form, button));
+      const answer = await fetch(form.getAttribute("action"), {method: "POST", body, headers: {Accept: "text/html"}});
+      const page = settle(new DOMParser().parseFromString(await answer.text(), "text/html"));
+      const token = page.querySelector("[name=token]")?.value;
+      if (page.querySelector(".sign-in")) {
+        problem = "Your session has ended. Sign in again in another tab, then try once more here.";
+      } else if (token && token !== body.get("token") && principal(page) === principal(document)) {
+        for (const e of document.querySelectorAll("[name=token]")) e.value = token;
+        problem = "This page now belongs to your new session. Try once more.";
+      } else if (!use(page, answer)) {
+        problem = page.querySelector("[data-refusal]")?.textContent ?? `The node answered with status ${answer.status}.`;
+      }
+    } catch {
+      problem = "The node didn’t answer. Try again.";
+    }
+    part.ariaBusy = null;
+    part.querySelector("[data-problem]").textContent = problem;
+  }
+
+  const principal = page => page.querySelector(".who")?.textContent;
+
+  // swap sends a form, and takes only the part that its button names from the answer.
+  function swap(form, button) {
+    const old = document.getElementById(button.dataset.swap);
+    const field = old.querySelector("[data-enter]"), sentText = field?.value;
+    post(form, button, old, page => {
+      if (!page.getElementById(old.id)) return false;
+      const e = document.importNode(page.getElementById(old.id), true), focused = old.contains(document.activeElement);
+      old.querySelectorAll("[data-follow]").forEach(list => list.stop());
+      old.replaceWith(e);
+      e.querySelectorAll("[data-follow]").forEach(follow);
+      const next = e.querySelector("[data-enter]");
+      if (next && field.value !== sentText) next.value += field.value.replace(sentText, ""); // typed meanwhile
+      if (focused) next?.focus();
+      if (page.body.dataset.address) history.replaceState(null, "", page.body.dataset.address);
+      return true;
+    });
+  }
+
   // Whoever leaves an editor with changes is asked first. A form that was refused has nothing but changes.
-  const edited = f => f.dataset.edits === "unsaved" || [...f.querySelectorAll("textarea, input:not([type=hidden])")].some(e => e.value !== e.defaultValue);
-  let sent = false;
+  function changed(e) {
+    if (e.type === "checkbox") return e.checked !== e.defaultChecked;
+    if (e.options) return e.selectedIndex !== Math.max(0, [...e.options].findIndex(o => o.defaultSelected));
+    return e.value !== e.defaultValue.replace(/\r\n?/g, "\n");
+  }
+  const edited = f => f.dataset.edits === "unsaved" || [...f.querySelectorAll("textarea, select, input:not([type=hidden])")].some(changed);
+  let sent = null; // the form that is leaving the page with its edits
   addEventListener("beforeunload", e => {
-    if (!sent && [...document.querySelectorAll("[data-edits]")].some(edited)) e.preventDefault();
+    if ([...document.querySelectorAll("[data-edits]")].some(f => f !== sent && edited(f))) e.preventDefault();
+    sent = null;
+  });
+  document.addEventListener("input", () => {
+    for (const e of document.querySelectorAll("[data-unsaved]")) e.hidden = !edited(document.querySelector("[data-edits]"));
+  });
+
+  document.addEventListener("keydown", e => {
+    if (e.key !== "Enter" || e.shiftKey || e.isComposing || !e.target.dataset?.enter) return;
+    e.preventDefault();
+    document.getElementById(e.target.dataset.enter).click();
   });
 
   document.addEventListener("submit", e => {
     const ask = e.submitter?.dataset.confirm ?? e.target.dataset.confirm;
     if (ask && !confirm(ask)) return e.preventDefault();
-    sent = e.target.method === "post";
+    if (e.submitter?.dataset.swap) {
+      e.preventDefault();
+      return swap(e.target, e.submitter);
+    }
+    const background = e.target.closest("[data-background]");
+    if (background) { // the run's stream shows the effect
+      e.preventDefault();
+      return post(e.target, e.submitter, background.parentElement, (_, answer) => {
+        if (!answer.ok) return false;
+        e.target.remove();
+        background.focus();
+        renew(held);
+        return true;
+      });
+    }
+    sent = e.target;
     if (e.target.matches("[data-sparse]")) { // keeps empty fields out of the address
       for (const f of e.target.elements) f.disabled = f.name !== "" && f.value === "";
       setTimeout(() => { for (const f of e.target.elements) f.disabled = false; });
@@ -174,6 +287,7 @@
   document.querySelector(".side [aria-current]")?.scrollIntoView({block: "nearest", inline: "center"}); // on phones the menu is one line
   settle(document);
   refresh();
+  poll();
   count();
   setInterval(count, 1000);
   document.querySelectorAll("[data-follow]").forEach(follow);

@@ -1,0 +1,92 @@
+package console
+
+import (
+	"fmt"
+	"net/url"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/internal/rawjson"
+)
+
+// revisionsPage is the number of revisions on a page.
+const revisionsPage = 20
+
+// revisionsView is the view of revisions.html.
+type revisionsView struct {
+	*client.Agent // as it is now
+	Revisions     []revision
+	Pages         paging
+}
+
+// revision is a definition that an agent had, with its differences from the one before.
+type revision struct {
+	client.Agent
+	Oldest  bool
+	Changes []jsondiff.Change
+	// Revert is what reverting to it would change.
+	Revert []jsondiff.Change
+}
+
+func (q *request) listRevisions() error {
+	ctx, agentID := q.r.Context(), q.r.PathValue("id")
+	current, err := q.api.GetAgent(ctx, agentID)
+	if err != nil {
+		return err
+	}
+	page, err := q.api.AgentRevisions(agentID).Page(ctx, q.query("cursor"), revisionsPage)
+	if err != nil {
+		return err
+	}
+	all := page.Items
+	if page.Next != "" { // the last one's predecessor
+		next, err := q.api.AgentRevisions(agentID).Page(ctx, page.Next, 1)
+		if err != nil {
+			return err
+		}
+		all = append(all, next.Items...)
+	}
+	v := revisionsView{Agent: current, Pages: q.paging("agents/"+url.PathEscape(agentID)+"/revisions", page.Next)}
+	for i, a := range page.Items {
+		r := revision{Agent: a, Oldest: i+1 == len(all), Revert: differences(current, &a)}
+		if r.Oldest {
+			r.Changes = differences(nil, &a)
+		} else {
+			r.Changes = differences(&all[i+1], &a)
+		}
+		v.Revisions = append(v.Revisions, r)
+	}
+	return q.show("revisions.html", "Revisions of "+agentID, v)
+}
+
+// differences compares two definitions. before may be nil.
+func differences(before, after *client.Agent) []jsondiff.Change {
+	value := func(a *client.Agent) jsondiff.Value {
+		if a == nil {
+			return jsondiff.Value{}
+		}
+		raw := rawjson.MustMarshal(a)
+		return jsondiff.Value{Whole: raw, Shown: raw}
+	}
+	return jsondiff.Compare(value(before), value(after), append([]string{"managed_by"}, agents.fixed...))
+}
+
+// revertAgent stores a former revision as the next one.
+func (q *request) revertAgent() error {
+	agentID := q.r.PathValue("id")
+	here := joinPath("agents", agentID, "revisions")
+	to, err := number("revision", q.form("revision"))
+	if err != nil {
+		return err
+	}
+	var answer client.Answer
+	a, err := q.api.With(client.Call{Answer: &answer}).RevertAgent(q.r.Context(), agentID, int64(to))
+	if err != nil {
+		return q.again(err, here, (*request).listRevisions)
+	}
+	text := fmt.Sprintf("Reverted to revision %d, which is now revision %d.", to, a.Revision)
+	for _, warning := range answer.Warnings() {
+		text += " " + warning
+	}
+	return q.after(done{Text: text}, here, (*request).listRevisions)
+}
