@@ -238,6 +238,8 @@ func (p *partners) otherTenant(t *testing.T, c *console) {
 	c.open("routes")
 	c.click("a.row")
 	c.confirm("button[value=delete]")
+	c.shows("Nothing is deleted yet") // a tool calls the agent behind the route
+	c.click("button[value=delete]")
 	c.await(`location.pathname === "/console/routes" && document.querySelectorAll("a.row").length === 1`)
 }
 
