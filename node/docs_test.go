@@ -53,7 +53,7 @@ quotes.
 ` + "`agentos node config --print`" + ` shows the value of each setting and where it comes from; ` + "`--check`" + ` says whether the
 values are valid; the files that they name are read when the node starts. Both take the same flags as ` + "`node run`" + `.
 
-Amounts are written like 512MiB, durations like 30s, lists with commas (in YAML also as a list). Settings marked
+Amounts are written like 512MiB, durations like 30s or 7d, lists with commas (in YAML also as a list). Settings marked
 "on SIGHUP" are read again by a running node when it gets that signal; all others need a restart
 (` + "`agentos redeploy`" + `).
 

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/nexixai/agentos/internal/duration"
 )
 
 // Kind is the type of a setting's value.
@@ -117,7 +119,7 @@ func (s Setting) set(o *Options, v string) error {
 			err = fmt.Errorf("%q is no whole number", v)
 		}
 	case *time.Duration:
-		if *p, err = time.ParseDuration(v); err != nil {
+		if *p, err = duration.Parse(v); err != nil {
 			err = fmt.Errorf("%q is no duration like 30s", v)
 		}
 	case *Bytes:
