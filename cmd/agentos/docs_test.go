@@ -77,9 +77,20 @@ func cliText() string {
 
 <!-- Written from the commands themselves by: go test ./cmd/agentos -run documented -update -->
 
-Standard output carries data, as a table or, with ` + "`--output json`" + `, as JSON; standard error carries progress,
+Standard output carries data, as a table or, with ` + "`--output json` or `yaml`" + `, as JSON or YAML; standard error carries progress,
 ` + "`agentos: error: …`" + ` and hints. ` + "`agentos completion bash|zsh|fish|powershell`" + ` prints completions:
-commands, flags, and the names of what a node has, such as runs and agents. ` + "`get` and `show`" + ` mean the same.
+commands, flags, and the names of what a node has, such as runs and agents.
+
+Resources have the commands ` + "`list`, `get`, `delete`, and `put` or `create`" + `. Some have a second name, such as
+` + "`keys issue` for `keys create`, and `show` for every `get`" + `. Nodes write calls, peers, receipts and audit records themselves, and
+only retention deletes runs.
+
+| subject | rule |
+|---|---|
+| durations | ` + "`30s`, `10m`, `24h`, `30d` or `1d12h`. A time that filters a list may be one too: `7d`" + ` is a week ago. |
+| files | A file whose id differs from the argument is refused, unless you add ` + "`--copy`" + `. |
+| deletion | Deleting an agent, tool, ruleset, route or backend warns of your tenant's objects that use it. ` + "`--if-unused`" + ` fails instead. |
+| streams | Events and log entries are one line of JSON each, or one YAML document. |
 
 On a terminal, tables fit the screen, from 80 columns on. Empty columns are hidden, and so are less important ones if there is
 no room; long names and texts move below their row. In a pipe or a file, a table has all its columns in a fixed order,
@@ -110,6 +121,9 @@ idempotency key, so that a retry creates no second one.
 			return
 		}
 		fmt.Fprintf(&b, "\n## %s\n\n%s.\n", cmd.CommandPath(), cmd.Short)
+		if names := strings.Join(cmd.Aliases, "`, `"); names != "" && names != "show" {
+			fmt.Fprintf(&b, "\nAlso called `%s`.\n", names)
+		}
 		if cmd.Long != "" {
 			fmt.Fprintf(&b, "\n%s\n", cmd.Long)
 		}
@@ -147,6 +161,9 @@ func flags(b *strings.Builder, set *pflag.FlagSet) {
 		name := "`--" + f.Name + "`"
 		if f.Shorthand != "" {
 			name = "`-" + f.Shorthand + "`, " + name
+		}
+		for _, alias := range f.Annotations[cli.AliasAnnotation] {
+			name += ", `--" + alias + "`"
 		}
 		def := "–"
 		if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "0" && f.DefValue != "0s" && f.DefValue != "false" {

@@ -25,6 +25,7 @@ func TestToolsAdd_again(t *testing.T) {
 		config, said            string
 	}{
 		{approved, "--mcp http://127.0.0.1:1 --timeout-ms 5000", "always", true, "5000", "headers, oauth"},
+		{approved, "--queue q --timeout 5s", "always", true, `"timeout_ms":5000`, ""},
 		{approved, "--queue q --separate-approver=false", "always", false, "queue", ""},
 		{approved, "--queue q --approval never", "never", false, "queue", ""},
 		{approved, "--agent agt_a", "always", true, "agt_a", ""},

@@ -283,7 +283,7 @@ func applyInterrupted(r *repository, c *harness.Cluster) {
 
 func applyPrune(r *repository) {
 	r.write("copy.yaml", "agent: {agent_id: agt_desk, managed_by: desk}")
-	r.run(0, "agents put agt_copy --file copy.yaml")
+	r.run(0, "agents put agt_copy --file copy.yaml --copy")
 	defer r.Want(r.t, 200, "GET", "/v1/agents/agt_copy", nil) // a copy doesn't join the set
 	const prune = applyDesk + " --prune --yes-really"
 	r.write("other.yaml", "agent: {agent_id: agt_other, tool_ids: [tool.order]}")

@@ -104,6 +104,7 @@ func TestUp_TwoOrganisations(t *testing.T) {
 
 	// A second up changes nothing.
 	before := d.Access
+	d.Shape = append(d.Shape, "--verbose")
 	again2 := d.Up(t)
 	if strings.Contains(again2.Stderr, " made") || strings.Contains(again2.Stderr, "is starting") {
 		t.Errorf("a second up made something:\n%s", again2.Stderr)

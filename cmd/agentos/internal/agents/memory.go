@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -28,7 +29,7 @@ func memoryCommand(a *cli.App) *cobra.Command {
 				return printMemory(a, c, m)
 			}),
 		},
-		memoryPutCommand(a),
+		memoryListCommand(a), memoryPutCommand(a),
 		&cobra.Command{
 			Use: "delete NAMESPACE KEY", Short: "Delete a value", Example: "  agentos memory delete kv k",
 			Args: cli.ExactArgs(2, "a namespace and a key"),
@@ -43,6 +44,23 @@ func memoryCommand(a *cli.App) *cobra.Command {
 		documents.LoadCommand(a),
 		documents.UnloadCommand(a),
 	)
+}
+
+func memoryListCommand(a *cli.App) *cobra.Command {
+	var namespace string
+	return cli.Listing[client.Memory]{
+		Role: cli.RoleUser, Plural: "memories",
+		From:   func(c *client.Client) *client.List[client.Memory] { return c.Memories(namespace) },
+		Heads:  []string{"key", "source", "updated", "value"},
+		Layout: cli.Layout{Optional: []string{"updated"}, Below: []string{"value"}, MaxLines: 2},
+		Row: func(t *cli.Table, m client.Memory) {
+			t.Row(m.Key, documents.Source(m.Key, m.Metadata), m.UpdatedAt, cli.ReadableJSON(string(m.Value)))
+		},
+	}.Command(a, &cobra.Command{
+		Use: "list NAMESPACE", Short: "List the values of a namespace", Example: "  agentos memory list kv",
+		Args:   cli.ExactArgs(1, "one namespace, such as kv"),
+		PreRun: func(_ *cobra.Command, args []string) { namespace = args[0] },
+	})
 }
 
 // printMemory prints the value alone, or the whole response as JSON.
@@ -96,6 +114,7 @@ func memorySearchCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "search NAMESPACE --query TEXT",
 		Short:   "Search a namespace; the best matches come first",
+		Long:    `Search a namespace. The source of a match is its file if "memory load" has stored it, and else its key.`,
 		Example: "  agentos memory search notes --query \"met on Monday\" --limit 5",
 		Args:    cli.ExactArgs(1, "one namespace"),
 		PreRunE: cli.RequireFlags("query"),
@@ -107,9 +126,9 @@ func memorySearchCommand(a *cli.App) *cobra.Command {
 			return a.PrintResponse(c, func(t *cli.Table) {
 				t.Layout = cli.Layout{Below: []string{"value"}, MaxLines: 3}
 				for _, r := range found {
-					t.Row(r.Key, fmt.Sprintf("%.3f", r.Score), string(r.Value))
+					t.Row(cmp.Or(documents.Source(r.Key, r.Metadata), r.Key), fmt.Sprintf("%.3f", r.Score), string(r.Value))
 				}
-			}, "key", "score", "value")
+			}, "source", "score", "value")
 		}),
 	}
 	cmd.Flags().StringVar(&q.Query, "query", "", "text to search for")

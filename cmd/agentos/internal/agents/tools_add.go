@@ -3,6 +3,7 @@ package agents
 import (
 	"encoding/json"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +25,7 @@ type serverConfig struct {
 func toolsAddCommand(a *cli.App) *cobra.Command {
 	var config serverConfig
 	var headerFile string
+	var timeout time.Duration
 	var agent agentToolFlags
 	var oauth oauthFlags
 	v := client.Tool{Kind: "mcp"}
@@ -48,6 +50,12 @@ the settings that were removed.`,
   agentos tools add parts --agent agt_parts --organization initech --history --description "Finds spare parts."`,
 		Args: cli.ExactArgs(1, "a name for the server or tool"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("timeout") {
+				if timeout < time.Millisecond || cmd.Flags().Changed("timeout-ms") {
+					return cli.UsageError("--timeout has to be at least 1ms, and doesn't go with --timeout-ms")
+				}
+				config.TimeoutMS = timeout.Milliseconds()
+			}
 			err := agent.check(cmd)
 			if err == nil {
 				config.OAuth, err = oauth.read()
@@ -90,7 +98,8 @@ the settings that were removed.`,
 	f.BoolVar(&v.SendCaller, "send-caller", false, sendCallerUsage)
 	f.StringToStringVar(&v.Bind, "bind", nil, bindUsage)
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
-	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "how long a call may take; 30000 when left out")
+	f.DurationVar(&timeout, "timeout", 0, "how long a call may take; 30s when left out")
+	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "the same as --timeout, in milliseconds")
 	agent.register(cmd)
 	oauth.register(cmd)
 	return cmd
@@ -166,7 +175,7 @@ func (f *agentToolFlags) register(cmd *cobra.Command) {
 func (f *agentToolFlags) check(cmd *cobra.Command) error {
 	names, problem := []string{"organization", "history", "no-files", "output-schema"}, "needs --agent"
 	if f.config.AgentID != "" {
-		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout-ms", "idempotent"}, "doesn't go with --agent"
+		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout", "timeout-ms", "idempotent"}, "doesn't go with --agent"
 	}
 	for _, name := range names {
 		if cmd.Flags().Changed(name) {

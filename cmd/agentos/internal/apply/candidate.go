@@ -47,6 +47,9 @@ func ReadCandidate(a *cli.App, path, agentID string) (*Candidate, error) {
 	if err := o.resolve(a); err != nil {
 		return nil, cli.UsageError("%s", err)
 	}
+	if agentID != "" && o.id != "" && o.id != agentID { // nothing is stored, so it isn't refused
+		a.Say("warning: %s defines %s, and is tried as %s", cli.Escape(cli.SourceName(path)), cli.Escape(o.id), cli.Escape(agentID))
+	}
 	c := &Candidate{AgentID: cmp.Or(agentID, o.id), Agent: decoded[client.Agent](o.definition.encode()), a: a, object: o}
 	c.Agent.ID = ""
 	c.others = slices.DeleteFunc(r.objects, func(o *object) bool { return o.noun != nounTool && o.noun != nounRuleset })

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +27,7 @@ type App struct {
 	// Commands returns the commands below the root, except for those of this package.
 	Commands func(*App) []*cobra.Command
 
-	// These are the values of --output, --state-dir, --org and --tenant. Commands only read them.
+	// These are the values of --output, --state-dir, --org and --tenant.
 	Output, StateDir, Org, Tenant string
 
 	as      string
@@ -42,6 +41,7 @@ type App struct {
 
 	byToken bool // whether the last call was made with a sign-in, not with a key
 	yaml    bool // whether PrintJSON writes YAML; Output is then json
+	admin   bool // see UseAdminListener
 	daemon  bool // whether the command runs a node
 
 	args    []string
@@ -88,7 +88,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 		},
 	}
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.Output, "output", "o", "table", "output format: table or json; for get and show also yaml")
+	flags.StringVarP(&a.Output, "output", "o", "table", "output format: table, json or yaml")
 	flags.StringVar(&a.StateDir, "state-dir", a.Getenv("AGENTOS_STATE_DIR", ".agentos"), "directory of the deployment (AGENTOS_STATE_DIR)")
 	flags.StringVar(&a.Org, "org", "", "organisation of the deployment to call; the first when left out")
 	flags.StringVar(&a.as, "as", "", "role whose key to use: tenant_user, tenant_admin or platform_admin; by default the role that the command needs")
@@ -102,7 +102,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 	root.AddCommand(a.Commands(a)...)
 	a.standardCommands(root)
 	refuseStrangers(root)
-	eitherVerb(root)
+	applyGrammar(root)
 	a.complete(root)
 	root.SetHelpFunc(a.help)
 	return root
@@ -135,20 +135,6 @@ func (a *App) standardCommands(root *cobra.Command) {
 				return about.Help()
 			}
 		}
-	}
-}
-
-// eitherVerb lets people type "show" where a command is called "get", and the reverse.
-func eitherVerb(cmd *cobra.Command) {
-	for name, other := range map[string]string{"get": "show", "show": "get"} {
-		for _, sub := range cmd.Commands() {
-			if sub.Name() == name && !slices.ContainsFunc(cmd.Commands(), func(c *cobra.Command) bool { return c.Name() == other }) {
-				sub.Aliases = []string{other}
-			}
-		}
-	}
-	for _, sub := range cmd.Commands() {
-		eitherVerb(sub)
 	}
 }
 
@@ -200,12 +186,12 @@ func (a *App) globals(cmd *cobra.Command) error {
 	}
 	switch {
 	case a.Output == "table", a.Output == "json", a.Output == "csv" && cmd.Name() == "usage":
-	case a.Output == "yaml" && (cmd.Name() == "get" || cmd.Name() == "show"):
+	case a.Output == "yaml":
 		a.Output, a.yaml = "json", true
 	case cmd.Name() == "usage":
-		return UsageError("--output is %q, and has to be table, json or csv, in lower case", a.Output)
+		return UsageError("--output is %q, and has to be table, json, yaml or csv, in lower case", a.Output)
 	default:
-		return UsageError("--output is %q, which is neither table nor json", a.Output)
+		return UsageError("--output is %q, and has to be table, json or yaml", a.Output)
 	}
 	switch a.as {
 	case "", RoleUser, RoleTenantAdmin, RolePlatformAdmin:
@@ -223,6 +209,9 @@ func (a *App) connectionFlags() map[string]*string {
 // ExpectPeer declares that the command's request makes the node contact a peer at once. The request
 // is then not retried, and messages about its delay name the peer instead of the node.
 func (a *App) ExpectPeer(name string) { a.pinged = name }
+
+// UseAdminListener declares that the command makes admin calls, even with a tenant's key.
+func (a *App) UseAdminListener() { a.admin = true }
 
 // BecomeDaemon declares that the command runs a node, which exits even if standard error is blocked.
 func (a *App) BecomeDaemon() { a.daemon = true }
@@ -254,49 +243,4 @@ func (a *App) printFinal(write func()) {
 	case <-printed:
 	case <-time.After(2 * time.Second):
 	}
-}
-
-// help prints what a command is for and how it is used, in lines that fit the screen.
-func (a *App) help(cmd *cobra.Command, _ []string) {
-	columns := 80
-	if screen := TerminalWidth(a.Out); screen > 0 {
-		columns = min(screen, 120)
-	}
-	var b strings.Builder
-	text := cmd.Long
-	if text == "" {
-		text = cmd.Short + "."
-	}
-	for paragraph := range strings.SplitSeq(text, "\n\n") {
-		b.WriteString(strings.Join(Wrap(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
-	}
-	if cmd.Example != "" {
-		fmt.Fprintf(&b, "Examples:\n%s\n\n", cmd.Example)
-	}
-	if cmd.HasAvailableSubCommands() {
-		names := 0
-		for _, sub := range cmd.Commands() {
-			names = max(names, len(sub.Name()))
-		}
-		b.WriteString("Commands:\n")
-		for _, sub := range cmd.Commands() {
-			if !sub.IsAvailableCommand() && sub.Name() != "help" {
-				continue
-			}
-			name := sub.Name()
-			for _, line := range Wrap(sub.Short, columns-names-2*len(Gap)) {
-				b.WriteString(Gap + pad(name, names) + Gap + line + "\n")
-				name = ""
-			}
-		}
-		b.WriteString("\n")
-	}
-	if cmd.Runnable() && !cmd.HasSubCommands() || cmd.Name() == "models" {
-		fmt.Fprintf(&b, "Usage:\n  %s\n\n", cmd.UseLine())
-	}
-	if own := cmd.LocalNonPersistentFlags(); own.HasAvailableFlags() {
-		b.WriteString("Flags:\n" + own.FlagUsagesWrapped(columns) + "\n")
-	}
-	b.WriteString("Flags of every command:\n" + cmd.Root().PersistentFlags().FlagUsagesWrapped(columns))
-	fmt.Fprint(a.Out, b.String())
 }

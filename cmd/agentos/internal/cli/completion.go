@@ -140,12 +140,12 @@ func deployed(a *App, names func(*fleet.Organization) []string) (found []string,
 // flagArguments says which flags take the same as an argument does.
 var flagArguments = map[string]string{
 	"agent": "AGENT", "org": "ORG", "run": "RUN", "parent": "RUN", "allow-tool": "TOOL", "deny-tool": "TOOL", "require-approval": "TOOL",
-	"to-stack": "PEER_NODE", "to-organization": "PEER_ORG", "context": "CONTEXT",
+	"to-stack": "PEER_NODE", "to-organization": "PEER_ORG", "context": "CONTEXT", "ruleset": "RULESET",
 }
 
 // flagValues lists the values of flags that have only a few.
 var flagValues = map[string][]string{
-	"output": {"table", "json"}, "as": {RoleUser, RoleTenantAdmin, RolePlatformAdmin}, "priority": {"low", "normal", "high"},
+	"output": {"table", "json", "yaml"}, "as": {RoleUser, RoleTenantAdmin, RolePlatformAdmin}, "priority": {"low", "normal", "high"},
 	"status": {"queued", "running", "waiting", "completed", "failed", "canceled"}, "needs": {"approval", "answer", "result", "run", "timer"},
 	"if-busy": {"reject", "enqueue", "cancel"}, "class": {"public", "internal", "confidential", "restricted"},
 }

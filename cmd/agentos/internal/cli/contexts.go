@@ -19,7 +19,8 @@ func (a *App) contextsCommand() *cobra.Command {
 			Example: "  agentos contexts set acme --api-url https://agents.acme.example\n" +
 				"  agentos runs list --context acme\n  agentos contexts use acme",
 		},
-		a.contextsSetCommand(), a.contextsUseCommand(), a.contextsListCommand(), a.contextsDeleteCommand(),
+		a.contextsSetCommand(), a.contextsUseCommand(), a.contextsListCommand(), a.contextsGetCommand(),
+		a.contextsDeleteCommand(),
 	)
 }
 
@@ -46,7 +47,7 @@ the values that you give. An empty value removes one. Commands of a platform adm
 					return err
 				}
 				if all.Contexts == nil {
-					all.Contexts = map[string]namedContext{}
+					all.Contexts = map[string]NamedContext{}
 				}
 				all.Contexts[c.Name] = c
 				return nil
@@ -64,7 +65,7 @@ the values that you give. An empty value removes one. Commands of a platform adm
 
 // update takes the values of the flags that were given. It checks them now, so that a mistake
 // doesn't surface in some later command.
-func (c *namedContext) update(cmd *cobra.Command) error {
+func (c *NamedContext) update(cmd *cobra.Command) error {
 	for _, field := range []struct {
 		flag  string
 		value *string
@@ -162,20 +163,46 @@ func (a *App) contextsListCommand() *cobra.Command {
 			if err := a.readConfig(contextsFile, &all); err != nil {
 				return err
 			}
-			list := []namedContext{}
+			list := []NamedContext{}
 			for _, name := range all.names() {
 				c, _ := all.get(name)
 				list = append(list, c)
 			}
 			result := struct {
 				Current  string         `json:"current"`
-				Contexts []namedContext `json:"contexts"`
+				Contexts []NamedContext `json:"contexts"`
 			}{all.Current, list}
 			return a.PrintResult(result, func(t *Table) {
 				for _, c := range list {
 					t.Row(c.Name, c.Name == all.Current, c.APIURL, c.AdminURL, c.Tenant)
 				}
 			}, "context", "current", "api", "admin", "tenant")
+		},
+	}
+}
+
+func (a *App) contextsGetCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "get CONTEXT", Short: "Show one context", Example: "  agentos contexts get acme",
+		Args: ExactArgs(1, "one context name"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			var all contexts
+			if err := a.readConfig(contextsFile, &all); err != nil {
+				return err
+			}
+			c, err := all.get(args[0])
+			if err != nil {
+				return err
+			}
+			return a.PrintResult(map[string]NamedContext{"context": c}, func(t *Table) {
+				t.Row("context", c.Name)
+				t.Row("api", c.APIURL)
+				t.Row("key file", c.KeyFile)
+				t.Row("tenant", c.Tenant)
+				t.Row("admin", c.AdminURL)
+				t.Row("admin key file", c.AdminKeyFile)
+				t.Row("CA file", c.CAFile)
+			})
 		},
 	}
 }

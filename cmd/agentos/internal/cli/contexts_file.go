@@ -11,14 +11,15 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/node"
 )
 
 const contextsFile = "contexts.json"
 
-// namedContext says which cluster commands call, and with which keys. It holds paths, never keys.
-type namedContext struct {
+// NamedContext says which cluster commands call, and with which keys. It holds paths, never keys.
+type NamedContext struct {
 	Name    string `json:"name"`
 	APIURL  string `json:"api_url,omitempty"`
 	KeyFile string `json:"key_file,omitempty"`
@@ -33,13 +34,13 @@ type namedContext struct {
 // contexts is the content of contextsFile.
 type contexts struct {
 	Current  string                  `json:"current,omitempty"`
-	Contexts map[string]namedContext `json:"contexts"`
+	Contexts map[string]NamedContext `json:"contexts"`
 }
 
 func (c *contexts) names() []string { return slices.Sorted(maps.Keys(c.Contexts)) }
 
 // get returns a context, or an error that lists those that exist.
-func (c *contexts) get(name string) (namedContext, error) {
+func (c *contexts) get(name string) (NamedContext, error) {
 	found, ok := c.Contexts[name]
 	if ok {
 		found.Name = name
@@ -86,9 +87,43 @@ func (a *App) chooseContext(flags *pflag.FlagSet) error {
 // ContextGiven reports whether the command line has --context.
 func (a *App) ContextGiven() bool { return a.tree.PersistentFlags().Changed("context") }
 
+// NamesCluster reports whether a context or a URL applies, instead of the deployment.
+func (a *App) NamesCluster() bool {
+	c, err := a.selectedContext()
+	return c != nil || err != nil || a.apiURL != ""
+}
+
+// AddContext saves c unless its name is taken by a different context. A new one becomes the current
+// context if there is none. current reports whether commands now use c without further flags.
+func (a *App) AddContext(c NamedContext) (current bool, err error) {
+	var all contexts
+	err = a.changeConfig(contextsFile, &all, func() error {
+		if old, taken := all.Contexts[c.Name]; taken && old != c {
+			return fmt.Errorf("a different context is called %s", c.Name)
+		} else if !taken {
+			all.Current = cmp.Or(all.Current, c.Name)
+		}
+		if all.Contexts == nil {
+			all.Contexts = map[string]NamedContext{}
+		}
+		all.Contexts[c.Name] = c
+		return nil
+	})
+	return err == nil && all.Current == c.Name && a.context.current, err
+}
+
+// DialAdmin returns a client for the admin listener of c, whatever flags and environment name.
+func (a *App) DialAdmin(c NamedContext) (*client.Client, error) {
+	o, err := a.clientOptions(target{apiURL: c.AdminURL, keyFile: c.AdminKeyFile, caFile: c.CAFile})
+	if err != nil {
+		return nil, err
+	}
+	return client.New(*o)
+}
+
 // selectedContext returns the context that applies to this command line, or nil. The file is read
 // only here, so that a damaged one doesn't affect commands that call no node.
-func (a *App) selectedContext() (*namedContext, error) {
+func (a *App) selectedContext() (*NamedContext, error) {
 	if a.context.name == "" && !a.context.current {
 		return nil, nil
 	}
@@ -116,7 +151,7 @@ func (a *App) hintAtContexts(err error) error {
 
 // fill completes what flags have left open, for a command that needs the given role. as is the
 // role whose key the user asked for, or "".
-func (c *namedContext) fill(at *target, role, as string) {
+func (c *NamedContext) fill(at *target, role, as string) {
 	apiURL, keyFile := cmp.Or(c.APIURL, c.AdminURL), c.KeyFile
 	if role == RolePlatformAdmin {
 		apiURL = cmp.Or(c.AdminURL, c.APIURL)
@@ -132,7 +167,7 @@ func (c *namedContext) fill(at *target, role, as string) {
 }
 
 // errNoKey is the error for a context that has no key for a command.
-func (c *namedContext) errNoKey(role string) error {
+func (c *NamedContext) errNoKey(role string) error {
 	flag := "--key-file"
 	if role == RolePlatformAdmin {
 		flag = "--admin-key-file"

@@ -80,6 +80,9 @@ func (a *App) target(role string) (target, error) {
 		return at, err
 	}
 	if named != nil {
+		if a.admin {
+			at.apiURL = cmp.Or(at.apiURL, named.AdminURL)
+		}
 		named.fill(&at, role, a.as)
 		a.calledContext = named.Name
 	}

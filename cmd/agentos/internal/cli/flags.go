@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/internal/duration"
 )
 
 // ExactArgs rejects any other number of arguments, with our own messages instead of cobra's.
@@ -69,9 +70,14 @@ func FileFlag(cmd *cobra.Command, file *string, what string) {
 	cmd.Flags().StringVarP(file, "file", "f", "", what+"; - reads standard input")
 }
 
-// ParseTimeFlag parses a date, or a date with a time of day. Without an offset, it is in UTC.
+// ParseTimeFlag parses a date, a date with a time of day, or a duration that says how long ago.
+// Without an offset, a time is in UTC.
 func ParseTimeFlag(name, value string, into *time.Time) error {
 	if value == "" {
+		return nil
+	}
+	if ago, err := duration.Parse(value); err == nil && ago > 0 {
+		*into = time.Now().Add(-ago)
 		return nil
 	}
 	text := strings.Replace(strings.ToUpper(strings.TrimSpace(value)), " ", "T", 1)
@@ -81,7 +87,7 @@ func ParseTimeFlag(name, value string, into *time.Time) error {
 			return nil
 		}
 	}
-	return UsageError("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31", name, value)
+	return UsageError("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31, nor a duration such as 7d", name, value)
 }
 
 // secondsFlag is a duration that is sent in whole seconds. It refuses what would be rounded to 0,
@@ -110,8 +116,8 @@ func (f *secondsFlag) String() string { return time.Duration(*f).String() }
 
 func (*secondsFlag) Type() string { return "duration" }
 
-// wrongDuration matches the error about a duration without a unit, or in days, which Go doesn't know.
-var wrongDuration = regexp.MustCompile(`^invalid argument "(\d{1,6})(d?)" for "(?:-\w, )?(--[\w-]+)" flag: time: `)
+// wrongDuration matches the error about a duration without a unit.
+var wrongDuration = regexp.MustCompile(`^invalid argument "(\d{1,6})" for "(?:-\w, )?(--[\w-]+)" flag: time: `)
 
 // wrongValue matches the error about a value of another type. After the flag come the words of Go's parsers.
 var wrongValue = regexp.MustCompile(`^invalid argument (".*") for "(?:-\w, )?(--[\w-]+)" flag: (?:strconv\.Parse(\w+):|(time): )`)
@@ -120,7 +126,7 @@ var wrongValue = regexp.MustCompile(`^invalid argument (".*") for "(?:-\w, )?(--
 func kindOfValue(name string) string {
 	switch name {
 	case "time":
-		return "a duration such as 30s, 10m or 24h"
+		return "a duration such as 30s, 10m, 24h or 7d"
 	case "Bool":
 		return "true or false"
 	case "Float":
@@ -132,12 +138,8 @@ func kindOfValue(name string) string {
 // wrongFlag explains an error in the flags of a command.
 func (a *App) wrongFlag(cmd *cobra.Command, err error) error {
 	if m := wrongDuration.FindStringSubmatch(err.Error()); m != nil {
-		right := m[1] + "s"
-		if m[2] == "d" {
-			days, _ := strconv.Atoi(m[1])
-			right = strconv.Itoa(24*days) + "h"
-		}
-		return Fail(ExitUsage, fmt.Errorf("%s is %q, which has no unit that is known here", m[3], m[1]+m[2]), "write "+m[3]+" "+right)
+		return Fail(ExitUsage, fmt.Errorf("%s is %q, which has no unit", m[2], m[1]),
+			fmt.Sprintf("write %s %ss, or m, h or d for minutes, hours or days", m[2], m[1]))
 	}
 	if m := wrongValue.FindStringSubmatch(err.Error()); m != nil {
 		return UsageError("%s takes %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])

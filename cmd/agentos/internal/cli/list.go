@@ -3,8 +3,10 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"iter"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -64,6 +66,28 @@ func (l Listing[T]) Command(a *App, cmd *cobra.Command) *cobra.Command {
 		cmd.Args = NoArgs
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return l.Show(cmd.Context(), a, p) }
+	return cmd
+}
+
+// Get completes a command that prints one item, where the API has only the list. noun is the field that
+// holds it in JSON, and id returns what the argument is compared with.
+func (l Listing[T]) Get(a *App, cmd *cobra.Command, noun string, id func(*T) string) *cobra.Command {
+	cmd.Args = ExactArgs(1, "one "+strings.ReplaceAll(noun, "_", " ")+" id")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		items, raw, _, err := l.request(cmd.Context(), a, Paging{all: true, limit: 1})
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(items, func(v T) bool { return id(&v) == args[0] })
+		switch {
+		case i < 0: // the argument isn't repeated: it may be a secret, given in place of its id
+			return Fail(ExitNotFound, fmt.Errorf("there is no %s with this id", strings.ReplaceAll(noun, "_", " ")), "")
+		case a.Output == "json":
+			return a.PrintJSON(map[string]json.RawMessage{noun: raw[i]})
+		}
+		l.Layout.MaxLines = 0
+		return l.print(a, items[i:i+1])
+	}
 	return cmd
 }
 

@@ -51,8 +51,17 @@ func (a *App) PrintResult(v any, rows func(*Table), heads ...string) error {
 	return t.Flush()
 }
 
-// PrintJSONLines writes each value as one line, otherwise unchanged.
+// PrintJSONLines writes each value as one line, otherwise unchanged; with --output yaml, as one document.
 func (a *App) PrintJSONLines(values ...json.RawMessage) error {
+	if a.yaml {
+		for _, v := range values {
+			fmt.Fprintln(a.Out, "---")
+			if err := a.PrintJSON(v); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	text, err := AppendLines(nil, values...)
 	if err == nil {
 		_, err = a.Out.Write(text)
@@ -151,14 +160,19 @@ func EscapeLines(s string) string {
 	return strings.Join(parts, "\n")
 }
 
-// PrintResponse prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
-func (a *App) PrintResponse(c *Conn, rows func(*Table), heads ...string) error {
+// SayWarnings prints the warnings of c's last response.
+func (a *App) SayWarnings(c *Conn) {
 	for _, w := range c.answer.Warnings() {
 		a.Say("warning: %s", Escape(w))
 	}
 	if names := c.answer.Ignored(); len(names) > 0 {
 		a.Say("warning: the node doesn't know %s", Escape(strings.Join(names, ", ")))
 	}
+}
+
+// PrintResponse prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
+func (a *App) PrintResponse(c *Conn, rows func(*Table), heads ...string) error {
+	a.SayWarnings(c)
 	if a.Output == "json" {
 		return a.PrintJSON(c.Body())
 	}

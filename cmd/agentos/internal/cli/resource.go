@@ -78,7 +78,7 @@ func (r Resource[T]) Put(a *App, cmd *cobra.Command, clear func(*T), put func(*c
 	cmd.Args = ExactArgs(1, r.Argument)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var v T
-		if err := a.ReadObject(cmd, file, r.Noun, &v); err != nil {
+		if err := a.ReadDefinition(cmd, file, r.Noun, &v); err != nil {
 			return err
 		}
 		var call client.Call
@@ -96,7 +96,7 @@ func (r Resource[T]) Put(a *App, cmd *cobra.Command, clear func(*T), put func(*c
 			return r.show(cmd.Context(), a, c, stored)
 		})
 	}
-	FileFlag(cmd, &file, "JSON or YAML file")
+	DefinitionFlags(cmd, &file, "JSON or YAML file")
 	cmd.Flags().BoolVar(&unchanged, "if-unchanged", false, `fail if it has changed since "get --output json" printed the file`)
 	return cmd
 }
@@ -114,7 +114,12 @@ func editionOf(v any) string {
 
 // Delete deletes the object that the argument names.
 func (r Resource[T]) Delete(a *App, cmd *cobra.Command, del func(*client.Client, context.Context, string) error) *cobra.Command {
-	return a.ActionCommand(cmd, r.WriteRole, r.Argument, "deleted", del)
+	a.ActionCommand(cmd, r.WriteRole, r.Argument, "deleted", del)
+	switch r.Noun {
+	case "agent", "tool", "ruleset", "route": // which other objects refer to
+		a.NameDependents(cmd, r.Noun, r.WriteRole)
+	}
+	return cmd
 }
 
 // ActionCommand completes a command that does something with what its argument names, and then says what was done.

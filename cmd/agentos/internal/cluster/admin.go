@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -102,21 +100,7 @@ serve as a container's health check.`,
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withSocket(a, cmd, dir, func(c *cli.Conn) error {
-				r, err := c.Ready(cmd.Context())
-				if err != nil {
-					return err
-				}
-				err = a.PrintResult(r, func(t *cli.Table) {
-					t.Row("status", r.Status)
-					for _, name := range slices.Sorted(maps.Keys(r.Dependencies)) {
-						t.Row(name, r.Dependencies[name])
-					}
-				})
-				if err == nil && !r.Ready() {
-					err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("the node takes no work: %s", r.Status),
-						"agentos cluster status --data-dir "+cli.ShellQuote(dir)+" shows the other members")
-				}
-				return err
+				return showReadiness(cmd.Context(), a, c, "agentos cluster status --data-dir "+cli.ShellQuote(dir)+" shows the other members")
 			})
 		},
 	}

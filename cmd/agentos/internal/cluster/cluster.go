@@ -168,6 +168,11 @@ func showCluster(ctx context.Context, a *cli.App, c *cli.Conn, table func(*cli.A
 	if err != nil {
 		return err
 	}
+	return reportCluster(a, c, cluster, table)
+}
+
+// reportCluster prints the cluster in c's last response, and fails if it has no leader.
+func reportCluster(a *cli.App, c *cli.Conn, cluster *client.Cluster, table func(*cli.App, *client.Cluster)) (err error) {
 	if a.Output == "json" {
 		err = a.PrintJSON(c.Body())
 	} else {

@@ -13,13 +13,28 @@ import (
 )
 
 func clusterSecretCommand(a *cli.App) *cobra.Command {
+	list := cli.Listing[client.JoinSecret]{
+		Role: cli.RolePlatformAdmin, From: (*client.Client).JoinSecrets,
+		Heads:  []string{"secret", "nodes", "created", "revoked"},
+		Layout: cli.Layout{Optional: []string{"created"}, Below: []string{"nodes"}},
+		Row: func(t *cli.Table, s client.JoinSecret) {
+			var revoked any = "no"
+			if s.RevokedAt != nil {
+				revoked = *s.RevokedAt
+			}
+			t.Row(s.ID, s.Nodes, s.CreatedAt, revoked)
+		},
+	}
+	get := list.Get(a, &cobra.Command{
+		Use: "get SECRET_ID", Short: "Show one join secret, without its value", Example: "  agentos cluster secret get jsc_01J...",
+	}, "join_secret", func(s *client.JoinSecret) string { return s.ID })
 	return cli.Group(&cobra.Command{
 		Use:   "secret",
 		Short: "Manage join secrets, which let named nodes join and rejoin",
 		Long: `Manage join secrets. A join secret lets the nodes that it names join and rejoin until it is revoked.
 Start every node with it each time, so that a node that has lost its data directory rejoins automatically.`,
 		Example: "  agentos cluster secret create --nodes stk_a,stk_b,stk_c --offline --out join.secret\n  agentos cluster secret list",
-	}, clusterSecretCreateCommand(a), &cobra.Command{
+	}, clusterSecretCreateCommand(a), get, &cobra.Command{
 		Use: "list", Short: "List the join secrets, without their values", Example: "  agentos cluster secret list", Args: cli.NoArgs,
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
 			all, err := c.JoinSecrets().Page(cmd.Context(), "", 0)
@@ -27,15 +42,11 @@ Start every node with it each time, so that a node that has lost its data direct
 				return err
 			}
 			return a.PrintResponse(c, func(t *cli.Table) {
-				t.Layout = cli.Layout{Optional: []string{"created"}, Below: []string{"nodes"}}
+				t.Layout = list.Layout
 				for _, s := range all.Items {
-					var revoked any = "no"
-					if s.RevokedAt != nil {
-						revoked = *s.RevokedAt
-					}
-					t.Row(s.ID, s.Nodes, s.CreatedAt, revoked)
+					list.Row(t, s)
 				}
-			}, "secret", "nodes", "created", "revoked")
+			}, list.Heads...)
 		}),
 	}, a.ActionCommand(&cobra.Command{
 		Use: "revoke SECRET_ID", Short: "Revoke a join secret; nodes that joined with it stay members", Example: "  agentos cluster secret revoke jsc_01M88EWZRKHYCPY2TM4VX7W4N6",

@@ -25,6 +25,7 @@ func Commands(a *cli.App) []*cobra.Command {
 // deployment holds the flags of the commands that act on a whole deployment.
 type deployment struct {
 	reportDir string
+	verbose   bool // whether progress has a line for every step
 }
 
 func (d *deployment) flags(cmd *cobra.Command) {
@@ -47,7 +48,7 @@ func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fle
 			return nil, cli.UsageError("%s names %s, which a deployment decides for each of its nodes; take it out", a.EnvFile(), name)
 		}
 	}
-	o := fleet.Options{StateDir: a.StateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: newProgress(a).print}
+	o := fleet.Options{StateDir: a.StateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: newProgress(a, d.verbose).print}
 	if shape != nil {
 		if err := shape(&o); err != nil {
 			return nil, err
@@ -82,15 +83,16 @@ func act(a *cli.App, d deployment, shape func(*fleet.Options) error, do action) 
 type action func(*fleet.Fleet) (*fleet.Report, error)
 
 // progress shows the events of a fleet on standard error: on a terminal in one line, which is gone when the action is done, and
-// elsewhere as plain lines.
+// elsewhere as one line for each phase and failed check. The report has every step.
 type progress struct {
 	w       io.Writer
 	columns int // width of the terminal; 0 if there is none
+	verbose bool
 }
 
-func newProgress(a *cli.App) *progress {
-	p := &progress{w: a.Err, columns: cli.TerminalWidth(a.Err)}
-	if os.Getenv("TERM") == "dumb" { // it can't clear a line
+func newProgress(a *cli.App, verbose bool) *progress {
+	p := &progress{w: a.Err, columns: cli.TerminalWidth(a.Err), verbose: verbose}
+	if verbose || os.Getenv("TERM") == "dumb" { // which can't clear a line
 		p.columns = 0
 	}
 	return p
@@ -102,10 +104,13 @@ func (p *progress) print(e fleet.Event) {
 		p.printTerminal(e)
 		return
 	}
+	if !p.verbose && (e.Kind == fleet.Begin || e.Kind == fleet.Step) {
+		return
+	}
 	switch e.Kind {
 	case fleet.Begin:
 		fmt.Fprintf(p.w, "%s: begins\n", e.Phase)
-	case fleet.Step:
+	case fleet.Step, fleet.Notice:
 		fmt.Fprintf(p.w, "%s: %s %s\n", e.Phase, count(e), e.Text)
 	case fleet.Done:
 		fmt.Fprintf(p.w, "%s: ok, %s in %s\n", e.Phase, count(e), e.Took.Round(time.Millisecond))
@@ -119,7 +124,7 @@ func (p *progress) printTerminal(e fleet.Event) {
 	switch e.Kind {
 	case fleet.Begin:
 		line = fmt.Sprintf("%-10s …", e.Phase)
-	case fleet.Step:
+	case fleet.Step, fleet.Notice:
 		line = fmt.Sprintf("%-10s %s %s", e.Phase, count(e), cli.Escape(e.Text))
 	}
 	fmt.Fprint(p.w, cli.ClearLine+cli.Truncate(line, p.columns-1)) // a full line would move the cursor to the next one

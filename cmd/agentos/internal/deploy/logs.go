@@ -114,10 +114,13 @@ func printLog(a *cli.App, id, text string, many bool) error {
 			}
 			entry["node"] = id
 			raw, err := json.Marshal(entry)
+			if err == nil {
+				err = a.PrintJSONLines(raw)
+			}
 			if err != nil {
 				return err
 			}
-			line = string(raw)
+			continue
 		case columns > 0 && isEntry:
 			line = strings.Join(cli.Wrap(inPlainWords(id, entry, many), columns-len(cli.Gap)), "\n"+cli.Gap)
 		case many:

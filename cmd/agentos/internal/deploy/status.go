@@ -20,16 +20,26 @@ func statusCommand(a *cli.App) *cobra.Command {
 	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the state of the deployment's nodes",
+		Short: "Show the state of the nodes of a deployment or a cluster",
 		Long: `Show the state of each node of the deployment. The exit code is 0 if all are ready, and 7 if one is not. --verbose adds
-the addresses, the files with keys, what the organisations were seeded with, and commands to try next.`,
+the addresses, the files with keys, what the organisations were seeded with, and commands to try next.
+
+With --context or --api-url, it shows that cluster as "cluster status" does; so it does for the current context or
+AGENTOS_API_URL if there is no deployment here. Without access to the admin listener, it shows whether the called node is ready.`,
 		Example: "  agentos status\n  agentos status --verbose\n  agentos status --output json",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if a.ContextGiven() || cmd.Flags().Changed("api-url") && !cmd.Flags().Changed("state-dir") {
+				return cluster.Status(cmd.Context(), a)
+			}
 			f, err := openFleet(a, d, nil)
 			if err != nil {
 				return err
 			}
+			if !f.Exists() && a.NamesCluster() {
+				return cluster.Status(cmd.Context(), a)
+			}
+			a.WarnOfContext()
 			look := f.Status
 			if verbose {
 				look = f.Describe

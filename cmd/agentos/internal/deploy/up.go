@@ -15,11 +15,12 @@ import (
 
 func upCommand(a *cli.App) *cobra.Command {
 	var d deployment
-	var mode, answers string
+	var mode string
+	var prod productionFlags
 	var basePort, nodes, orgs int
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Start a deployment on this machine, seed it, check it and write a report",
+		Short: "Start a deployment on this machine, or set up a production cluster",
 		Long: fmt.Sprintf(`Start a deployment on this machine: preflight, boot, seed, wire, validate, report. By default it has two
 organisations: acme with three nodes, and globex with one. They are paired, each lets the other's tnt_demo act as its
 own, and acme's tnt_demo has a route to an agent that only globex has. A second "up" starts the nodes that are down, and
@@ -31,18 +32,21 @@ left out, and further nodes follow in steps of %d, acme's first. Settings for th
 directory (.agentos.env), which the first up writes and later ones keep.
 
 With --mode prod it prepares a cluster of several machines instead, from a cluster file (--answers), and starts nothing.
-On a terminal it prompts for missing values. Run it again once the nodes are running, to create the cluster.`, fleet.DefaultBasePort, fleet.PortStep),
-		Example: "  agentos up\n  agentos up --orgs 1 --nodes 1\n  agentos up --state-dir /var/tmp/second --base-port 9420 --output json\n  agentos up --mode prod --answers acme.yaml",
-		Args:    cli.NoArgs,
+On a terminal it prompts for missing values. Run it again once the nodes are running, to create the cluster.
+On the first node's machine, --tenant then also creates that tenant, its administrator's key and a context.
+--organization and --host write the cluster file for a single node on this machine, and imply --tenant tnt_main.`, fleet.DefaultBasePort, fleet.PortStep),
+		Example: "  agentos up\n  agentos up --orgs 1 --nodes 1\n  agentos up --state-dir /var/tmp/second --base-port 9420 --output json\n  agentos up --mode prod --answers acme.yaml\n" +
+			"  agentos up --mode prod --organization acme --host agents.acme.example",
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if node.Mode(mode) == node.Prod {
-				return upProduction(a, cmd, answers)
+				return upProduction(a, cmd, prod)
 			}
-			if m := node.Mode(mode); answers != "" && m != "" && m != node.Demo && m != node.Dev {
+			if m := node.Mode(mode); prod != (productionFlags{}) && m != "" && m != node.Demo && m != node.Dev {
 				return cli.UsageError("--mode is %q, and has to be demo, dev or prod", mode)
 			}
-			if answers != "" {
-				return cli.UsageError("--answers is for --mode prod")
+			if prod != (productionFlags{}) {
+				return cli.UsageError("--answers, --organization and --host are for --mode prod")
 			}
 			for name, n := range map[string]int{"nodes": nodes, "orgs": orgs} {
 				if cmd.Flags().Changed(name) && n < 1 {
@@ -74,7 +78,10 @@ On a terminal it prompts for missing values. Run it again once the nodes are run
 	}
 	d.flags(cmd)
 	cmd.Flags().StringVar(&mode, "mode", "", "demo or dev (AGENTOS_MODE), demo when left out; or prod")
-	cmd.Flags().StringVar(&answers, "answers", "", "with --mode prod: the cluster file, which lists the nodes; generated files are written next to it")
+	cmd.Flags().StringVar(&prod.file, "answers", "", "with --mode prod: the cluster file, which lists the nodes; generated files are written next to it")
+	cmd.Flags().StringVar(&prod.organization, "organization", "", "with --host: the organisation's name, which can't be changed later")
+	cmd.Flags().StringVar(&prod.host, "host", "", "with --mode prod, for a single node: this machine's host name, or HOST:PORT with the first of six ports")
+	cmd.Flags().BoolVarP(&d.verbose, "verbose", "v", false, "print every step, as the report has them")
 	cmd.Flags().IntVar(&basePort, "base-port", 0, fmt.Sprintf("first port (AGENTOS_BASE_PORT); %d when left out", fleet.DefaultBasePort))
 	cmd.Flags().IntVar(&nodes, "nodes", 0, "nodes of the first organisation, acme, 1 to 9; 3 when left out")
 	cmd.Flags().IntVar(&orgs, "orgs", 0, "organisations, 1 to 5: acme, globex, initech, umbrella, hooli, those after acme with one node each; 2 when left out")

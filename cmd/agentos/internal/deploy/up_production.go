@@ -2,6 +2,8 @@ package deploy
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cluster"
 	"github.com/nexixai/agentos/cmd/agentos/internal/production"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -26,18 +29,31 @@ type prepared struct {
 	Created       []string `json:"created"`
 	CAFingerprint string   `json:"ca_fingerprint,omitempty"` // once the cluster exists
 	Keep          []string `json:"keep,omitempty"`
+	Tenant        string   `json:"tenant_id,omitempty"`
+	Context       string   `json:"context,omitempty"` // once it is saved
+
+	access  cli.NamedContext
+	current bool // whether commands use that context
+	local   bool // whether the only node runs from Directory
 }
 
 // upProduction prepares a cluster of several machines, and creates it when its nodes run.
-func upProduction(a *cli.App, cmd *cobra.Command, name string) error {
+func upProduction(a *cli.App, cmd *cobra.Command, f productionFlags) error {
 	for _, flag := range []string{"nodes", "orgs", "base-port"} {
 		if cmd.Flags().Changed(flag) {
 			return cli.UsageError("--%s is not for --mode prod: the cluster file lists the nodes", flag)
 		}
 	}
+	if a.Tenant != "" && (!id.Valid(a.Tenant) || a.Tenant+".key" == production.AdminKey) {
+		return cli.UsageError("--tenant is %q, which is not an id such as %s", a.Tenant, firstTenantID)
+	}
+	name, err := f.clusterFile()
+	if err != nil {
+		return err
+	}
 	dir := strings.TrimSuffix(name, filepath.Ext(name))
 	if name == "" || dir == name {
-		return cli.UsageError("%s --mode prod needs --answers with a file such as acme.yaml", cmd.CommandPath())
+		return cli.UsageError("%s --mode prod needs --answers with a file such as acme.yaml, or --organization and --host", cmd.CommandPath())
 	}
 	answers, err := readAnswers(a, name)
 	if err != nil {
@@ -54,18 +70,45 @@ func upProduction(a *cli.App, cmd *cobra.Command, name string) error {
 	for _, file := range differing {
 		a.Say("warning: %s differs from the cluster file; delete it to regenerate it", filepath.Join(dir, file))
 	}
-	r := prepared{Directory: dir, Created: append([]string{}, made...)}
+	r := prepared{Directory: dir, Created: append([]string{}, made...), local: f.host != ""}
 	if text, err := textfile.ReadKey(filepath.Join(dir, production.CAFingerprint)); err == nil {
 		r.CAFingerprint = text
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if len(r.Created) == 0 { // otherwise no machine can have its settings yet
+		if r.local {
+			awaitNode(cmd.Context(), answers.Addresses()[0])
+		}
 		if r.CAFingerprint, err = createCluster(a, cmd, dir, answers); err != nil {
 			return err
 		}
 		r.Created = []string{production.AdminKey, production.CAFingerprint}
 	}
+	if r.CAFingerprint != "" {
+		if err := r.setUpAccess(cmd.Context(), a, answers); err != nil {
+			return err
+		}
+	}
 	return printPrepared(a, r, answers)
+}
+
+// setUpAccess creates the first tenant and saves a context, if the flags ask for that.
+func (r *prepared) setUpAccess(ctx context.Context, a *cli.App, answers production.Answers) (err error) {
+	if r.Tenant = a.Tenant; r.local {
+		r.Tenant = cmp.Or(a.Tenant, firstTenantID)
+	}
+	if r.access, err = contextOf(r.Directory, answers, r.Tenant); err != nil || r.Tenant == "" {
+		return err
+	}
+	if err := createFirstTenant(ctx, a, r.access, r.Tenant); err != nil {
+		return err
+	}
+	if r.current, err = a.AddContext(r.access); err != nil {
+		a.Say("warning: no context is saved: %v", err)
+		return nil
+	}
+	r.Context = r.access.Name
+	return nil
 }
 
 // readAnswers reads the file of answers. On a terminal it asks for what is missing there, and writes a new file.
@@ -160,7 +203,11 @@ func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 	t := a.NewTable()
 	if r.CAFingerprint == "" {
 		t.Row("prepared", r.Directory)
-		t.Row("next", "copy "+filepath.Join(r.Directory, "keys")+" and each node's settings to its machine, and start the nodes")
+		if r.local {
+			t.Row("next", "start the node: agentos node run --config "+filepath.Join(r.Directory, singleStackID+".yaml"))
+		} else {
+			t.Row("next", "copy "+filepath.Join(r.Directory, "keys")+" and each node's settings to its machine, and start the nodes")
+		}
 		t.Row("then", "run this command again: it creates the cluster")
 		return t.Flush()
 	}
@@ -172,22 +219,38 @@ func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 		t.Row("admin key", r.Keep[1]+", which may do everything")
 	}
 	t.Row("CA fingerprint", r.CAFingerprint+", by which others recognise the organisation")
+	if r.Tenant != "" {
+		t.Row("tenant", r.Tenant+", with its administrator's key in "+a.ShortPath(r.access.KeyFile))
+	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	here, err := filepath.Abs(r.Directory)
-	if err != nil {
+	return printAccess(a, r, answers)
+}
+
+// printAccess says how commands reach the new cluster.
+func printAccess(a *cli.App, r prepared, answers production.Answers) error {
+	at, state, use := r.access, "current", ""
+	if !r.current {
+		state, use = "saved", "  agentos contexts use "+at.Name+"\n"
+	}
+	if r.Context != "" {
+		_, err := fmt.Fprintf(a.Out, "\nThe context %s is %s. Next:\n%s  agentos status\n  agentos peerings create --out invitation\n",
+			r.Context, state, use)
 		return err
 	}
-	id, url := answers.AdminURL()
-	_, err = fmt.Fprintf(a.Out, `
+	stackID, _ := answers.AdminURL()
+	keys := "--admin-key-file " + cli.ShellQuote(at.AdminKeyFile)
+	if at.KeyFile != "" {
+		keys += " --key-file " + cli.ShellQuote(at.KeyFile)
+	}
+	_, err := fmt.Fprintf(a.Out, `
 For admin calls, on the machine of %[1]s:
   export AGENTOS_API_URL=%[2]s
   export AGENTOS_KEY_FILE=%[3]s
   export AGENTOS_CA_FILE=%[4]s
 Or store them as a context:
-  agentos contexts set %[5]s --api-url %[6]s --ca-file %[4]s --admin-url %[2]s --admin-key-file %[3]s
-`, id, url, cli.ShellQuote(filepath.Join(here, production.AdminKey)), cli.ShellQuote(filepath.Join(here, production.APICertificate)),
-		answers.Organization, answers.APIURL())
+  agentos contexts set %[5]s --api-url %[6]s --ca-file %[4]s --admin-url %[2]s %[7]s
+%[8]s`, stackID, at.AdminURL, cli.ShellQuote(at.AdminKeyFile), cli.ShellQuote(at.CAFile), at.Name, at.APIURL, keys, use)
 	return err
 }

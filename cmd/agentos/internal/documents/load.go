@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,6 +44,17 @@ type report struct {
 func (l *load) keyPrefix(source string) string {
 	sum := sha256.Sum256(append(rawjson.Quote(source), rawjson.MustMarshal(l.metadata)...))
 	return fmt.Sprintf("%x.", sum[:16])
+}
+
+// passageKey matches the keys of passages.
+var passageKey = regexp.MustCompile(`^[0-9a-f]{32}\.[0-9]{5,}$`)
+
+// Source returns the file that a stored value was loaded from, or "" if it is not a passage.
+func Source(key string, metadata map[string]any) (source string) {
+	if passageKey.MatchString(key) {
+		source, _ = metadata[sourceMember].(string)
+	}
+	return source
 }
 
 // item is a passage as it is stored.

@@ -39,7 +39,7 @@ func (s *smoke) patiently(ctx context.Context, org planOrg, try func() error) er
 		}
 		if !reported && s.checks.waited+pause > time.Second { // don't report short waits caused by a rate limit
 			reported = true
-			s.checks.p.log("%s; waiting up to %v for a free slot", s.busyWith(ctx, org, err), (busyPatience - s.checks.waited).Round(time.Second))
+			s.checks.p.notice("%s; waiting up to %v for a free slot", s.busyWith(ctx, org, err), (busyPatience - s.checks.waited).Round(time.Second))
 		}
 		s.checks.waited += pause
 		if !retry.Wait(ctx, nil, pause) {

@@ -130,7 +130,7 @@ func (f *Fleet) verifyStopped(_ context.Context, p *phase) error {
 	for _, n := range nodes {
 		for _, l := range n.listeners() {
 			if err := l.free(); err != nil {
-				p.log("%s port %s is held by a process that is not ours", l.network, l.addr)
+				p.notice("%s port %s is held by a process that is not ours", l.network, l.addr)
 			}
 		}
 		p.step("ports %d-%d were checked", n.Port, n.Port+4)
@@ -152,7 +152,7 @@ func (f *Fleet) remove(_ context.Context, p *phase) error {
 		}
 	}
 	if err := os.Remove(f.o.StateDir); err != nil {
-		p.log("kept %s: it is not empty", f.o.StateDir)
+		p.notice("kept %s: it is not empty", f.o.StateDir)
 	} else {
 		p.step("removed %s", f.o.StateDir)
 		p.r.Removed = append(p.r.Removed, f.o.StateDir)
@@ -177,7 +177,7 @@ func (f *Fleet) clear(p *phase) error {
 			p.step("removed %s", f.path(name))
 			p.r.Removed = append(p.r.Removed, f.path(name))
 		default:
-			p.log("kept %s, which is not ours", f.path(name))
+			p.notice("kept %s, which is not ours", f.path(name))
 		}
 	}
 	return os.Remove(f.path(removingName))
@@ -188,6 +188,6 @@ func (f *Fleet) endRemoval(p *phase) error {
 	if _, err := os.Stat(f.path(removingName)); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	p.log("an earlier removal of this deployment was interrupted; what is left of it is removed first")
+	p.notice("an earlier removal of this deployment was interrupted; what is left of it is removed first")
 	return f.clear(p)
 }

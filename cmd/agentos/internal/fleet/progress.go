@@ -17,6 +17,8 @@ const (
 	Step   EventKind = "step"
 	Done   EventKind = "done"
 	Failed EventKind = "failed"
+	// Notice is a step that is also shown in brief output, such as a failed check.
+	Notice EventKind = "notice"
 )
 
 // Event reports progress.
@@ -51,19 +53,22 @@ type phase struct {
 }
 
 // step counts a completed step and reports it.
-func (p *phase) step(format string, args ...any) { p.report(1, format, args...) }
+func (p *phase) step(format string, args ...any) { p.report(Step, 1, format, args...) }
 
 // log reports something without counting it as a step.
-func (p *phase) log(format string, args ...any) { p.report(0, format, args...) }
+func (p *phase) log(format string, args ...any) { p.report(Step, 0, format, args...) }
 
-func (p *phase) report(steps int, format string, args ...any) {
+// notice is log for what the user has to see.
+func (p *phase) notice(format string, args ...any) { p.report(Notice, 0, format, args...) }
+
+func (p *phase) report(kind EventKind, steps int, format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.Done += steps
 	p.Total = max(p.Total, p.Done)
 	text := fmt.Sprintf(format, args...)
 	p.Steps = append(p.Steps, text)
-	p.emit(Step, text)
+	p.emit(kind, text)
 }
 
 func (p *phase) emit(kind EventKind, text string) {

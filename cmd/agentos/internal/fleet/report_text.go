@@ -46,6 +46,12 @@ func (r *Report) markdown() string {
 	table("Health", r.Checks)
 	table("Smoke tests", r.Smoke)
 	r.markdownPlaces(p)
+	p("\n## Steps\n\n")
+	for _, ph := range r.Phases {
+		for _, step := range ph.Steps {
+			p("- %s: %s\n", ph.Name, step)
+		}
+	}
 	return b.String()
 }
 

@@ -60,7 +60,7 @@ func (c *checks) run(ctx context.Context, into *[]Check, name string, do func(co
 		c.p.step("%s skipped: %s", name, detail)
 	default:
 		c.failed = append(c.failed, name+": "+detail)
-		c.p.log("%s FAILED: %s", name, detail)
+		c.p.notice("%s FAILED: %s", name, detail)
 	}
 	*into = append(*into, result)
 	return result.OK

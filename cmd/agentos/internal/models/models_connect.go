@@ -40,9 +40,9 @@ func backendCommands(a *cli.App) []*cobra.Command {
 		backends.Get(a, &cobra.Command{
 			Use: "show NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models show local",
 		}, (*client.Client).GetBackend),
-		a.ActionCommand(&cobra.Command{
+		a.NameDependents(a.ActionCommand(&cobra.Command{
 			Use: "disconnect NAME", Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models disconnect local",
-		}, cli.RolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend),
+		}, cli.RolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend), "model", cli.RolePlatformAdmin, cli.RoleTenantAdmin),
 	}
 }
 

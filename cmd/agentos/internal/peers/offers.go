@@ -111,7 +111,8 @@ refused until you use the offer again. Personal data is redacted before it is se
 	flags.BoolVar(&u.History, "history", false, "with --as-tool: make the calls of one run a conversation")
 	flags.BoolVar(&u.Also, "also", false, "split the runs between the partner and your existing agent or route with this id")
 	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced, from its date on")
-	flags.StringVar(&u.PolicyID, "policy", "", "ruleset that redacts what is sent; pol_default when left out")
+	flags.StringVar(&u.PolicyID, "ruleset", "", "ruleset that redacts what is sent; pol_default when left out")
+	cli.AliasFlag(flags, "ruleset", "policy")
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
 	return cmd
 }

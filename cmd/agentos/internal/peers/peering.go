@@ -68,10 +68,10 @@ func peeringCommand(a *cli.App) *cobra.Command {
 		&cobra.Command{
 			Use: "peering", Short: "Pair this cluster with another organisation's",
 			Long: `Pair this cluster with another organisation's. One side invites, the other accepts; from then on each trusts the other's
-CA. The other organisation may do nothing here until you grant it rights with "peering exports".
+CA. The other organisation may do nothing here until you grant it rights with "agentos offers" or "agentos grants".
 
 PEERING is the other organisation's name, or the peering's id.`,
-			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering exports globex --add --tenant tnt_demo",
+			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering list",
 		},
 		peeringInviteCommand(a), peeringAcceptCommand(a), peeringExportsCommand(a), peeringAddressesCommand(a), peeringTrustCommand(a), peeringRevokeCommand(a),
 		peeringStatementCommand(a), peeringAdjustCommand(a),

@@ -29,11 +29,21 @@ type grantFlags struct {
 // grantSettings are the flags that each set one part of a grant.
 var grantSettings = []string{"scopes", "agents", "max-runs", "budget", "max-run-cost", "max-class", "journal"}
 
+// addSettings adds the flags of grantSettings.
+func (f *grantFlags) addSettings(flags *pflag.FlagSet) {
+	flags.StringSliceVar(&f.scopes, "scopes", fleet.GrantScopes(), "scopes to grant")
+	flags.StringSliceVar(&f.agents, "agents", nil, "agents that they may run; all when left out")
+	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs; only the tenant's own limit when left out")
+	f.cost.add(flags)
+	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification to accept: public, internal, confidential or restricted")
+	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
+}
+
 func peeringExportsCommand(a *cli.App) *cobra.Command {
 	var f grantFlags
 	cmd := &cobra.Command{
 		Use:   "exports PEERING",
-		Short: "Set the grants of the other organisation",
+		Short: "Set several grants at once; see also agentos grants",
 		Long: `Set the grants of the other organisation. Each --tenant THEIRS=OURS lets one of their tenants act as one
 of yours, within --scopes and the other flags. One name is enough if both tenants have the same id. To set grants with
 different settings at once, use --file with {"exports": [grant, …]}.
@@ -64,13 +74,8 @@ widen a grant with offers. With --add, an existing grant changes only in the set
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.tenants, "tenant", nil, "their tenant and the one of ours that it acts as, THEIRS=OURS; may be repeated")
-	flags.StringSliceVar(&f.scopes, "scopes", fleet.GrantScopes(), "scopes to grant")
-	flags.StringSliceVar(&f.agents, "agents", nil, "agents that they may run; all when left out")
-	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs; only the tenant's own limit when left out")
-	f.cost.add(flags)
-	flags.StringVar(&f.maxClass, "max-class", "", "highest data classification to accept: public, internal, confidential or restricted")
-	flags.StringVar(&f.journal, "journal", "", "what they see of their runs: full (when left out) includes tool calls, models and costs; withheld only the results")
-	flags.StringVar(&f.file, "file", "", "take the grants from this JSON or YAML file; - for standard input")
+	f.addSettings(flags)
+	flags.StringVarP(&f.file, "file", "f", "", "take the grants from this JSON or YAML file; - for standard input")
 	flags.BoolVar(&f.add, "add", false, "keep the grants of their other tenants, and change only the named settings of an existing grant")
 	flags.StringArrayVar(&f.remove, "remove", nil, "remove only the grant of this tenant of theirs; may be repeated")
 	flags.StringSliceVar(&f.addScopes, "add-scope", nil, "add this scope to the grant of each --tenant, and change nothing else")

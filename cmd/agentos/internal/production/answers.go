@@ -72,6 +72,9 @@ func (a Answers) Write(name string) error {
 	for _, id := range a.ids() {
 		fmt.Fprintf(&b, "  %s: %s\n", id, strconv.Quote(a.Nodes[id]))
 	}
+	if a.ConfigDir != "" || a.DataDir != "" {
+		fmt.Fprintf(&b, "config_dir: %q\ndata_dir: %q\n", a.ConfigDir, a.DataDir)
+	}
 	return create(name, b.String(), 0o644)
 }
 

@@ -17,7 +17,7 @@ import (
 func callsCommand(a *cli.App) *cobra.Command {
 	var f client.CallFilter
 	soon := false // a run ends soon that nobody has told to wait
-	list := cli.Listing[client.OpenCall]{
+	calls := cli.Listing[client.OpenCall]{
 		Role: cli.RoleUser, Plural: "calls", From: func(c *client.Client) *client.List[client.OpenCall] { return c.Calls(f) },
 		Heads: []string{"run", "call", "tool", "needs", "asked", "until", "approver", "organisation", "user", "input"},
 		Layout: cli.Layout{
@@ -44,7 +44,8 @@ func callsCommand(a *cli.App) *cobra.Command {
 				a.Say("a run times out while it waits, unless it may wait longer: agentos runs create --max-wait 24h")
 			}
 		},
-	}.Command(a, &cobra.Command{
+	}
+	list := calls.Command(a, &cobra.Command{
 		Use: "list", Short: "List the tool calls that wait for an approval, an answer or a time", Example: "  agentos calls list --needs approval",
 	})
 	list.Flags().StringVar(&f.Needs, "needs", "", "only calls that need this: approval, answer, result, run or timer")
@@ -56,6 +57,9 @@ func callsCommand(a *cli.App) *cobra.Command {
 			Example: "  agentos calls list\n  agentos calls approve run_01J...",
 		},
 		list,
+		calls.Get(a, &cobra.Command{
+			Use: "get CALL_ID", Short: "Show one waiting call", Example: "  agentos calls get tcall_01J... --output yaml",
+		}, "call", func(v *client.OpenCall) string { return v.ID }),
 		decideCommand(a, "approve", "Approve a tool call"),
 		decideCommand(a, "deny", "Deny a tool call. The run continues and receives the reason"),
 		answerCommand(a),

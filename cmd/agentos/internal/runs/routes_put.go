@@ -62,7 +62,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 		},
 	}
 	flags := cmd.Flags()
-	cli.FileFlag(cmd, &f.file, "JSON or YAML file")
+	cli.DefinitionFlags(cmd, &f.file, "JSON or YAML file")
 	flags.StringArrayVar(&f.to, "to", nil, "where runs go: ORG, ORG/NODE, node:NODE or local, with =WEIGHT; may be repeated")
 	a.CompleteTargets(cmd, "to")
 	flags.StringVar(&f.agent, "agent", "", "match runs of this agent")
@@ -71,7 +71,8 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags.StringVar(&f.region, "region", "", "match runs that are bound to this region")
 	flags.StringVar(&f.class, "class", "", "match runs with data of this class")
 	flags.StringArrayVar(&f.capabilities, "capability", nil, "capability that every target must have; may be repeated")
-	flags.StringVar(&f.redact, "redact", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
+	flags.StringVar(&f.redact, "ruleset", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
+	cli.AliasFlag(flags, "ruleset", "redact")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
 	return cmd
@@ -81,16 +82,16 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	var v client.Route
 	if f.file != "" {
-		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "redact"} {
+		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset"} {
 			if cmd.Flags().Changed(name) {
 				return v, cli.UsageError("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
 			}
 		}
-		err := a.ReadObject(cmd, f.file, "route", &v)
+		err := a.ReadDefinition(cmd, f.file, "route", &v)
 		v.ID, v.TenantID, v.ManagedBy = "", "", "" // given by the argument, the key and apply
 		return v, err
 	}
-	matching := []string{"agent", "label", "tier", "region", "class", "capability", "redact"}
+	matching := []string{"agent", "label", "tier", "region", "class", "capability", "ruleset"}
 	changed := cmd.Flags().Changed
 	if len(f.to) == 0 && (!changed("lost-after") && !changed("on-lost") || slices.ContainsFunc(matching, changed)) {
 		return v, cli.UsageError("%s needs --to, which says where runs go, or --file", cmd.CommandPath())
@@ -166,7 +167,7 @@ func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v cli
 		v = *stored
 	case !keepTerms(&v, stored):
 		return c.PutRoute(cmd.Context(), routeID, v)
-	case !changed("redact"):
+	case !changed("ruleset"):
 		v.Redact = stored.Redact
 		for i := range v.Targets {
 			if own := stored.RedactionFor(v.Targets[i].Organization); own != v.Redact && v.Targets[i].Organization != "" {

@@ -17,7 +17,7 @@ import (
 // Commands returns the top-level commands of this group.
 func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
-		runsCommand(a), callsCommand(a), filesCommand(a),
+		runsCommand(a), callsCommand(a), filesCommand(a), conversationsCommand(a),
 		schedulesCommand(a), webhooksCommand(a), routesCommand(a),
 	}
 }
@@ -36,6 +36,7 @@ func runsCommand(a *cli.App) *cobra.Command {
 			Example: "  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos runs list --status running",
 		},
 		runsCreateCommand(a), runsListCommand(a), runsWatchCommand(a), runsContextCommand(a), runsForgetCommand(a),
+		runsRetryCommand(a),
 		runs.Get(a, &cobra.Command{
 			Use: "get RUN", Short: "Show one run", Example: "  agentos runs get run_01J... --output json",
 		}, (*client.Client).GetRun),

@@ -72,11 +72,12 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		if f.Event.Final() {
 			final, replacement = f.Event.Type, f.Event.ReplacedBy()
 		}
-		line := string(f.Data)
-		if a.Output != "json" {
-			line = eventLine(f.Event, cli.TerminalWidth(a.Out))
+		if a.Output == "json" {
+			err = a.PrintJSONLines(json.RawMessage(f.Data))
+		} else {
+			_, err = fmt.Fprintln(a.Out, eventLine(f.Event, cli.TerminalWidth(a.Out)))
 		}
-		if _, err := fmt.Fprintln(a.Out, line); err != nil {
+		if err != nil {
 			return err
 		}
 	}

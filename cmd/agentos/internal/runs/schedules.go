@@ -32,7 +32,11 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
 		all.Get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
-		schedulesPutCommand(a, &all),
+		all.PutOrFlags(a, schedulesPutCommand(a, &all), func(v *client.Schedule) {
+			*v = client.Schedule{
+				RunRequest: v.RunRequest, Cron: v.Cron, Timezone: v.Timezone, Overlap: v.Overlap, CatchUpMS: v.CatchUpMS, Status: v.Status,
+			}
+		}, putSchedule),
 		all.Delete(a, &cobra.Command{Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news"}, (*client.Client).DeleteSchedule),
 		all.Change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
 		all.Change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
@@ -41,6 +45,16 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 			Example: "  agentos schedules trigger sch_news",
 		}, (*client.Client).TriggerSchedule),
 	)
+}
+
+// putSchedule puts a schedule from a file. A put resumes a schedule, so one that the file calls paused
+// is paused again.
+func putSchedule(c *client.Client, ctx context.Context, id string, v client.Schedule) (*client.Schedule, error) {
+	stored, err := c.PutSchedule(ctx, id, v)
+	if err != nil || v.Status != "paused" {
+		return stored, err
+	}
+	return c.PauseSchedule(ctx, id)
 }
 
 func first(times []time.Time) any {
@@ -55,11 +69,12 @@ func schedulesPutCommand(a *cli.App, all *cli.Resource[client.Schedule]) *cobra.
 	var f runFlags
 	var catchUp time.Duration
 	cmd := &cobra.Command{
-		Use: "put SCHEDULE --agent AGENT --text TEXT --cron LINE", Short: "Create a schedule, or replace it",
+		Use: "put SCHEDULE (--agent AGENT --text TEXT --cron LINE | --file FILE)", Short: "Create a schedule, or replace it",
 		Long: `Create a schedule, or replace the one with this id. The cron expression has five fields: minute, hour,
 day of the month, month and day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to
-you.`,
-		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
+you. A file has the fields that "schedules get --output yaml" prints.`,
+		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin\n" +
+			"  agentos schedules put sch_news --file schedule.yaml",
 		PreRunE: cli.RequireFlags("agent", "text", "cron"),
 	}
 	flags := cmd.Flags()

@@ -32,7 +32,9 @@ func webhooksCommand(a *cli.App) *cobra.Command {
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List webhooks", Example: "  agentos webhooks list"}),
 		hooks.Get(a, &cobra.Command{Use: "get WEBHOOK", Short: "Show one webhook", Example: "  agentos webhooks get whk_crm"}, (*client.Client).GetWebhook),
-		webhooksPutCommand(a, &hooks),
+		hooks.PutOrFlags(a, webhooksPutCommand(a, &hooks), func(v *client.Webhook) {
+			*v = client.Webhook{URL: v.URL, Events: v.Events, AgentIDs: v.AgentIDs, Labels: v.Labels}
+		}, (*client.Client).PutWebhook),
 		hooks.Delete(a, &cobra.Command{Use: "delete WEBHOOK", Short: "Delete a webhook", Example: "  agentos webhooks delete whk_crm"}, (*client.Client).DeleteWebhook),
 		deliveriesCommand(a), redeliverCommand(a),
 	)
@@ -42,14 +44,15 @@ func webhooksPutCommand(a *cli.App, hooks *cli.Resource[client.Webhook]) *cobra.
 	var w client.Webhook
 	var labels []string
 	cmd := &cobra.Command{
-		Use: "put WEBHOOK --url URL", Short: "Create a webhook, or replace it",
+		Use: "put WEBHOOK (--url URL | --file FILE)", Short: "Create a webhook, or replace it",
 		Long: `Create a webhook, or replace the one with this id, which keeps its secret and is resumed if it was
-paused.
+paused. A file has the fields that "webhooks get --output yaml" prints.
 
 The signing secret is printed once, when the webhook is created. Requests are signed according to Standard Webhooks
 (standardwebhooks.com), which has libraries to verify them.`,
 		Example: `  agentos webhooks put whk_crm --url https://crm.example.com/hook
-  agentos webhooks put whk_ops --url https://ops.example.com/hook --event failed --event waiting --agent agt_desk`,
+  agentos webhooks put whk_ops --url https://ops.example.com/hook --event failed --event waiting --agent agt_desk
+  agentos webhooks put whk_crm --file webhook.yaml`,
 		PreRunE: cli.RequireFlags("url"),
 	}
 	flags := cmd.Flags()

@@ -42,6 +42,7 @@ func auditListCommand(a *cli.App) *cobra.Command {
 			return errors.Join(cli.ParseTimeFlag("--from", from, &f.From), cli.ParseTimeFlag("--to", to, &f.To))
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.UseAdminListener()
 			records := cli.Listing[client.AuditRecord]{
 				Role: auditRole(a), Plural: "records", From: func(c *client.Client) *client.List[client.AuditRecord] { return c.Audit(f) },
 				Heads:  []string{"record", "time", "principal", "action", "resource", "outcome", "correlation", "peer", "reason"},
@@ -270,7 +271,7 @@ verified.`,
 		Example: "  agentos audit retention --tenant tnt_demo\n  agentos audit retention --tenant platform --keep 8760h",
 		Args:    cli.NoArgs,
 	}
-	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep audit records from now on, such as 8760h for a year; 0 keeps them forever")
+	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep audit records from now on, such as 365d; 0 keeps them forever")
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm a period of less than a day")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		change := cmd.Flags().Changed("keep")
@@ -283,6 +284,7 @@ verified.`,
 		rows := func(t *cli.Table, p *client.AuditRetention) {
 			t.Row("audit records of "+p.Chain+" kept", cli.FormatRetention(p.RetentionMS))
 		}
+		a.UseAdminListener()
 		return cli.Fetch(a, auditRole(a), rows, func(c *cli.Conn) (*client.AuditRetention, error) {
 			if !change {
 				return c.GetAuditRetention(cmd.Context(), a.Tenant)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -27,7 +28,7 @@ func keysCommand(a *cli.App) *cobra.Command {
 	revoke := func(c *client.Client, ctx context.Context, keyID string) error {
 		return c.RevokeKey(ctx, keysTenant(a), keyID)
 	}
-	return cli.Group(
+	group := cli.Group(
 		&cobra.Command{
 			Use: "keys", Short: "Issue, list, rotate and revoke API keys",
 			Long:    `Issue, list, rotate and revoke the API keys of a tenant (--tenant). A key's secret is shown once, when it is issued.`,
@@ -35,9 +36,35 @@ func keysCommand(a *cli.App) *cobra.Command {
 		},
 		keysIssueCommand(a),
 		list.Command(a, &cobra.Command{Use: "list", Short: "List the keys of a tenant", Example: "  agentos keys list --tenant tnt_demo"}),
+		list.Get(a, &cobra.Command{
+			Use: "get KEY", Short: "Show one key, without its secret", Example: "  agentos keys get key_01J...",
+		}, "key", func(k *client.Key) string { return k.ID }),
 		keysRotateCommand(a),
 		a.ActionCommand(&cobra.Command{Use: "revoke KEY", Short: "Revoke a key at once", Example: "  agentos keys revoke key_01J..."}, cli.RolePlatformAdmin, "one key id", "revoked", revoke),
 	)
+	for _, cmd := range group.Commands() {
+		run := cmd.RunE
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			useContextTenant(cmd.Context(), a)
+			return run(cmd, args)
+		}
+	}
+	return group
+}
+
+// useContextTenant sets --tenant to the context's tenant if the cluster lacks the default one, as in
+// production. It leaves errors to the command's own call.
+func useContextTenant(ctx context.Context, a *cli.App) {
+	own, _ := a.DefaultTenant(ctx)
+	if own == "" || own == keysTenant(a) {
+		return
+	}
+	_ = a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+		if _, err := c.GetTenant(ctx, node.DefaultTenantID); fault.Is(err, fault.NotFound) {
+			a.Tenant = own
+		}
+		return nil
+	})
 }
 
 // keysTenant returns the tenant whose keys the command is about.
@@ -52,7 +79,7 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "issue --principal PRINCIPAL",
 		Short: "Issue a key",
-		Example: `  agentos keys issue --principal svc_ci --role tenant_service --expires 720h --out ci.key
+		Example: `  agentos keys issue --principal svc_ci --role tenant_service --expires 30d --out ci.key
   agentos keys issue --principal usr_ann --type user --role tenant_user --tenant tnt_mine`,
 		Args:    cli.NoArgs,
 		PreRunE: cli.RequireFlags("principal"),

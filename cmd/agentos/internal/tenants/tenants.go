@@ -86,7 +86,7 @@ func tenantsCreateCommand(a *cli.App) *cobra.Command {
 	var t client.TenantCreate
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if file != "" {
-			if err := a.ReadObject(cmd, file, "tenant_create", &t); err != nil {
+			if err := a.ReadDefinition(cmd, file, "tenant_create", &t); err != nil {
 				return err
 			}
 		}
@@ -102,7 +102,7 @@ func tenantsCreateCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&name, "name", "", "display name")
 	cmd.Flags().StringVar(&plan, "plan", "", "demo, standard or enterprise")
 	retentionFlag(cmd, &retention)
-	cli.FileFlag(cmd, &file, "JSON or YAML file with fields of the tenant")
+	cli.DefinitionFlags(cmd, &file, "JSON or YAML file with fields of the tenant")
 	return tenantResource().Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		t.ID = tenantID
 		return c.CreateTenant(ctx, t)
@@ -115,7 +115,7 @@ func tenantsUpdateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "update TENANT", Short: "Update a tenant",
 		Long:    `Change the tenant's fields that a flag or the file names, and keep the others.`,
-		Example: "  agentos tenants update tnt_mine --name 'New name'\n  agentos tenants update tnt_mine --run-retention 720h\n  echo '{\"quotas\":{\"runs\":{\"max_concurrent_runs\":20}}}' | agentos tenants update tnt_mine --file -",
+		Example: "  agentos tenants update tnt_mine --name 'New name'\n  agentos tenants update tnt_mine --run-retention 30d\n  echo '{\"quotas\":{\"runs\":{\"max_concurrent_runs\":20}}}' | agentos tenants update tnt_mine --file -",
 	}
 	var u client.TenantUpdate
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
@@ -171,7 +171,7 @@ becomes unlimited. To change single quotas, use "agentos tenants update".`,
 const retentionName = "run-retention"
 
 func retentionFlag(cmd *cobra.Command, d *time.Duration) {
-	cmd.Flags().DurationVar(d, retentionName, 0, "how long runs are kept after they have ended, such as 720h; 0 keeps them forever")
+	cmd.Flags().DurationVar(d, retentionName, 0, "how long runs are kept after they have ended, such as 30d; 0 keeps them forever")
 }
 
 // setRetention sets a tenant's period to that of the flag, if it was given.

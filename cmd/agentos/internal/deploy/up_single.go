@@ -1,0 +1,121 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/production"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
+)
+
+// These are the names in a cluster that --host describes.
+const (
+	singleStackID = "stk_1"
+	firstTenantID = "tnt_main"
+)
+
+// startPatience is how long up waits for a node on this machine, which may just have been started.
+const startPatience = 15 * time.Second
+
+// productionFlags are the flags of "up --mode prod".
+type productionFlags struct{ file, organization, host string }
+
+// clusterFile returns the name of the cluster file. With --host, it writes that of a single node whose
+// keys and data are next to it, unless an earlier run has done so.
+func (f productionFlags) clusterFile() (string, error) {
+	switch {
+	case f.organization == "" && f.host == "":
+		return f.file, nil
+	case f.organization == "" || f.host == "" || f.file != "":
+		return "", cli.UsageError("give --organization and --host together, or else --answers")
+	}
+	dir, err := filepath.Abs(f.organization)
+	if err != nil {
+		return "", err
+	}
+	name := f.organization + ".yaml"
+	wanted := production.Answers{
+		Organization: f.organization, Nodes: map[string]string{singleStackID: f.host},
+		ConfigDir: dir, DataDir: filepath.Join(dir, "data"),
+	}
+	found, err := production.Read(name)
+	switch {
+	case err != nil:
+	case found.Organization == "":
+		err = wanted.Write(name)
+	case found.Organization != wanted.Organization || !maps.Equal(found.Nodes, wanted.Nodes):
+		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("%s exists, and describes another cluster", name),
+			"edit that file, and give it with --answers")
+	}
+	if err != nil {
+		return "", cli.UsageError("%w", err)
+	}
+	return name, nil
+}
+
+// awaitNode waits a while for a listener. Whoever calls it next reports its absence.
+func awaitNode(ctx context.Context, address string) {
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	_ = retry.Poll(ctx, 100*time.Millisecond, func() bool {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		return err == nil && conn.Close() == nil
+	})
+}
+
+// contextOf returns the context of the cluster in dir, with the key of its first tenant if it has one.
+func contextOf(dir string, answers production.Answers, tenantID string) (cli.NamedContext, error) {
+	dir, err := filepath.Abs(dir)
+	c := cli.NamedContext{
+		Name: answers.Organization, APIURL: answers.APIURL(),
+		CAFile: filepath.Join(dir, production.APICertificate), AdminKeyFile: filepath.Join(dir, production.AdminKey),
+	}
+	_, c.AdminURL = answers.AdminURL()
+	if tenantID != "" {
+		c.KeyFile = filepath.Join(dir, tenantID+".key")
+	}
+	return c, err
+}
+
+// createFirstTenant creates a tenant, and its administrator's key in the context's key file. It does
+// nothing if that file exists.
+func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, tenantID string) error {
+	if _, err := os.Stat(at.KeyFile); err == nil {
+		return nil
+	}
+	file, err := cli.OpenNewOut(at.KeyFile)
+	if err != nil {
+		return err
+	}
+	defer file.Discard()
+	c, err := a.DialAdmin(at)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	tenant := client.TenantCreate{ID: tenantID}
+	tenant.Name, tenant.PlanTier = client.Some(at.Name), client.Some("standard")
+	if _, err := c.CreateTenant(ctx, tenant); err != nil && !fault.Is(err, fault.Conflict) {
+		return cli.WithHint(err, "the cluster exists; to create its first tenant, repeat this on the first node's machine")
+	}
+	key, err := c.IssueKey(ctx, tenantID, client.KeyCreate{
+		PrincipalID: "usr_admin", PrincipalType: "user", Roles: []string{cli.RoleTenantAdmin},
+	})
+	if err != nil {
+		return err
+	}
+	if key.Secret == "" { // a replayed response doesn't contain it
+		return errors.New("the response with the tenant's key was lost; repeat this command")
+	}
+	_, err = file.PutSecret(key.Secret)
+	return err
+}

@@ -1,0 +1,150 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// grantArgument says how commands name a grant: by the peer, and by its tenant.
+const grantArgument = "one grant, as ORGANISATION/TENANT"
+
+// peerGrant is a grant with the peering that it belongs to.
+type peerGrant struct {
+	PeeringID    string `json:"peering_id"`
+	Organization string `json:"organization"`
+	client.Grant
+}
+
+func (g *peerGrant) name() string { return cmp.Or(g.Organization, g.PeeringID) + "/" + g.TenantID }
+
+func grantsCommand(a *cli.App) *cobra.Command {
+	return cli.Group(
+		&cobra.Command{
+			Use: "grants", Short: "Manage what the tenants of peers may do here",
+			Long: `A grant lets a peer's tenant, named ORGANISATION/TENANT, act as one of yours. "agentos offers add" creates
+the grant that an offer needs. "agentos peering exports" replaces all grants of a peer at once.`,
+			Example: "  agentos grants list\n  agentos grants put globex/tnt_sales --tenant tnt_partner --agents agt_quote",
+		},
+		grantsListCommand(a), grantsPutCommand(a),
+		grantCommand(a, &cobra.Command{
+			Use: "get ORGANISATION/TENANT", Short: "Show one grant", Example: "  agentos grants get globex/tnt_sales",
+		}, func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
+			return showGrant(ctx, a, c, p, theirs)
+		}),
+		grantCommand(a, &cobra.Command{
+			Use: "delete ORGANISATION/TENANT", Short: "Delete a grant", Example: "  agentos grants delete globex/tnt_sales",
+		}, func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
+			if _, err := changeGrants(ctx, a, c, p.ID, grantChange{keep: true, remove: []string{theirs}}); err != nil {
+				return err
+			}
+			offers, _ := peeringOffers(ctx, c, p) // the grant is deleted all the same
+			for _, o := range offers {
+				if o.PartnerTenantID == theirs {
+					a.Say("warning: the offer %s of %s can't be used without a grant", o.ID, cli.Escape(o.AgentID))
+				}
+			}
+			return a.PrintDone("deleted", cli.Escape(cmp.Or(p.Organization, p.ID)+"/"+theirs))
+		}),
+	)
+}
+
+// grantCommand completes a command whose argument names a grant.
+func grantCommand(
+	a *cli.App, cmd *cobra.Command, do func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error,
+) *cobra.Command {
+	cmd.Args = cli.ExactArgs(1, grantArgument)
+	cmd.RunE = a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+		peer, theirs, _ := strings.Cut(args[0], "/")
+		if peer == "" || theirs == "" || strings.Contains(theirs, "=") {
+			return cli.UsageError("%s needs %s, not %q", cmd.CommandPath(), grantArgument, args[0])
+		}
+		p, err := c.GetPeering(cmd.Context(), peer)
+		if err != nil {
+			return err
+		}
+		return do(cmd.Context(), c, p, theirs)
+	})
+	return cmd
+}
+
+func showGrant(ctx context.Context, a *cli.App, c *cli.Conn, p *client.Peering, theirs string) error {
+	i := grantOf(p.Exports, theirs)
+	if i < 0 || p.State == "revoked" {
+		return fault.New(fault.NotFound, "There is no grant for their tenant %q.", theirs)
+	}
+	a.SayWarnings(c)
+	offers, err := peeringOffers(ctx, c, p)
+	if err != nil {
+		return err
+	}
+	g := peerGrant{p.ID, p.Organization, p.Exports[i]}
+	return a.PrintResult(map[string]peerGrant{"grant": g}, func(t *cli.Table) {
+		t.Row("grant", g.name())
+		t.Row("acts as", g.LocalTenantID)
+		t.Row("may", grantTerms(&g.Grant))
+		t.Row("sees", exportExposure(&g.Grant, offers))
+		budgetRows(t, slices.DeleteFunc(p.Budgets, func(b client.GrantBudgetStatus) bool { return b.TenantID != theirs }))
+	})
+}
+
+func grantsListCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the grants of all peers", Example: "  agentos grants list", Args: cli.NoArgs,
+		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
+			grants := []peerGrant{}
+			for p, err := range c.Peerings().All(cmd.Context()) {
+				if err != nil {
+					return err
+				}
+				for _, g := range p.Exports {
+					if p.State != "revoked" && (a.Tenant == "" || a.Tenant == g.LocalTenantID) {
+						grants = append(grants, peerGrant{p.ID, p.Organization, g})
+					}
+				}
+			}
+			return a.PrintResult(map[string][]peerGrant{"grants": grants}, func(t *cli.Table) {
+				t.Layout = cli.Layout{Below: []string{"may"}}
+				for _, g := range grants {
+					t.Row(g.name(), g.LocalTenantID, grantTerms(&g.Grant))
+				}
+			}, "grant", "acts as", "may")
+		}),
+	}
+}
+
+func grantsPutCommand(a *cli.App) *cobra.Command {
+	var f grantFlags
+	cmd := &cobra.Command{
+		Use: "put ORGANISATION/TENANT", Short: "Create a grant, or change the settings that you name",
+		Long: `Create a grant, or change the settings that you name. Other grants stay as they are. A new grant needs
+--tenant: the tenant of yours that theirs acts as.`,
+		Example: "  agentos grants put globex/tnt_sales --tenant tnt_partner --agents agt_quote --max-runs 5\n" +
+			"  agentos grants put globex/tnt_sales --budget 500/month",
+	}
+	f.addSettings(cmd.Flags())
+	return grantCommand(a, cmd, func(ctx context.Context, c *cli.Conn, p *client.Peering, theirs string) error {
+		if f.tenants = []string{theirs}; a.Tenant != "" {
+			f.tenants[0] += "=" + a.Tenant
+		} else if grantOf(p.Exports, theirs) < 0 {
+			return cli.UsageError("a new grant needs --tenant, the tenant of yours that theirs acts as")
+		}
+		grants, err := readGrants(a, cmd, &f)
+		if err != nil {
+			return err
+		}
+		p, err = changeGrants(ctx, a, c, p.ID, grantChange{grants: grants, keep: true, tenants: f.tenants, flags: cmd.Flags()})
+		if err != nil {
+			return err
+		}
+		defer warnOfSharedMemory(ctx, a, c, p)
+		return showGrant(ctx, a, c, p, theirs)
+	})
+}

@@ -1,0 +1,83 @@
+package runs
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func runsRetryCommand(a *cli.App) *cobra.Command {
+	var f runFlags
+	cmd := &cobra.Command{
+		Use: "retry RUN", Short: "Create a new run with the request of one that has ended",
+		Long: `Create a new run with the input, context, conversation, limits, tool restrictions, data class and region of
+one that has ended. It starts from the beginning with the agent's current definition, so it calls tools again.
+
+Candidates, replays, child runs and runs that a peer has sent can't be retried: their restrictions are not all in their request.`,
+		Example: "  agentos runs retry run_01J... --watch",
+		Args:    cli.ExactArgs(1, "one run id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := a.Dial(cli.RoleUser, f.patience)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			old, err := getExactRun(cmd.Context(), c, args[0])
+			if err != nil {
+				return err
+			}
+			if why, hint := retryRefusal(old); why != "" {
+				return cli.Fail(cli.ExitConflict, fmt.Errorf("%s can't be retried: %s", old.ID, why), hint)
+			}
+			r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), old.AgentID, old.Request())
+			if err != nil {
+				return err
+			}
+			if f.watch {
+				a.Say("run %s", r.ID)
+				return watch(cmd.Context(), a, c, r.ID)
+			}
+			return printRun(a, c, r)
+		},
+	}
+	cmd.Flags().BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")
+	cmd.Flags().StringVar(&f.key, "idempotency-key", "", "requests with the same key create one run")
+	patienceFlag(cmd, &f.patience)
+	return cmd
+}
+
+// getExactRun gets a run without rounding the numbers in its metadata, which may be ids.
+func getExactRun(ctx context.Context, c *cli.Conn, runID string) (*client.Run, error) {
+	if _, err := c.GetRun(ctx, runID); err != nil {
+		return nil, err
+	}
+	var body struct{ Run client.Run }
+	d := json.NewDecoder(bytes.NewReader(c.Body()))
+	d.UseNumber()
+	return &body.Run, d.Decode(&body)
+}
+
+// retryRefusal returns why a run can't be retried, or "".
+func retryRefusal(r *client.Run) (why, hint string) {
+	switch {
+	case !r.Final():
+		return "it has not ended", "agentos runs watch " + r.ID
+	case r.ReplayOf != "" || r.Candidate:
+		return "it was a test, and a new run would use the stored agent and call its tools", ""
+	case r.Placement.ForwardedFrom != "":
+		return "another organisation has sent it, and has to retry it itself", ""
+	case r.ParentRunID != "":
+		return "it is a child run", "retry its parent: agentos runs retry " + r.ParentRunID
+	case r.ReplacedBy != "":
+		return "another run has replaced it", "agentos runs get " + r.ReplacedBy
+	case r.Input == nil:
+		return "its input is not available", ""
+	}
+	return "", ""
+}
