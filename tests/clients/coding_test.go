@@ -103,7 +103,7 @@ func newCodingSite(t *testing.T) *codingSite {
 	}
 	// The tenant's administrator puts the ruleset, and the platform's updates the tenant.
 	const agentos = `agentos() {
-		if [ "$1" = policy ]; then url=$AGENTOS_URL key=$AGENTOS_KEY; else url=%q key=%q; fi
+		if [ "$1" = rulesets ]; then url=$AGENTOS_URL key=$AGENTOS_KEY; else url=%q key=%q; fi
 		(umask 077; echo "$key" > key); %q "$@" --api-url "$url" --key-file key
 	}
 	`
