@@ -215,22 +215,6 @@ func (r *Run) Final() bool {
 	return r.Status == "completed" || r.Status == "failed" || r.Status == "canceled"
 }
 
-// Request returns the request that creates another run like r, with the same restrictions on its tools,
-// cost and data. r has to come from GetRun, because lists leave these out.
-func (r *Run) Request() RunCreate {
-	req := RunCreate{
-		Context: r.Context, Tooling: r.Tooling, Options: new(r.Options),
-		OutputSchema: r.OutputSchema, PolicyContext: r.PolicyContext,
-	}
-	if r.Input != nil {
-		req.Input = *r.Input
-	}
-	if r.ConversationID != "" {
-		req.Conversation = &Conversation{ID: r.ConversationID}
-	}
-	return req
-}
-
 // RunError is why a run failed.
 type RunError struct {
 	Code      Code           `json:"code"`

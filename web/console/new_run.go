@@ -99,7 +99,7 @@ func (q *request) wanted() (client.RunCreate, error) {
 		if err != nil {
 			return req, err
 		}
-		req = like(r)
+		req = r.Request()
 	}
 	if req.Context == nil {
 		req.Context = new(client.RunContext)

@@ -266,30 +266,12 @@ func (q *request) runAgain() error {
 	if err != nil {
 		return err
 	}
-	if r.Input == nil {
-		return fault.New(fault.Conflict, "This run has no input that could be sent again.")
+	if why := r.RetryObstacle(); why != "" {
+		return fault.New(fault.Conflict, "This run can’t be repeated: %s.", why)
 	}
-	if r.ReplayOf != "" || r.Candidate {
-		return fault.New(fault.Conflict, "This run was a test. Another run would use the stored agent, and call its tools.")
-	}
-	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).CreateRun(ctx, r.AgentID, like(r))
+	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).CreateRun(ctx, r.AgentID, r.Request())
 	if err != nil {
 		return q.again(err, joinPath("runs", runID), (*request).showRun)
 	}
 	return q.redirect(joinPath("runs", made.ID))
-}
-
-// like returns the request that r was created with: the second run must not do anything that the first one had to ask for, and its data must not
-// go where that of the first one couldn't.
-func like(r *client.Run) client.RunCreate {
-	req := client.RunCreate{
-		Context: r.Context, Tooling: r.Tooling, Options: &r.Options, OutputSchema: r.OutputSchema, PolicyContext: r.PolicyContext,
-	}
-	if r.Input != nil {
-		req.Input = *r.Input
-	}
-	if r.ConversationID != "" {
-		req.Conversation = &client.Conversation{ID: r.ConversationID}
-	}
-	return req
 }

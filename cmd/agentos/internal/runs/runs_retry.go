@@ -32,8 +32,8 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 			if err != nil {
 				return err
 			}
-			if why, hint := retryRefusal(old); why != "" {
-				return cli.Fail(cli.ExitConflict, fmt.Errorf("%s can't be retried: %s", old.ID, why), hint)
+			if why := old.RetryObstacle(); why != "" {
+				return cli.Fail(cli.ExitConflict, fmt.Errorf("%s can't be retried: %s", old.ID, why), retryHint(old))
 			}
 			r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), old.AgentID, old.Request())
 			if err != nil {
@@ -63,21 +63,15 @@ func getExactRun(ctx context.Context, c *cli.Conn, runID string) (*client.Run, e
 	return &body.Run, d.Decode(&body)
 }
 
-// retryRefusal returns why a run can't be retried, or "".
-func retryRefusal(r *client.Run) (why, hint string) {
+// retryHint returns what to do instead of retrying a run, or "".
+func retryHint(r *client.Run) string {
 	switch {
 	case !r.Final():
-		return "it has not ended", "agentos runs watch " + r.ID
-	case r.ReplayOf != "" || r.Candidate:
-		return "it was a test, and a new run would use the stored agent and call its tools", ""
-	case r.Placement.ForwardedFrom != "":
-		return "another organisation has sent it, and has to retry it itself", ""
+		return "agentos runs watch " + r.ID
 	case r.ParentRunID != "":
-		return "it is a child run", "retry its parent: agentos runs retry " + r.ParentRunID
+		return "see its parent: agentos runs get " + r.ParentRunID
 	case r.ReplacedBy != "":
-		return "another run has replaced it", "agentos runs get " + r.ReplacedBy
-	case r.Input == nil:
-		return "its input is not available", ""
+		return "agentos runs get " + r.ReplacedBy
 	}
-	return "", ""
+	return ""
 }

@@ -1,0 +1,37 @@
+package client
+
+// Request returns the request that creates another run like r, with the same restrictions on its tools,
+// cost and data. r has to come from GetRun, because lists leave these out.
+func (r *Run) Request() RunCreate {
+	req := RunCreate{
+		Context: r.Context, Tooling: r.Tooling, Options: new(r.Options),
+		OutputSchema: r.OutputSchema, PolicyContext: r.PolicyContext,
+	}
+	if r.Input != nil {
+		req.Input = *r.Input
+	}
+	if r.ConversationID != "" {
+		req.Conversation = &Conversation{ID: r.ConversationID}
+	}
+	return req
+}
+
+// RetryObstacle returns why r's Request shouldn't be sent again, or "". Some runs have restrictions that
+// are not in their request.
+func (r *Run) RetryObstacle() string {
+	switch {
+	case !r.Final():
+		return "it has not ended"
+	case r.ReplayOf != "" || r.Candidate:
+		return "it was a test, and a new run would use the stored agent and call its tools"
+	case r.Placement.ForwardedFrom != "":
+		return "another organisation has sent it, and has to retry it itself"
+	case r.ParentRunID != "":
+		return "it is a child run"
+	case r.ReplacedBy != "":
+		return "another run has replaced it"
+	case r.Input == nil:
+		return "its input is not available"
+	}
+	return ""
+}
