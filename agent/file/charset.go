@@ -1,11 +1,13 @@
 package file
 
 import (
+	"cmp"
 	"mime"
 	"strings"
 
 	"golang.org/x/text/encoding/htmlindex"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
@@ -14,12 +16,13 @@ import (
 const western = "windows-1252"
 
 // legacyText returns the media type and the charset of a text that isn't in UTF-8 and has no byte
-// order mark. Both are "" for anything else.
-func (i *inspector) legacyText(declared, name string) (mediaType, charset string) {
+// order mark. Both are "" for anything else. It refuses a text that declares no charset and doesn't
+// read as a western one: short texts give too little evidence for choosing among the others.
+func (i *inspector) legacyText(declared, name string) (mediaType, charset string, err error) {
 	head := string(i.head)
 	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
 		if strings.HasPrefix(head, mark) {
-			return "", ""
+			return "", "", nil
 		}
 	}
 	mediaType = typeOf(declared, name)
@@ -27,26 +30,46 @@ func (i *inspector) legacyText(declared, name string) (mediaType, charset string
 		mediaType = typeOf("", name)
 	}
 	if !IsText(mediaType) || recognised(i.mediaType(declared, name)) {
-		return "", ""
+		return "", "", nil
 	}
 	charset = western
-	if _, parameters, _ := mime.ParseMediaType(declared); parameters["charset"] != "" {
+	_, parameters, _ := mime.ParseMediaType(declared)
+	if parameters["charset"] != "" {
 		encoding, err := htmlindex.Get(parameters["charset"])
 		if err != nil {
-			return "", ""
+			return "", "", nil
 		}
 		charset, _ = htmlindex.Name(encoding)
 	}
 	isUTF8 := !i.binary && len(i.rest) == 0
 	switch {
 	case charset == "utf-8", charset == "replacement":
-		return "", ""
+		return "", "", nil
 	case charset == western && isUTF8: // libraries declare it by default, whatever they send
-		return "", ""
+		return "", "", nil
 	case i.controls && !strings.HasPrefix(charset, "utf-16"):
-		return "", ""
+		return "", "", nil
+	case parameters["charset"] == "" && !i.spelling.western():
+		return "", "", fault.New(fault.InvalidRequest, "The text of %.200q is not UTF-8, and doesn't read as Windows-1252. "+
+			"Save it as UTF-8, or declare its charset in its media type, such as text/csv; charset=windows-1251.",
+			cmp.Or(name, "the file")).With("reason", ReasonCharset)
 	}
-	return mediaType, charset
+	return mediaType, charset, nil
+}
+
+// ReasonCharset is the reason of the error for a text whose charset has to be declared.
+const ReasonCharset = "charset"
+
+// TextType returns the media type that declares a file as a text in a charset, or "" if that is unknown.
+func TextType(name, charset string) string {
+	if _, err := htmlindex.Get(charset); err != nil {
+		return ""
+	}
+	mediaType := typeOf("", name)
+	if !IsText(mediaType) {
+		mediaType = plainText
+	}
+	return mime.FormatMediaType(mediaType, map[string]string{"charset": charset})
 }
 
 // hasControls reports whether a piece has control characters that no text contains.

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/htmlindex"
+
 	"github.com/nexixai/agentos/agent/file"
 )
 
@@ -28,6 +30,37 @@ func TestCharset(t *testing.T) {
 		mediaType, charset, text := file.Text(c.content, c.declared, c.name)
 		if got := strings.TrimLeft(mediaType+" "+charset+" "+text, " "); got != c.want {
 			t.Errorf("%q, declared as %q and called %q, is %q, want %q", c.content, c.declared, c.name, got, c.want)
+		}
+	}
+}
+
+// An undeclared text is read correctly or refused, never garbled.
+func TestCharset_undeclared(t *testing.T) {
+	for charset, texts := range map[string][]string{
+		"windows-1252": {
+			"Größe;Maß;5 m³;20 °C;£3;½", "l’été à Noël, où ça ? «\u00a0déjà\u00a0»", "ação;informações;nº 1;está", "¿Qué año?",
+			"Müller;José;Søren;Åsa", "päivää;hääyö", "það;þýðing;á", "così è più", "„Tür“ – Acme™;5 µm;Ø 8",
+		},
+		"windows-1251": {"товар;цена", "да"}, "koi8-r": {"товар;цена"}, "ibm866": {"товар;цена"},
+		"shift_jis": {"商品;価格", "りんご"}, "euc-jp": {"商品;価格"}, "gbk": {"商品;价格"}, "big5": {"商品;價格"},
+		"euc-kr": {"상품;가격"}, "windows-1253": {"προϊόν;τιμή"}, "windows-1255": {"מוצר;מחיר"},
+		"windows-1256": {"منتج;سعر"}, "windows-874": {"สินค้า;ราคา"}, "windows-1254": {"ürün;fiyatı;ağırlık"},
+		"windows-1250": {"Łódź;jabłka", "město;množství", "vevő;ár;szám"}, "macintosh": {"Größe;grün"},
+	} {
+		encoding, _ := htmlindex.Get(charset)
+		for _, text := range texts {
+			text = "id;name\r\n1;" + text + "\r\n"
+			saved, err := encoding.NewEncoder().String(text)
+			want := "refused"
+			if charset == "windows-1252" {
+				want = text
+			}
+			if _, _, got := file.Text(saved, "", "a.csv"); err != nil || got != want {
+				t.Errorf("%q in %s: got %q, %v", text, charset, got, err)
+			}
+			if _, _, got := file.Text(saved, file.TextType("a.dat", charset), "a.dat"); got != text {
+				t.Errorf("%q, declared as %s: got %q", text, charset, got)
+			}
 		}
 	}
 }

@@ -16,7 +16,11 @@ func Text(content, declared, name string) (mediaType, charset, text string) {
 	var look inspector
 	look.add([]byte(content))
 	var f File
-	if f.MediaType, f.Charset = look.legacyText(declared, name); f.Charset == "" {
+	var err error
+	if f.MediaType, f.Charset, err = look.legacyText(declared, name); err != nil {
+		return "", "", "refused"
+	}
+	if f.Charset == "" {
 		return "", "", ""
 	}
 	decoded, _ := f.text([]byte(content))

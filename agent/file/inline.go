@@ -77,7 +77,9 @@ func (in Inline) FromBytes(content []byte) (model.File, error) {
 	var look inspector
 	look.add(content)
 	f := File{Name: in.Name, MediaType: look.mediaType(in.MediaType, in.Name)}
-	if mediaType, charset := look.legacyText(in.MediaType, in.Name); charset != "" {
+	if mediaType, charset, err := look.legacyText(in.MediaType, in.Name); err != nil {
+		return model.File{}, fault.Of(err).With("field", in.Field)
+	} else if charset != "" {
 		f.MediaType, f.Charset = mediaType, charset
 	}
 	if in.Image && !IsImage(f.MediaType) {

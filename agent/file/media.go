@@ -29,6 +29,7 @@ type inspector struct {
 	rest     []byte // the beginning of a character at the end of the last piece
 	binary   bool   // the bytes can't be a text in UTF-8
 	controls bool   // they can't be one in a legacy charset either
+	spelling spelling
 }
 
 // headBytes is how much of a file its format shows in.
@@ -38,9 +39,16 @@ func (i *inspector) add(piece []byte) {
 	if missing := headBytes - len(i.head); missing > 0 {
 		i.head = append(i.head, piece[:min(missing, len(piece))]...)
 	}
-	if i.controls = i.controls || hasControls(piece); i.binary {
-		return
+	i.controls = i.controls || hasControls(piece)
+	if !i.binary {
+		i.checkUTF8(piece)
 	}
+	if i.binary && !i.controls {
+		i.spelling.add(piece)
+	}
+}
+
+func (i *inspector) checkUTF8(piece []byte) {
 	if bytes.IndexByte(piece, 0) >= 0 {
 		i.binary = true
 		return

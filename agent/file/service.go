@@ -148,11 +148,11 @@ func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (
 		return written, fault.Invalid("body", "The file is empty.")
 	}
 	f.MediaType, f.SHA256 = look.mediaType(u.MediaType, f.Name), hex.EncodeToString(hash.Sum(nil))
-	mediaType, charset := look.legacyText(u.MediaType, f.Name)
+	mediaType, charset, err := look.legacyText(u.MediaType, f.Name)
 	if charset != "" && feature.FileCharsets.Check(ctx, s.store, storage.Read{}) == nil {
 		f.MediaType, f.Charset = mediaType, charset
 	}
-	return written, nil
+	return written, err
 }
 
 // send stores one piece, when it is its turn.

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"maps"
+	"mime"
 	"slices"
 	"strconv"
 	"strings"
@@ -163,7 +164,11 @@ func (q *request) input(ctx context.Context, m *message) (client.Text, error) {
 		if name == "" {
 			name = "file-" + strconv.Itoa(i+1)
 		}
-		f, err := q.api.CreateFile(ctx, name, p.Raw)
+		declared := ""
+		if mediaType, parameters, _ := mime.ParseMediaType(p.MediaType); parameters["charset"] != "" {
+			declared = mime.FormatMediaType(mediaType, parameters)
+		}
+		f, err := q.api.CreateFileAs(ctx, name, declared, p.Raw)
 		if err != nil {
 			return client.Text{}, err
 		}

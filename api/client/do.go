@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -36,8 +37,9 @@ type Request struct {
 	// Slow means that the response may take as long as a model does, so that only the context bounds the call.
 	Slow bool
 
-	after uint64 // Last-Event-ID, when above 0
-	plain []byte // sent as it is, in place of Body
+	after     uint64 // Last-Event-ID, when above 0
+	plain     []byte // sent as it is, in place of Body
+	plainType string // its media type, if that is known
 }
 
 // Answer is a node's response.
@@ -226,7 +228,7 @@ func (c *Client) send(ctx context.Context, r Request, body []byte, accept string
 	}
 	switch {
 	case r.plain != nil:
-		set("Content-Type", "application/octet-stream")
+		set("Content-Type", cmp.Or(r.plainType, "application/octet-stream"))
 	case body != nil:
 		set("Content-Type", "application/json")
 	}

@@ -34,15 +34,21 @@ func (c *Client) GetFile(ctx context.Context, fileID string) (*File, error) {
 // CreateFile uploads a file, of up to 16 MiB. Unless the call has an idempotency key, one is made of the name and the content, so that the same
 // file is uploaded only once.
 func (c *Client) CreateFile(ctx context.Context, name string, content []byte) (*File, error) {
+	return c.CreateFileAs(ctx, name, "", content)
+}
+
+// CreateFileAs is CreateFile with a declared media type, such as "text/csv; charset=windows-1251".
+func (c *Client) CreateFileAs(ctx context.Context, name, mediaType string, content []byte) (*File, error) {
 	if c.call.IdempotencyKey == "" {
 		sum := sha256.Sum256(content)
-		other := sha256.Sum256(append(sum[:], name...))
+		other := sha256.Sum256(append(sum[:], name+mediaType...))
 		call := c.call
 		call.IdempotencyKey = hex.EncodeToString(other[:])
 		c = c.With(call)
 	}
 	return request[File](ctx, c, Request{
 		Method: http.MethodPost, Path: "/v1/files", Query: url.Values{"name": {name}}, Slow: true, plain: content,
+		plainType: mediaType,
 	}, "file")
 }
 

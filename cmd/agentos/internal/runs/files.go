@@ -1,15 +1,19 @@
 package runs
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 func filesCommand(a *cli.App) *cobra.Command {
@@ -47,7 +51,7 @@ func fileRows(t *cli.Table, f *client.File) {
 }
 
 func filesAddCommand(a *cli.App) *cobra.Command {
-	var name string
+	var name, charset string
 	cmd := &cobra.Command{
 		Use: "add PATH", Short: "Upload a file",
 		Long: `Upload a file of up to 16 MiB, for messages to refer to. It is deleted 30 days after its last use.
@@ -60,11 +64,13 @@ Uploading the same file again prints the existing one.`,
 				return err
 			}
 			return cli.Fetch(a, cli.RoleUser, fileRows, func(c *cli.Conn) (*client.File, error) {
-				return c.CreateFile(cmd.Context(), one.name, one.content)
+				one.charset = charset
+				return one.send(cmd.Context(), c)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "file name; taken from the path when left out")
+	charsetFlag(cmd, &charset)
 	return cmd
 }
 
@@ -112,6 +118,27 @@ const maxUpload = 16 << 20
 type upload struct {
 	name    string
 	content []byte
+	charset string // the value of --charset
+}
+
+func charsetFlag(cmd *cobra.Command, charset *string) {
+	cmd.Flags().StringVar(charset, "charset", "", "encoding of a text file that isn't UTF-8, such as windows-1251 or shift_jis")
+}
+
+// send uploads the file. A text in UTF-8 stays so, because one --charset applies to all files of a run.
+func (u upload) send(ctx context.Context, c *cli.Conn) (*client.File, error) {
+	mediaType := file.TextType(u.name, u.charset)
+	switch {
+	case u.charset != "" && mediaType == "":
+		return nil, cli.UsageError("--charset is %q, which is no known encoding such as windows-1251 or shift_jis", u.charset)
+	case utf8.Valid(u.content) && !bytes.ContainsAny(u.content, "\x00\x1b"): // UTF-16 and ISO-2022 have these
+		mediaType = ""
+	}
+	f, err := c.CreateFileAs(ctx, u.name, mediaType, u.content)
+	if err != nil && fault.Of(err).Details["reason"] == file.ReasonCharset {
+		err = cli.WithHint(err, "name its encoding with --charset, such as windows-1250, windows-1251, shift_jis or gbk")
+	}
+	return f, err
 }
 
 // readUpload reads a file as it is, or standard input for "-". name replaces that of the path, if it isn't "".
@@ -128,14 +155,14 @@ func readUpload(a *cli.App, path, name string) (upload, error) {
 	case len(content) > maxUpload:
 		return upload{}, cli.UsageError("%s is longer than %d MiB, the most that a file may have", what, maxUpload>>20)
 	}
-	return upload{cmp.Or(name, filepath.Base(path)), content}, nil
+	return upload{name: cmp.Or(name, filepath.Base(path)), content: content}, nil
 }
 
 // attach uploads files, and returns the parts of a message that refer to them.
 func attach(ctx context.Context, c *cli.Conn, files []upload) ([]client.InputPart, error) {
 	parts := make([]client.InputPart, len(files))
 	for i, one := range files {
-		f, err := c.CreateFile(ctx, one.name, one.content)
+		f, err := one.send(ctx, c)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", one.name, err)
 		}
