@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// This file tells quantities from phone numbers, and identifiers from keys. Both are common in
-// source code and logs.
+// This file tells quantities and article numbers from personal numbers, and identifiers from keys.
+// They are common in source code, logs and tables.
 
 // identifier matches two or more words, joined by hyphens, underscores or capital letters. The
 // random part of a key has long runs, or mixes digits and letters.
@@ -38,10 +38,14 @@ var phoneNames = []string{
 	"telephone", "teléfono", "téléphone", "text", "whatsapp",
 }
 
+// ssnNames are words that announce a social security number somewhere before it.
+var ssnNames = []string{"itin", "number", "security", "social", "ss", "ssn", "ssns", "tax", "taxpayer", "tin"}
+
 // sizeNames are words that announce a list of sizes.
 var sizeNames = []string{
 	"batch", "channels", "cols", "columns", "counts", "dim", "dimensions", "dims", "features", "heights", "hidden", "layer",
 	"layers", "lengths", "resolution", "rows", "shape", "sizes", "stride", "strides", "units", "viewbox", "widths",
+	"array", "conv", "gemm", "grid", "kernel", "matmul", "matrix", "reshape", "tensor", "tile", "vector",
 }
 
 // units are words that follow a quantity.
@@ -57,17 +61,17 @@ var shortNumbers = []string{
 	"686", "687", "688", "690",
 }
 
-// quantity reports whether what has the form of a phone number between i and end is a signed number
-// or a list of sizes. names are the words that directly precede it.
-func (w *window) quantity(i, end int, names []string) judgement {
+// quantity reports whether what has the form of a personal number between i and end is a signed number
+// or a list of sizes. names are the words that directly precede it; personalNames would announce it.
+func (w *window) quantity(i, end int, names, personalNames []string) judgement {
 	text := w.buf[i:end]
 	groups := strings.Split(text, " ")
 	signed := text[0] == '+'
 	// Quantities have no leading zeros.
-	listed := len(text) == len("768 512 4096") && len(groups) == 3 && text[0] != '(' && text[0] != '0' &&
+	listed := len(text) <= len("768 512 4096") && len(groups) == 3 && text[0] != '(' && text[0] != '0' &&
 		!strings.Contains(text, " 0")
 	switch {
-	case !signed && !listed, w.announcesPhone(i):
+	case !signed && !listed, w.announces(i, personalNames):
 		return personal
 	case signed && tooShort(text[1:]), !signed && (anyOf(names, sizeNames) || round(groups)):
 		return ordinary
@@ -81,15 +85,15 @@ func (w *window) quantity(i, end int, names []string) judgement {
 	return judge(inRow || slices.Contains(units, strings.ToLower(next)))
 }
 
-// announcesPhone reports whether one of phoneNames stands shortly before i.
-func (w *window) announcesPhone(i int) bool {
+// announces reports whether one of the names stands shortly before i.
+func (w *window) announces(i int, names []string) bool {
 	from := max(0, i-lookBehind)
 	before := w.buf[from:i]
 	if from == 0 && i < lookBehind {
 		before = w.label + " " + before
 	}
 	for word := range strings.FieldsFuncSeq(before, func(r rune) bool { return r < 0x80 && !alnum(byte(r)) }) {
-		if anyOf(nameParts(word), phoneNames) {
+		if anyOf(nameParts(word), names) {
 			return true
 		}
 	}
@@ -127,4 +131,24 @@ func (w *window) wordAfter(i int) (word string, decided bool) {
 		end++
 	}
 	return w.buf[from:end], end < len(w.buf) || w.final
+}
+
+// articleNumber reports whether s is an EAN-13 or a GTIN-14 with a valid check digit.
+func articleNumber(s string) bool {
+	if len(s) != 13 && len(s) != 14 || strings.Trim(s, "0123456789") != "" {
+		return false
+	}
+	sum := 0
+	for i := range len(s) {
+		sum += int(s[len(s)-1-i]-'0') * (1 + i%2*2)
+	}
+	return sum%10 == 0
+}
+
+// amongArticles reports whether article numbers are named or listed shortly before i. One that begins
+// with 00 needs this evidence, because every tenth phone number of its length has such a check digit.
+func (w *window) amongArticles(i int) bool {
+	numbers := strings.FieldsFunc(w.buf[max(0, i-lookBehind):i], func(r rune) bool { return r < '0' || r > '9' })
+	return w.announces(i, []string{"barcode", "ean", "gtin", "upc"}) ||
+		slices.ContainsFunc(numbers, func(s string) bool { return articleNumber(s) && !strings.HasPrefix(s, "00") })
 }

@@ -179,6 +179,8 @@ func (w *window) ordinaryCard(i, n int) judgement {
 		return personal
 	case member, anyOf(words, otherNames), i > 0 && w.buf[i-1] == '-' && !w.after(i-1, cDigit|cLetter): // a negative number
 		return ordinary
+	case articleNumber(w.buf[i:i+n]) && w.buf[i] != '3': // of the cards that short, only Diners Club's are common
+		return ordinary
 	}
 	if i+4 < len(w.buf) && !is(w.buf[i+4], cDigit) {
 		return w.surrounded(i, i+n, 4)
@@ -186,10 +188,14 @@ func (w *window) ordinaryCard(i, n int) judgement {
 	return personal
 }
 
-// ordinarySSN: three numbers in a row of others are a table.
+// ordinarySSN: three numbers may be sizes, or part of a table.
 func (w *window) ordinarySSN(i, n int) judgement {
-	if words, _ := w.name(i); anyOf(words, otherNames) {
+	words, _ := w.name(i)
+	if anyOf(words, otherNames) {
 		return ordinary
+	}
+	if j := w.quantity(i, i+n, words, ssnNames); j != personal {
+		return j
 	}
 	return w.surrounded(i, i+n, 2)
 }
@@ -286,10 +292,13 @@ func (w *window) ordinaryPhone(i, n int) judgement {
 	if anyOf(words, otherNames) || decimal(text) || codePoints(text) || zip(text, w.buf[max(0, i-lookBehind):i]) {
 		return ordinary
 	}
+	if articleNumber(text) && w.amongArticles(i) && !w.announces(i, phoneNames) {
+		return ordinary
+	}
 	if len(text) > 2 && !is(text[2], cDigit) {
 		return w.surrounded(i, end, 2)
 	}
-	return w.quantity(i, end, words)
+	return w.quantity(i, end, words, phoneNames)
 }
 
 // decimal reports whether s is a signed decimal number, such as a coordinate. A phone number that is written with one point has more
