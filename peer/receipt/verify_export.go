@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/textfile"
@@ -197,36 +195,6 @@ func (x *exportCheck) page(s Standing, number int64, prev Hash) (*Page, *Content
 		err = x.signatures(c.Head, p.Head, p.Signature, p.Countersignature)
 	}
 	return &p, c, err
-}
-
-func (x *exportCheck) csv(statements []Standing) error {
-	raw, err := x.read(CSVFile)
-	if err != nil {
-		return err
-	}
-	// No cell has a line break, and the reader skips empty lines, so any line ends will do.
-	r := csv.NewReader(strings.NewReader(strings.ReplaceAll(string(textfile.Decode(raw)), "\r", "\n")))
-	r.FieldsPerRecord = -1
-	want, _ := csv.NewReader(bytes.NewReader(CSV(statements))).ReadAll()
-	for i, record := range want {
-		got, err := r.Read()
-		switch {
-		case errors.Is(err, io.EOF):
-			return fmt.Errorf("row %d is missing", i+1)
-		case err != nil || len(got) != len(record):
-			return fmt.Errorf("row %d is not %d cells with commas between them; a spreadsheet may have saved it in another form",
-				i+1, len(record))
-		}
-		for j := range record {
-			if got[j] != record[j] {
-				return fmt.Errorf("row %d has %.80q as %s, and the statements give %q", i+1, got[j], want[0][j], record[j])
-			}
-		}
-	}
-	if _, err := r.Read(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("it has more than the %d rows that the statements give", len(want))
-	}
-	return nil
 }
 
 // nothingElse returns an error for a file that is not part of the export, which a reader might take

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -159,7 +160,7 @@ func TestVerifyExport_everyByte(t *testing.T) {
 			eachByte(f.Data, stride(499), func(what string, changed []byte) {
 				if path == receipt.ManifestFile && sameValue[receipt.Manifest](f.Data, changed) ||
 					path == receipt.SignersFile && sameValue[[]receipt.Signer](f.Data, changed) ||
-					strings.HasSuffix(path, ".csv") && sameLines(f.Data, changed) ||
+					strings.HasSuffix(path, ".csv") && sameCells(f.Data, changed) ||
 					strings.Contains(path, "page-") && sameValue[receipt.Page](f.Data, changed) {
 					return
 				}
@@ -169,10 +170,14 @@ func TestVerifyExport_everyByte(t *testing.T) {
 	})
 }
 
-// sameLines reports whether two texts differ only in their line ends, which may be CRLF, LF or CR.
-func sameLines(a, b []byte) bool {
-	ends := strings.NewReplacer("\r\n", "\n", "\r", "\n")
-	return ends.Replace(string(a)) == ends.Replace(string(b))
+// padding matches the zeros at the end of a fraction.
+var padding = regexp.MustCompile(`(\.\d+?)0+\b`)
+
+// sameCells reports whether two texts differ only in their line ends, and in the spelling of values.
+func sameCells(a, b []byte) bool {
+	spellings := strings.NewReplacer("\r\n", "\n", "\r", "\n", "0000000000", "0.0", "00Z,", "00,")
+	plain := func(text []byte) string { return padding.ReplaceAllString(spellings.Replace(string(text)), "$1") }
+	return plain(a) == plain(b)
 }
 
 func pagePath(i int) string { return receipt.PageFile("ldg_1", int64(i+1)) }
@@ -289,15 +294,26 @@ func TestVerifyExport_csv(t *testing.T) {
 	dir := w.export(w.december(t), receipt.Agreed)
 	text := string(dir[receipt.CSVFile].Data)
 	header, _, _ := strings.Cut(text, "\n")
+	short := padding.ReplaceAllString(text, "$1")
+	german := strings.NewReplacer(",", ";", ".", ",").Replace(short)
 	for saved, want := range map[string]string{
-		"\ufeff" + text:                              "",
-		strings.ReplaceAll(text, "\n", "\r\n"):       "",
-		strings.TrimSpace(text):                      "",
-		strings.ReplaceAll(text, ",USD,", `,"USD",`): "",
-		strings.ReplaceAll(text, ",USD,", ",EUR,"):   `row 2 has "EUR" as BillingCurrency`,
-		strings.ReplaceAll(text, ",", ";"):           "with commas between them",
-		header:                                       "row 2 is missing",
-		text + header:                                "it has more than",
+		"\ufeff" + text:                                          "",
+		strings.ReplaceAll(text, "\n", "\r\n"):                   "",
+		strings.TrimSpace(text):                                  "",
+		strings.ReplaceAll(text, ",USD,", `,"USD",`):             "",
+		strings.ReplaceAll(text, ",USD,", ",EUR,"):               `row 2 has "EUR" as BillingCurrency`,
+		strings.ReplaceAll(text, ",", ";"):                       "",
+		strings.ReplaceAll(text, ",", "\t"):                      "",
+		strings.ReplaceAll(text, ",", "|"):                       "semicolons or tabs between them",
+		short:                                                    "",
+		"sep=;\r\n" + german + ";;;\r\n":                         "",
+		strings.ReplaceAll(text, "T00:00:00Z", " 00:00:00"):      "",
+		strings.ReplaceAll(text, "T00:00:00Z", " 01:00:00"):      "as BillingPeriodEnd",
+		strings.ReplaceAll(text, ",Requests", "E+00,Requests"):   "",
+		strings.ReplaceAll(german, ";Requests", ".000;Requests"): "as PricingQuantity",
+		strings.ReplaceAll(german, "\n0,", "\n0,0"):              "as BilledCost",
+		header:        "row 2 is missing",
+		text + header: "it has more than",
 	} {
 		dir[receipt.CSVFile].Data = []byte(saved)
 		_, err := receipt.VerifyExport(t.Context(), dir, w.expect)

@@ -1,12 +1,14 @@
 package peers
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/trust"
@@ -161,6 +164,9 @@ func verifyReceipt(a *cli.App, name string, expect receipt.Expect) error {
 	}
 	r, err := receipt.DecodeReceipt(raw)
 	if err != nil {
+		if strings.EqualFold(filepath.Ext(name), ".csv") || bytes.Contains(textfile.Decode(raw), []byte("BilledCost")) {
+			err = errors.New("a CSV has no signatures; it is verified with the signed pages in its export's directory")
+		}
 		hint := "give a file of 'agentos receipts get --out', or the whole directory of 'agentos peering statement --export'"
 		return cli.Fail(cli.ExitFailed, notVerified(name, err), hint)
 	}

@@ -1,0 +1,100 @@
+package receipt
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"math/big"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/internal/textfile"
+)
+
+// csv compares the CSV's values with those that the statements give. A spreadsheet may have saved the
+// file again, with another separator and other spellings of numbers and times.
+func (x *exportCheck) csv(statements []Standing) error {
+	raw, err := x.read(CSVFile)
+	if err != nil {
+		return err
+	}
+	r := newCSVReader(raw)
+	want, _ := csv.NewReader(bytes.NewReader(CSV(statements))).ReadAll()
+	for i, record := range want {
+		got, err := nextRecord(r)
+		switch {
+		case errors.Is(err, io.EOF):
+			return fmt.Errorf("row %d is missing", i+1)
+		case err != nil || len(got) != len(record):
+			return fmt.Errorf("row %d is not %d cells with commas, semicolons or tabs between them", i+1, len(record))
+		}
+		for j, column := range want[0] {
+			if !sameCell(column, got[j], record[j], r.Comma) {
+				return fmt.Errorf("row %d has %.80q as %s, and the statements give %q", i+1, got[j], column, record[j])
+			}
+		}
+	}
+	if _, err := nextRecord(r); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("it has more than the %d rows that the statements give", len(want))
+	}
+	return nil
+}
+
+// newCSVReader returns a reader with the separator that comes first in the file.
+func newCSVReader(raw []byte) *csv.Reader {
+	// No cell has a line break, and the reader skips empty lines, so any line ends will do.
+	text := strings.ReplaceAll(string(textfile.Decode(raw)), "\r", "\n")
+	separator := ','
+	if i := strings.IndexAny(text, ",;\t"); i >= 0 {
+		separator = rune(text[i])
+	}
+	r := csv.NewReader(strings.NewReader(strings.TrimPrefix(text, "sep="+string(separator)+"\n")))
+	r.Comma, r.FieldsPerRecord = separator, -1
+	return r
+}
+
+// nextRecord returns the next record that has any value, without the empty cells at its end.
+func nextRecord(r *csv.Reader) (record []string, err error) {
+	for len(record) == 0 && err == nil {
+		record, err = r.Read()
+		for i := range record {
+			record[i] = strings.Trim(record[i], " ")
+		}
+		for len(record) > 0 && record[len(record)-1] == "" {
+			record = record[:len(record)-1]
+		}
+	}
+	return record, err
+}
+
+var (
+	numericColumn = regexp.MustCompile(`(Cost|Quantity|Amount|Tokens|PerRun)$`)
+	decimalNumber = regexp.MustCompile(`^-?\d{1,30}([.,]\d{1,30})?([eE][-+]?\d{1,3})?$`)
+	// likeThousands matches the numbers whose decimal separator could also be one of thousands.
+	likeThousands = regexp.MustCompile(`^-?[1-9]\d{0,2}[.,]\d{3}$`)
+)
+
+// sameCell reports whether got is an unambiguous spelling of the value want.
+func sameCell(column, got, want string, separator rune) bool {
+	switch {
+	case got == want:
+		return true
+	case strings.Contains(column, "Period"):
+		layouts := []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", "2006-01-02T15:04:05", time.DateTime, time.DateOnly}
+		return slices.ContainsFunc(layouts, func(layout string) bool {
+			t, err := time.Parse(layout, got)
+			return err == nil && len(got) >= len(t.Format(layout)) && t.UTC().Format(time.RFC3339Nano) == want
+		})
+	case !numericColumn.MatchString(column) || !decimalNumber.MatchString(got):
+		return false
+	case likeThousands.MatchString(got) && (strings.HasSuffix(got, "000") || strings.ContainsRune(got, separator)):
+		return false
+	}
+	a, _ := new(big.Rat).SetString(strings.Replace(got, ",", ".", 1))
+	b, _ := new(big.Rat).SetString(want)
+	return a != nil && b != nil && a.Cmp(b) == 0
+}
