@@ -77,6 +77,10 @@ func (c *call) listRuns() error {
 	if f.To, err = c.time("to"); err != nil {
 		return err
 	}
+	failedCalls := c.query.Get("failed_calls")
+	if f.FailedCalls = failedCalls == "true"; !f.FailedCalls && failedCalls != "" && failedCalls != "false" {
+		return fault.Invalid("failed_calls", "failed_calls must be true or false.")
+	}
 	switch f.Status {
 	case "", run.Queued, run.Running, run.StatusWaiting, run.Completed, run.Failed, run.Canceled:
 	default:

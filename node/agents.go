@@ -257,6 +257,7 @@ func (n *Node) openLoop() {
 		Tenants:   w.directory,
 		Gateway:   w.gateway,
 		Tools:     w.tools,
+		Rulesets:  w.policy,
 		Deltas:    w.hub.Delta,
 		Workers:   n.o.Workers,
 		Observer:  w.metrics,

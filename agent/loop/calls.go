@@ -24,6 +24,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
 		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange), Caller: w.work.Caller,
 	}
+	caller := w.caller
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}
 		defer func() {
@@ -33,7 +34,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 			w.results <- result
 		}()
 		result = w.invoke(ctx, in)
-		result.CallID = callID
+		result.CallID, result.Err = callID, w.r.withExcerpt(caller, result.Err)
 	})
 	return Outcome{Kind: ToolStarted}, nil
 }

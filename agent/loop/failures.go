@@ -1,6 +1,9 @@
 package loop
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -29,4 +32,31 @@ func lostWorker() *payload.Error {
 func unknownOutcome(why string) *payload.Error {
 	return errorOf(fault.New(fault.Unavailable,
 		"The call was begun, and its outcome is unknown. %s %s", tool.CheckFirst, why).Unknown())
+}
+
+// errNoTool says why a tool isn't among those of the run.
+func (p *Plan) errNoTool(toolID string) error {
+	i := slices.IndexFunc(p.ToolsOmitted, func(o payload.OmittedTool) bool {
+		return o.ToolID == toolID || strings.HasPrefix(toolID, o.ToolID+".") // a server stands for its tools
+	})
+	switch {
+	case i < 0 || p.ToolsOmitted[i].Reason == tool.NotOfAgent:
+		return fault.New(fault.Forbidden, "The agent has no tool %s; go on without it.", toolID)
+	case p.ToolsOmitted[i].Reason == tool.Unknown:
+		return fault.New(fault.Forbidden, "There is no tool %s; go on without it.", toolID).With("reason", unknownTool)
+	}
+	return fault.New(fault.Forbidden, "The run may not call %s; go on without it.", toolID)
+}
+
+const unknownTool = "unknown_tool"
+
+// blameSetup returns the error of a partner's run. If the agent lacks its model, ruleset or only tool,
+// the partner's request was right, and this organisation is unavailable.
+func blameSetup(e *payload.Error) *payload.Error {
+	if !e.LacksSetup() && e.Details["reason"] != unknownTool {
+		return e
+	}
+	cause, _, _ := strings.Cut(strings.TrimSuffix(string(e.Message), "."), ";") // the advice isn't for the partner
+	return errorOf(fault.New(fault.Unavailable, "The agent is unavailable until its organisation has set it up. %s.", cause).
+		With("reason", payload.ReasonNotSetUp))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -138,6 +139,8 @@ type Options struct {
 	Tenants Tenants
 	Gateway Gateway
 	Tools   Tools
+	// Rulesets may be nil; then no rules apply to only_tool runs, and tools' errors get no excerpts.
+	Rulesets *policy.Engine
 	// Waits may be nil; then nobody learns what a run is waiting for.
 	Waits Waits
 	// Deltas forwards fragments of answers to whoever follows the run; nil drops them.

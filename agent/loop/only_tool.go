@@ -32,6 +32,9 @@ func (w *worker) planInput(p *Plan, a *agent.Agent) error {
 	if err != nil || a.OnlyTool == "" {
 		return err
 	}
+	if err := w.planOnlyPolicy(p, input); err != nil {
+		return err
+	}
 	if len(p.Tools) == 1 && len(p.Files) > 0 {
 		if err := w.planFiles(p, slices.ContainsFunc(w.work.Journal, started)); err != nil {
 			return err
@@ -74,6 +77,14 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 		result := tool.A2AResultOf(value)
 		files, truncated = result.Files, result.Truncated
 		value, words = s.plan.answerIn(&result, value)
+	}
+	if s.plan.CheckOutput != nil {
+		if blocked := s.plan.CheckOutput(value); blocked != nil {
+			blocked.Message = "The tool was called, and its output can't be the answer. " + blocked.Message
+			blocked.Code = fault.PolicyBlocked // also for a deleted ruleset: nobody may repeat the call
+			s.fatal = errorOf(blocked)
+			return
+		}
 	}
 	if len(s.plan.OutputSchema) > 0 {
 		if _, why := s.plan.valueOf(string(value)); why != "" {

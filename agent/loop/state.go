@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/replay"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/negotiation"
@@ -54,6 +55,8 @@ type Plan struct {
 	Summarize bool
 	// OnlyCall is the one call of an agent with only_tool, whose outcome ends the run.
 	OnlyCall *payload.ToolCall
+	// CheckOutput, if set, returns why policy doesn't let that call's output be the answer.
+	CheckOutput func(json.RawMessage) *fault.Error
 	// Withheld says that the run works for a partner who may not learn who the suppliers are.
 	Withheld bool
 	// ForPartner says that the run came from another organisation, or is below one that did.

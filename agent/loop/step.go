@@ -395,6 +395,9 @@ func (s *State) fail(now time.Time, failure *payload.Error) Action {
 		return c.awaitsTask() ||
 			c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
 	}
+	if s.plan.ForPartner {
+		failure = blameSetup(failure)
+	}
 	if s.unreported || s.find(uncertain) != nil {
 		marked := *failure
 		marked.Message += " A tool call of the run has an unknown outcome. " + tool.CheckFirst

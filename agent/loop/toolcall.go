@@ -165,7 +165,7 @@ func (s *State) refusal(c *toolCall) error {
 	case s.plan.Blocked[c.ToolID] != nil:
 		return s.plan.Blocked[c.ToolID]
 	case s.allowed(c.ToolID) == nil:
-		return fault.New(fault.Forbidden, "The run may not call %s; go on without it.", c.ToolID)
+		return s.plan.errNoTool(c.ToolID)
 	case c.Unfit != "":
 		return fault.Invalid("arguments", "%s", c.Unfit)
 	case s.plan.Caller == nil && s.allowed(c.ToolID).SendCaller:

@@ -327,3 +327,11 @@ type Context struct {
 	// the agent summarises, or a summary exists.
 	Summarized *Position `json:"summarized,omitempty"`
 }
+
+// ReasonNotSetUp is the reason of the error that a partner gets for an agent that can't run.
+const ReasonNotSetUp = "not_set_up"
+
+// LacksSetup reports whether the error says that the agent's model or ruleset doesn't exist.
+func (e *Error) LacksSetup() bool {
+	return e.Code == fault.NotFound && (e.Details["param"] == "model" || e.Details["policy_id"] != nil)
+}

@@ -2,10 +2,14 @@ package tool
 
 import (
 	"encoding/json"
+	"maps"
 	"net/url"
+	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -81,8 +85,11 @@ func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 	if err := json.Unmarshal(t.Config, &c); err != nil {
 		return o, fault.New(fault.Internal, "config of %s", t.ID).Because(err)
 	}
-	secrets := &WebhookConfig{Headers: c.Headers}
-	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: secrets.reason}
+	quote := func(text []byte) string {
+		secrets := strings.Fields(strings.Join(slices.Collect(maps.Values(c.Headers)), " "))
+		return excerpt.Line(excerpt.New(nil, text, secrets...).Text)
+	}
+	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: quote}
 	if c.CardKey == "" {
 		return o, nil
 	}

@@ -11,13 +11,13 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -104,7 +104,7 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 		return nil, cause(&sent, unreachable(ctx, request.URL.Host, err))
 	}
 	defer response.Body.Close()
-	return webhookOutput(ctx, &config, request.URL.Host, response)
+	return webhookOutput(ctx, &config, request, response)
 }
 
 // Sign returns the signature of a webhook call.
@@ -117,25 +117,29 @@ func Sign(secret, timestamp string, body []byte) string {
 }
 
 func webhookOutput(
-	ctx context.Context, config *WebhookConfig, host string, response *http.Response,
+	ctx context.Context, config *WebhookConfig, request *http.Request, response *http.Response,
 ) (json.RawMessage, error) {
 	const most = 4 * MaxOutput
+	host := request.URL.Host
 	body, err := io.ReadAll(io.LimitReader(response.Body, most))
 	if err != nil {
 		return nil, unreachable(ctx, host, err)
 	}
 	status := response.StatusCode
+	said := func() *excerpt.Body { return excerpt.New(request, body, config.SigningSecret) }
 	switch {
 	case status == http.StatusTooManyRequests:
-		return nil, fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(response.Header))
+		return nil, fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(response.Header)).
+			Because(said())
 	case status == http.StatusRequestTimeout || status == http.StatusGatewayTimeout:
-		return nil, fault.New(fault.Timeout, "%.200s timed out by itself.", host).With("status", status)
+		return nil, fault.New(fault.Timeout, "%.200s timed out by itself.", host).With("status", status).Because(said())
 	case status >= 500:
-		return nil, fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host).With("status", status)
+		return nil, fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).
+			With("service", host).With("status", status).Because(said())
 	case status < 200 || status >= 300:
 		refusal := fault.New(fault.InvalidRequest, "%.200s refused the call with status %d.", host, status)
-		if reason := config.reason(body); status >= 400 && reason != "" {
-			refusal.Message += " It answered: " + reason
+		if status >= 400 { // unredacted like an output, so that a model can correct its call
+			refusal.Message += excerpt.Quote(said().Text)
 		}
 		return nil, refusal.With("status", status)
 	case len(bytes.TrimSpace(body)) == 0:
@@ -144,27 +148,6 @@ func webhookOutput(
 		return body, nil
 	}
 	return payload.AppendString(nil, string(body)), nil
-}
-
-// reason returns the beginning of a refusal's body as one line, from which a model can correct its
-// call. Servers quote credentials that they reject, so those are masked.
-func (c *WebhookConfig) reason(body []byte) string {
-	const maxReason, minSecret = 512, 8 // shorter words, such as "Bearer", also occur in plain text
-	secrets := []string{c.SigningSecret}
-	for _, value := range c.Headers {
-		secrets = append(secrets, strings.Fields(value)...)
-	}
-	text := strings.ToValidUTF8(string(body), "")
-	for _, secret := range secrets {
-		if len(secret) >= minSecret {
-			text = strings.ReplaceAll(text, secret, shownSecret)
-		}
-	}
-	text, cut := CutText(strings.TrimSpace(text), maxReason)
-	if text = strings.Join(strings.Fields(text), " "); cut {
-		text += "…"
-	}
-	return text
 }
 
 // Check implements Kind.

@@ -360,6 +360,8 @@ type RunFilter struct {
 	// ParentRunID selects the runs that calls of this run created.
 	ParentRunID string
 	From, To    time.Time // From ≤ Run.CreatedAt < To
+	// FailedCalls selects the runs with a tool call that has failed, timed out or been denied.
+	FailedCalls bool
 }
 
 // Runs lists runs, newest first.
@@ -372,6 +374,9 @@ func (c *Client) Runs(f RunFilter) *List[Run] {
 	set(q, "parent_run_id", f.ParentRunID)
 	set(q, "from", stamp(f.From))
 	set(q, "to", stamp(f.To))
+	if f.FailedCalls {
+		q.Set("failed_calls", "true")
+	}
 	for key, value := range f.Labels {
 		q.Add("label", key+":"+value)
 	}

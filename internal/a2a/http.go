@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/sending"
@@ -88,7 +89,8 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 	case status == http.StatusTooManyRequests:
 		err = fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(response.Header))
 	case status == http.StatusRequestTimeout || status >= 500:
-		err = fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host)
+		err = fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host).
+			Because(excerpt.New(response.Request, body))
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		err = fault.New(fault.InvalidRequest, "%.200s refused the credentials with status %d; "+
 			"see config.headers (--header-file).", host, status)

@@ -2,6 +2,7 @@ package mcp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 )
@@ -54,7 +56,7 @@ func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
 		left.Store(MaxMessage)
 	}
 	resp.Body = &limited{ReadCloser: resp.Body, left: left, exceeded: &x.exceeded}
-	err = refusal(req.URL.Host, resp)
+	err = refusal(req, resp)
 	if post {
 		x.status.Store(int32(resp.StatusCode))
 		if s.refusesSession(req, resp) {
@@ -138,15 +140,18 @@ func blamesSession(resp *http.Response) bool {
 }
 
 // refusal returns the error for a status that a server gives whatever the request says.
-func refusal(host string, resp *http.Response) error {
-	status := resp.StatusCode
+func refusal(req *http.Request, resp *http.Response) error {
+	host, status := req.URL.Host, resp.StatusCode
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return fault.New(fault.InvalidRequest, "%.200s refuses the credentials with status %d.", host, status).With("status", status)
 	case status == http.StatusTooManyRequests:
 		return fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(resp.Header))
 	case status >= 500:
-		return fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host).With("status", status)
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 2*excerpt.MaxBytes)) // as far as it goes
+		sent := cmp.Or(resp.Request, req)                                    // with its OAuth token
+		return fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).
+			With("service", host).With("status", status).Because(excerpt.New(sent, body))
 	}
 	return nil
 }

@@ -25,10 +25,22 @@ func (e *expression) denies() bool { return isDenial(e.name) }
 // one of the JSON documents. Unlike in a model call, a match also counts inside something that the
 // ruleset would redact.
 func (r *Rules) CheckOutbound(texts []string, documents ...json.RawMessage) *fault.Error {
-	if !r.Blocks() {
+	return r.checkDenied(r.in.custom, texts, documents...)
+}
+
+// CheckOutput is CheckOutbound with the rules for output, for an answer that no model has written.
+func (r *Rules) CheckOutput(answer json.RawMessage) *fault.Error {
+	if !json.Valid(answer) {
+		return r.checkDenied(r.out.custom, []string{string(answer)})
+	}
+	return r.checkDenied(r.out.custom, nil, answer)
+}
+
+func (r *Rules) checkDenied(rules []*expression, texts []string, documents ...json.RawMessage) *fault.Error {
+	if r.reportOnly || !slices.ContainsFunc(rules, (*expression).denies) {
 		return nil
 	}
-	deny := compiled{custom: slices.DeleteFunc(slices.Clone(r.in.custom), func(e *expression) bool { return !e.denies() })}
+	deny := compiled{custom: slices.DeleteFunc(slices.Clone(rules), func(e *expression) bool { return !e.denies() })}
 	p := pass{rules: &deny}
 	for _, text := range texts {
 		p.text(text, noPath)

@@ -52,7 +52,8 @@ func (k *check) agreement(ctx context.Context) (steps []Step, usable bool) {
 		features = skipped("there is no common version", featuresStep)[0]
 	}
 	targets := k.targets()
-	steps = slices.Concat([]Step{version, features}, k.routes(targets, agreed.Features), k.grants(ctx), k.terms(targets), k.ledgers(ctx))
+	routes := k.routes(ctx, targets, agreed.Features)
+	steps = slices.Concat([]Step{version, features}, routes, k.grants(ctx), k.terms(targets), k.ledgers(ctx))
 	return steps, features.Status == OK
 }
 
@@ -107,14 +108,14 @@ func summarize(failures []Step, otherwise Step) []Step {
 }
 
 // routes tests that the peer would take the runs of each route that leads there.
-func (k *check) routes(targets []routeTarget, features []string) []Step {
+func (k *check) routes(ctx context.Context, targets []routeTarget, features []string) []Step {
 	switch {
 	case len(targets) == 0:
 		return skipped("no route leads there", routesStep)
 	case k.caps.Grants == nil:
 		return skipped("it does not tell its grants", routesStep)
 	}
-	var failures []Step
+	failures := k.unavailableOffers(ctx, targets)
 	for _, t := range targets {
 		if reason, remedy := k.obstacle(t, features); reason != "" {
 			failures = append(failures, failed(routesStep, remedy, "%v: %s", t, reason))

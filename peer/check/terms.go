@@ -3,12 +3,16 @@ package check
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/link"
+	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -51,6 +55,28 @@ func (k *check) terms(targets []routeTarget) []Step {
 		}
 	}
 	return summarize(failures, passed(termsStep, "no price exceeds what a route has accepted"))
+}
+
+// unavailableOffers asks the peer whether the offered agents that routes lead to can run. Failed
+// requests are left to the other steps.
+func (k *check) unavailableOffers(ctx context.Context, targets []routeTarget) (failures []Step) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout/6)
+	defer cancel()
+	for _, t := range targets {
+		tenantID, agentID := t.route.TenantID, t.route.Match.AgentID
+		offered := func(o registry.OfferSummary) bool { return o.TenantID == tenantID && o.AgentID == agentID }
+		if !slices.ContainsFunc(k.caps.Offers, offered) {
+			continue
+		}
+		var page offer.Page
+		path := offer.Path + "?" + url.Values{"tenant_id": {tenantID}, "agent_id": {agentID}}.Encode()
+		_, err := k.call(ctx, k.target, link.Request{Method: http.MethodGet, Path: path}, &page)
+		if err == nil && len(page.Offers) == 1 && page.Offers[0].Unavailable {
+			remedy := k.atPeer("add the missing model, ruleset or tool that 'agentos agents get %s' names", agentID)
+			failures = append(failures, failed(routesStep, remedy, "%v: %s is unavailable until it is set up", t, agentID))
+		}
+	}
+	return failures
 }
 
 // strayOffers finds the peer's offers to tenants that this cluster doesn't have.

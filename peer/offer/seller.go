@@ -272,6 +272,8 @@ func (s *Seller) Remove(ctx context.Context, by tenancy.Actor, tenantID, offerID
 type Published struct {
 	registry.OfferSummary
 	Details agent.Details `json:"details"`
+	// Unavailable says that the agent lacks its model, ruleset or only tool. Lists leave it out.
+	Unavailable bool `json:"unavailable,omitempty"`
 }
 
 // Published returns the offers that the partner of p can use now, ordered by its tenants and the agents.

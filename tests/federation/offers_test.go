@@ -112,6 +112,7 @@ func TestOffers(t *testing.T) {
 	t.Run("prices", func(t *testing.T) { offerPrices(t, c.market(t)) })
 	t.Run("grants", func(t *testing.T) { offerGrants(t, c.market(t)) })
 	t.Run("changed grants", func(t *testing.T) { offerGrantChanges(t, c.market(t)) })
+	t.Run("failures", func(t *testing.T) { offerFailures(t, c.market(t)) })
 	t.Run("advice", func(t *testing.T) { offerAdvice(t, c.market(t)) })
 	t.Run("tools and models", func(t *testing.T) { offerTools(t, c.market(t)) })
 	t.Run("reports", func(t *testing.T) { offerReports(t, c.market(t)) })

@@ -326,7 +326,8 @@ func recordRefusal(f *run.Forwarding, why run.Refusal) bool {
 // errNotTaken says that nobody took the run before its deadline.
 func errNotTaken(f *run.Forwarding, st *state.State) *fault.Error {
 	t := f.Target()
-	e := fault.New(fault.Unavailable, "No peer took the run within its %v: %s was tried last; see 'agentos peers list', or give the run more time.",
+	e := fault.New(fault.Unavailable,
+		"No peer took the run within its %v: %s was tried last; 'agentos peers check %[2]s' finds the cause.",
 		time.Duration(st.DeadlineMS-st.CreatedMS)*time.Millisecond, t.Organization)
 	return withRefusals(f, e.With("service", "peer").With("peer", t.Organization))
 }

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"maps"
@@ -11,7 +12,9 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -35,6 +38,11 @@ type Filter struct {
 	ParentRunID string
 	// From and To select the runs that were created then or later, and before; with the precision of milliseconds.
 	From, To time.Time
+	// FailedCalls selects the runs with a tool call that has failed, timed out or been denied.
+	FailedCalls bool
+
+	// searched counts the bytes of journals that find has read for FailedCalls.
+	searched int
 }
 
 func (f *Filter) validate() error {
@@ -71,6 +79,9 @@ func (f *Filter) String() string {
 	}
 	if !f.From.IsZero() || !f.To.IsZero() {
 		b = append(b, "", f.UserID, f.ConversationID, f.ParentRunID, firstEntry(f.From), firstEntry(f.To))
+	}
+	if f.FailedCalls {
+		b = append(b, "", "failed_calls")
 	}
 	return run.Hash(b...)
 }
@@ -120,7 +131,8 @@ func (f *Filter) index(tenantID string) (walk list, also []list) {
 const (
 	lookAhead = 128 // entries read at once, and firstLook after entries were skipped
 	firstLook = 8
-	maxPage   = 4 << 20 // bytes of outputs
+	maxPage   = 4 << 20  // bytes of outputs
+	maxSearch = 64 << 20 // bytes of journals
 )
 
 // List returns a tenant's runs, newest first, beginning after cursor; next is "" at the end. A page may be shorter than limit
@@ -207,6 +219,10 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 			if entry < first {
 				return entries, "", nil
 			}
+			if f.searched > maxSearch {
+				f.searched = 0
+				return entries, before, nil
+			}
 			next, err := onAll(r, also, entry)
 			if err != nil || next == "" {
 				return entries, "", err
@@ -236,10 +252,10 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 	return entries, before, nil
 }
 
-// matches applies to the run of an entry what no index covers: whether it waits, and whether its
-// user is one of this organisation.
+// matches applies to the run of an entry what no index covers: whether it waits, whether its
+// user is one of this organisation, and whether a call has failed.
 func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err error) {
-	if f.Status != run.StatusWaiting && f.UserID == "" {
+	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls {
 		return true, nil
 	}
 	_, runID, _ := strings.Cut(entry, "/")
@@ -255,10 +271,30 @@ func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err
 		w, err = readWaitsFor(r, st, new(run.Placement))
 		ok = w != nil
 	}
+	if ok && f.FailedCalls {
+		ok, err = f.hasFailedCall(r, st)
+	}
 	if state.Unreadable(err) {
 		return false, nil
 	}
 	return ok, err
+}
+
+// hasFailedCall searches a run's journal for a tool call that didn't succeed.
+func (f *Filter) hasFailedCall(r storage.Reader, st *state.State) (failed bool, err error) {
+	if st.Summary.ToolCalls == 0 {
+		return false, nil
+	}
+	err = event.Read(r, st.TenantID, st.RunID, 1, st.Sequence, func(_ uint64, raw []byte) bool {
+		if f.searched += len(raw); !bytes.Contains(raw, []byte(event.ToolCallCompleted)) {
+			return true
+		}
+		v, err := event.Scan(raw)
+		failed = err == nil && event.Type(v.Type) == event.ToolCallCompleted &&
+			history.DecodePayload[struct{ Status string }](&v).Status != "ok"
+		return !failed
+	})
+	return failed, err
 }
 
 // onAll returns entry if it is on all lists. Otherwise it returns the next older entry of a list that lacks it, or "" if there is

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
@@ -227,10 +228,7 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	if callersLimit {
 		out.Details["reason"] = e.Details["reason"]
 	}
-	if e.Details["reason"] == FeatureOutputSchema { // the misfit itself would quote the withheld answer
-		out.Details["reason"] = FeatureOutputSchema
-		out.Message = payload.Text("The answer at " + w.organization + " doesn't fit the run's output_schema, and is withheld.")
-	}
+	w.explain(e, out)
 	if said, ok := e.Details[a2a.ForCaller].(string); ok {
 		out.Details[a2a.ForCaller] = said
 		out.Message = payload.Text("The agent at " + w.organization + " can't do this: " + strings.TrimSuffix(said, ".") + ".")
@@ -241,6 +239,31 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 		}
 	}
 	return out
+}
+
+// explain gives out, the reduced form of e, a message of its own if the origin can act on the cause.
+// It quotes nothing of e, which may name a tool, a model or the withheld answer.
+func (w *withholding) explain(e, out *payload.Error) {
+	const outOfTime = "The run did not end within its " // a tool's timeout has the same code and details
+	var message string
+	switch reason := e.Details["reason"]; {
+	case reason == FeatureOutputSchema:
+		out.Details["reason"], message = reason, "The answer at %s doesn't fit the run's output_schema, and is withheld."
+	case reason == payload.ReasonNotSetUp || e.LacksSetup():
+		out.Code, out.Retryable, out.Details["reason"] = fault.Unavailable, !e.Uncertain(), payload.ReasonNotSetUp
+		message = "The agent is unavailable until %s has set it up; the request is not at fault."
+	case e.Code == fault.PolicyBlocked && (reason == "data_classification" || reason == "region"):
+		out.Details["reason"], message = reason, "The agent at %s can't take data of the run's "+fmt.Sprint(reason)+"."
+	case e.Code == fault.StepLimit:
+		message = "The run took all of its steps at %s; run_options.max_steps allows more, up to the agent's own limit."
+	case e.Code == fault.Timeout && strings.HasPrefix(string(e.Message), outOfTime):
+		message = outOfTime + "time at %s; run_options.timeout_ms and max_wait_ms allow more, up to the agent's own limits."
+	case e.Code == fault.ContextLengthExceeded:
+		message = "The run's messages are too long for the agent at %s."
+	default:
+		return
+	}
+	out.Message = payload.Text(fmt.Sprintf(message, w.organization))
 }
 
 func (w *withholding) principal(by payload.Text) payload.Text {

@@ -53,10 +53,25 @@ func runsCommand(a *cli.App) *cobra.Command {
 			if !r.Final() && r.Waiting != nil && r.Waiting.For == "peer" {
 				a.Say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
 					cli.Escape(r.Placement.Organization), r.Status, cli.Cell(r.Deadline))
+			} else if r.Placement.Phase != "" && a.Output != "json" {
+				r = awaitEnd(ctx, c, r)
 			}
 			return r, nil
 		}),
 	)
+}
+
+// awaitEnd returns a forwarded run once it has ended, because only then does its cost include the
+// seller's fee. After a few seconds it returns the run as it is.
+func awaitEnd(ctx context.Context, c *client.Client, r *client.Run) *client.Run {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	for range c.Follow(ctx, r.ID, 0) {
+	}
+	if ended, err := c.GetRun(ctx, r.ID); err == nil {
+		return ended
+	}
+	return r
 }
 
 // took returns how long a run took, or "" if it hasn't ended.
@@ -108,7 +123,11 @@ func printRun(a *cli.App, c *cli.Conn, r *client.Run) error {
 		t.Row("created", r.CreatedAt)
 		t.Row("took", took(r))
 		t.Row("steps", fmt.Sprintf("%d, with %d model and %d tool calls", r.Summary.Steps, r.Summary.ModelCalls, r.Summary.ToolCalls))
-		t.Row("tokens", fmt.Sprintf("%d, %.6f USD", r.Usage.TotalTokens, r.Usage.CostUSD))
+		usage := fmt.Sprintf("%d, %.6f USD", r.Usage.TotalTokens, r.Usage.CostUSD)
+		if !r.Final() && r.Placement.Phase != "" {
+			usage += " so far; a seller's fee is added when the run ends"
+		}
+		t.Row("tokens", usage)
 		if all := r.TotalUsage; all != nil {
 			t.Row("with its agents", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
 		}
@@ -205,6 +224,7 @@ func waitsFor(r *client.Run) string {
 func runsListCommand(a *cli.App) *cobra.Command {
 	var f client.RunFilter
 	var labels []string
+	var since string
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
 		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome"},
@@ -228,7 +248,7 @@ you give --all or --label, and replays, unless you give --all. JSON output inclu
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
 			f.Labels, err = labelFlags(labels)
-			return err
+			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From))
 		},
 	})
 	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
@@ -236,6 +256,8 @@ you give --all or --label, and replays, unless you give --all. JSON output inclu
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
+	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d")
+	cmd.Flags().BoolVar(&f.FailedCalls, "failed-calls", false, "only runs with a tool call that failed, timed out or was denied")
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "only runs with this label, KEY=VALUE; may be repeated")
 	return cmd
 }

@@ -1,0 +1,60 @@
+// Package excerpt carries the beginning of a failed response's body in the chain of an error. It is in
+// no message or log until somebody who can apply the tenant's policy takes it out.
+package excerpt
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// MaxBytes is how much of a body is kept. It is more than is shown, so that policy sees whole values.
+const MaxBytes = 8 << 10
+
+// Body is the beginning of a response's body, without the request's credentials.
+type Body struct{ Text string }
+
+// Error implements error. It doesn't reveal the text.
+func (*Body) Error() string { return "error response" }
+
+// New returns the excerpt of the response to a request, which may be nil. Servers quote credentials, so
+// the values of the request's headers and query, and any further secrets, are masked.
+func New(request *http.Request, body []byte, secrets ...string) *Body {
+	const minSecret = 8 // shorter words, such as "Bearer", also occur in plain text
+	if request != nil {
+		for _, values := range []map[string][]string{request.Header, request.URL.Query()} {
+			for name, value := range values {
+				if name != "Content-Type" && name != "Accept" {
+					secrets = append(secrets, strings.Fields(strings.Join(value, " "))...)
+				}
+			}
+		}
+	}
+	slices.SortFunc(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may contain another
+	text := string(body)
+	for _, secret := range secrets {
+		if len(secret) >= minSecret {
+			text = strings.ReplaceAll(text, secret, "********")
+		}
+	}
+	text = strings.TrimSpace(text)
+	return &Body{strings.ToValidUTF8(text[:min(len(text), MaxBytes)], "")}
+}
+
+// Line returns the first 512 bytes of text as one line.
+func Line(text string) string {
+	const shown = 512
+	if len(text) > shown {
+		text = strings.ToValidUTF8(text[:shown], "") + "…"
+	}
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r <= ' ' }), " ")
+}
+
+// Quote returns a sentence for an error's message with the Line of text, or "" for no text.
+func Quote(text string) string {
+	if text == "" {
+		return ""
+	}
+	return " It answered: " + Line(text)
+}
