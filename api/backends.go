@@ -94,6 +94,7 @@ func (c *call) putBackend() error {
 	}
 	done.Models = c.modelsAt(name)
 	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Models)...)
+	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "give the value itself")...)
 	c.backendEdition(done.Description)
 	return c.result(index, nil, created(done.New), append([]member{{"backend", done.Description}}, warnings(done.Warnings)...)...)
 }

@@ -49,6 +49,8 @@ type call struct {
 	handed bool
 	// ignored are paths of members of the body that mean nothing here.
 	ignored []string
+	// bodyWarnings are a put's warnings about what was sent, which the stored object doesn't show.
+	bodyWarnings []string
 	// fieldName is Exchange.FieldName, or nil.
 	fieldName func(parameter string) string
 	// unknown has these members with their values, if the handler has set keepsUnknown.

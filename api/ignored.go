@@ -35,6 +35,9 @@ func (c *call) part(path string, raw []byte, v any) error {
 	unknown, err := strictjson.Inspect(raw, v, nil)
 	for _, name := range unknown {
 		c.ignored = append(c.ignored, path+"."+name)
+		if meant := strictjson.NearestIn(name, v); meant != "" && ignoredFields([]string{name}) == name {
+			c.bodyWarnings = append(c.bodyWarnings, path+"."+name+" has no effect; did you mean "+meant+"?")
+		}
 	}
 	if len(unknown) > 0 {
 		c.keepUnknown(path, raw, v)

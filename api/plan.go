@@ -95,7 +95,7 @@ func plan[T, V any](of func(*call) resource[T, V]) func(*call) error {
 		}
 		members := []member{{"plan", p}}
 		if r.warnings != nil {
-			members = append(members, warnings(r.warnings(after))...)
+			members = append(members, warnings(append(c.bodyWarnings, r.warnings(after)...))...)
 		}
 		return c.reply(http.StatusOK, members...)
 	}

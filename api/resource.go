@@ -75,7 +75,7 @@ func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 		c.edition(r.updated(stored))
 		members := []member{{r.noun, stored}}
 		if r.warnings != nil {
-			members = append(members, warnings(r.warnings(stored))...)
+			members = append(members, warnings(append(c.bodyWarnings, r.warnings(stored)...))...)
 		}
 		return c.result(index, nil, created(isNew), members...)
 	}

@@ -44,6 +44,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			if err := checkIndentedApproval(t); err != nil {
 				return err
 			}
+			c.bodyWarnings = append(c.bodyWarnings, toolVariableWarnings(t.Config)...)
 			switch {
 			case !id.ValidTool(t.ID):
 				return fault.Invalid("tool_id", "A tool id must be 'tool.' and a dotted name.")

@@ -54,7 +54,11 @@ func Explain(err error) error {
 		return err
 	case invalid.Message == strictjson.Unknown:
 		known, _ := invalid.Details["known"].([]string)
-		return fmt.Errorf("unknown field %q; the fields there are %s", invalid.Details["field"], strings.Join(known, ", "))
+		field, _ := invalid.Details["field"].(string)
+		if meant := strictjson.Nearest(field, known); meant != "" {
+			return fmt.Errorf("unknown field %q; did you mean %s?", field, meant)
+		}
+		return fmt.Errorf("unknown field %q; the fields there are %s", field, strings.Join(known, ", "))
 	}
 	if want, got, ok := strings.Cut(strings.TrimPrefix(invalid.Message, "Expected "), ", got "); ok {
 		return fmt.Errorf("%v can't be %s; expected %s", invalid.Details["field"], strings.TrimSuffix(got, "."), want)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/model/provider/builtin"
 )
 
 func modelsTierCommand(a *cli.App) *cobra.Command {
@@ -83,16 +84,20 @@ func setTier(ctx context.Context, a *cli.App, c *cli.Conn, tier, models string, 
 	if canary.Model != "" {
 		with = &canary
 	}
-	if with != nil && with.By == "" {
-		all, err := c.Tiers().Page(ctx, "", 0)
+	var before client.Tier
+	for t, err := range c.Tiers().All(ctx) {
 		if err != nil {
 			return err
 		}
-		for _, t := range all.Items {
-			if t.Tier == tier && t.Canary != nil {
-				with.By = t.Canary.By
-			}
+		if t.Tier == tier {
+			before = t
 		}
+	}
+	if !before.Set { // the list leaves out the built-in model, which embeds while no other does
+		before.Models = append(before.Models, builtin.Name+"/"+builtin.Embed)
+	}
+	if with != nil && with.By == "" && before.Canary != nil {
+		with.By = before.Canary.By
 	}
 	t, err := c.PutTierWithCanary(ctx, tier, strings.Split(strings.ReplaceAll(models, " ", ""), ","), with)
 	if err != nil {
@@ -104,7 +109,9 @@ func setTier(ctx context.Context, a *cli.App, c *cli.Conn, tier, models string, 
 	} else if with != nil {
 		return errors.New("the tier was set without its canary: the node is of a release that has none")
 	}
-	warnOfTier(ctx, a, c, &all)
+	aside := c.Concurrent(new(client.Answer)) // leaves the response that is printed
+	warnOfTier(ctx, a, aside, &all)
+	warnOfLostOperations(ctx, a, aside, before.Models, t)
 	return a.PrintResponse(c, func(table *cli.Table) { table.Row(t.Tier, strings.Join(t.Models, ",")+describeCanary(t.Canary)) })
 }
 
@@ -123,7 +130,7 @@ func chooser(t client.Tier) string {
 }
 
 // warnOfTier warns of models that their backends don't list. They are only warnings, because a server may get a model later.
-func warnOfTier(ctx context.Context, a *cli.App, c *cli.Conn, t *client.Tier) {
+func warnOfTier(ctx context.Context, a *cli.App, c *client.Client, t *client.Tier) {
 	for _, id := range t.Models {
 		name, _, _ := strings.Cut(id, "/")
 		b, err := c.GetBackend(ctx, name)
@@ -131,5 +138,27 @@ func warnOfTier(ctx context.Context, a *cli.App, c *cli.Conn, t *client.Tier) {
 			continue // it is there, or nothing is known
 		}
 		a.Say("warning: the backend %s lists no model %s; until it does, this model doesn't serve the tier (agentos models show %s)", cli.Escape(name), cli.Escape(id), cli.Escape(name))
+	}
+}
+
+// warnOfLostOperations warns if a tier had a model for chat or for embeddings, and now has none.
+func warnOfLostOperations(ctx context.Context, a *cli.App, c *client.Client, before []string, t *client.Tier) {
+	capabilities := make(map[string][]string)
+	for _, id := range slices.Concat(before, t.Models) {
+		name, _, _ := strings.Cut(id, "/")
+		if b, err := c.GetBackend(ctx, name); err == nil {
+			for _, m := range b.Models {
+				capabilities[strings.TrimSuffix(m.ID, ":latest")] = m.Capabilities
+			}
+		}
+	}
+	for _, operation := range []string{"chat", "embed"} {
+		can := func(id string) bool {
+			return slices.Contains(capabilities[strings.TrimSuffix(id, ":latest")], operation)
+		}
+		if i := slices.IndexFunc(before, can); i >= 0 && !slices.ContainsFunc(t.Models, can) {
+			a.Say("warning: the tier no longer has a model for %s calls; to keep one: agentos models tier %s %s",
+				operation, cli.ShellQuote(t.Tier), cli.ShellQuote(strings.Join(t.Models, ",")+","+before[i]))
+		}
 	}
 }

@@ -63,24 +63,35 @@ func rulesetRows(t *cli.Table, v *client.Ruleset) {
 }
 
 func policyCheckCommand(a *cli.App) *cobra.Command {
-	var text, ruleset string
+	var text, ruleset, failOn string
 	cmd := &cobra.Command{
 		Use: "check --text TEXT", Short: "Show what policy would do to a text, without calling a model",
 		Example: `  agentos policy check --text "write to ann@example.com"
   cat letter.txt | agentos policy check --ruleset pol_mine --text -`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if failOn != "" && failOn != "blocked" && failOn != "redacted" {
+				return cli.UsageError("--fail-on is %q, and has to be blocked or redacted", failOn)
+			}
 			text, err := a.ReadTextFlag(cmd, text)
 			if err != nil {
 				return err
 			}
-			return cli.Fetch(a, cli.RoleUser, policyRows, func(c *cli.Conn) (*client.PolicyResult, error) {
-				return c.CheckPolicy(cmd.Context(), text, ruleset)
+			var result *client.PolicyResult
+			err = cli.Fetch(a, cli.RoleUser, policyRows, func(c *cli.Conn) (_ *client.PolicyResult, err error) {
+				result, err = c.CheckPolicy(cmd.Context(), text, ruleset)
+				return result, err
 			})
+			if err == nil && failOn != "" && (result.Decision == "blocked" || result.Decision == failOn) {
+				err = cli.Fail(cli.ExitForbidden, fmt.Errorf("the text would be %s", result.Decision), "")
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&text, "text", "", "text to check; - reads standard input")
 	cmd.Flags().StringVar(&ruleset, "ruleset", "", "ruleset to apply; the tenant's own when left out")
+	cmd.Flags().StringVar(&failOn, "fail-on", "",
+		"blocked or redacted: exit with 4 for this decision or a stricter one, instead of 0")
 	return cmd
 }
 

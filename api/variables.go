@@ -1,0 +1,42 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+)
+
+// variable matches a reference to a variable as shells and templates write it. Nodes expand none.
+var variable = regexp.MustCompile(`\$\{.*\}|\$\(.+\)|\{\{.+\}\}|(^|[ =])(\$(env:)?[A-Z_][A-Z0-9_]+|%[A-Z_]{3}\w*%)$`)
+
+// variableWarnings names the values that refer to a variable. It never quotes them: they may be secrets.
+func variableWarnings(prefix string, values map[string]string, remedy string) (out []string) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if variable.MatchString(values[name]) {
+			out = append(out, fmt.Sprintf("%s%.64s refers to a variable, which is sent as it is; %s.", prefix, name, remedy))
+		}
+	}
+	return out
+}
+
+// toolVariableWarnings returns the variableWarnings of a tool's config, whose secrets must not be masked yet.
+func toolVariableWarnings(raw json.RawMessage) []string {
+	var config struct {
+		URL           string            `json:"url"`
+		SigningSecret string            `json:"signing_secret"`
+		Headers       map[string]string `json:"headers"`
+		OAuth         struct {
+			ClientSecret string `json:"client_secret"`
+		} `json:"oauth"`
+	}
+	_ = json.Unmarshal(raw, &config) // the tool's kind reports an invalid config
+	const remedy = "give the value itself or, with 'agentos apply', {from_env: NAME} or {from_file: PATH} for the whole value"
+	secrets := map[string]string{"signing_secret": config.SigningSecret, "oauth.client_secret": config.OAuth.ClientSecret}
+	return slices.Concat(
+		variableWarnings("config.", map[string]string{"url": config.URL}, "give the value itself"),
+		variableWarnings("config.", secrets, remedy),
+		variableWarnings("config.headers.", config.Headers, remedy),
+	)
+}
