@@ -79,19 +79,13 @@ func UsageError(format string, args ...any) error {
 // fail prints the error and a hint, if there is one.
 func (a *App) fail(cmd *cobra.Command, err error) {
 	code, hint := judge(err)
-	hint = a.fitting(cmd, hint)
+	hint = a.forCredential(a.fitting(cmd, hint))
 	if _, refused := errors.AsType[*fault.Error](err); refused && cmd != nil && cmd.Parent() != nil && cmd.Parent().Name() == "node" {
 		hint = "" // a starting node uses no API key, so there is no other one to try
 	}
-	if hint == otherRole && (a.keyFile != "" || a.calledContext != "") {
-		hint = "a key with another role may be allowed to: give one with --key-file, or make one with agentos keys issue"
-	}
-	if hint == otherKey && a.byToken {
-		hint = "sign in again: agentos login; if your identity provider has just changed its keys, wait a minute first"
-	}
 	text := a.DescribeError(err)
-	told := strings.Contains(text, "'agentos ") && !strings.Contains(text, " list'") // a command that shows more than a list does
-	if hint == "" && cmd != nil && !told && !errors.Is(err, fs.ErrNotExist) {        // a missing file needs no explanation
+	told := strings.Contains(text, "'agentos ") && (code == ExitNotFound || !strings.Contains(text, " list'"))
+	if hint == "" && cmd != nil && !told && !errors.Is(err, fs.ErrNotExist) { // a missing file needs no explanation
 		hint = next(cmd, code)
 	}
 	for line := range strings.Lines(text) {
@@ -234,6 +228,8 @@ func WithCommands(message string) string {
 		"POST /v1/federation/routes:explain", "'agentos routes explain'", "GET /v1/federation/routes", "'agentos routes list'",
 		"GET /v1/agents", "'agentos agents list'", "GET /v1/models", "'agentos models list'",
 		"GET /v1/calls", "'agentos calls list'", "GET /v1/files", "'agentos files list'", "POST /v1/files", "'agentos files add'",
+		"GET /v1/tools", "'agentos tools list'", "GET /v1/federation/offers", "'agentos offers list --own'",
+		"GET /v1/federation/catalog", "'agentos offers list'",
 		"GET /v1/schedules", "'agentos schedules list'", "GET /v1/webhooks", "'agentos webhooks list'",
 	).Replace(message)
 }
@@ -279,12 +275,6 @@ func judge(err error) (code int, hint string) {
 	return ExitFailed, ""
 }
 
-// otherRole is the hint for a key that was selected by its role.
-const otherRole = "another role may be allowed to: --as tenant_admin or --as platform_admin"
-
-// otherKey is the hint for a refused key.
-const otherKey = "the key may have expired or been revoked: agentos keys list --as platform_admin; if no administrator's key is left: agentos admin recover, on a node's machine"
-
 func judgeFault(e *fault.Error) (code int, hint string) {
 	switch {
 	case e.Details["listener"] == "admin":
@@ -298,17 +288,18 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 	case fault.InvalidRequest, fault.MethodNotAllowed, fault.PayloadTooLarge, fault.UnsupportedMediaType:
 		return ExitUsage, ""
 	case fault.NotFound:
-		return ExitNotFound, ""
+		return ExitNotFound, listHint(e)
 	case fault.Unauthorized:
+		if !aboutKey.MatchString(e.Message) {
+			return ExitForbidden, ""
+		}
 		return ExitForbidden, otherKey
 	case fault.Forbidden:
 		if e.Details["field"] == "X-Tenant-Id" {
-			return ExitForbidden, "--tenant has to be the tenant that the key belongs to; agentos keys issue --tenant TENANT makes a key for another"
+			return ExitForbidden, "--tenant has to be the tenant that the key belongs to; " +
+				"agentos keys issue --tenant TENANT --principal PRINCIPAL" + adminKey + " makes a key for another"
 		}
-		if e.Details["reason"] == "separate_approver" { // no role changes who the requester is
-			return ExitForbidden, ""
-		}
-		return ExitForbidden, otherRole
+		return ExitForbidden, roleHint(e)
 	case fault.PolicyBlocked:
 		return ExitForbidden, "the tenant's policy forbids it; change the request, or the policy"
 	case fault.UnsupportedCapability:
@@ -319,19 +310,15 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 		return ExitConflict, ""
 	case fault.Conflict, fault.LoopDetected:
 		return ExitConflict, ""
-	case fault.RateLimited, fault.QuotaExceeded, fault.ContextLengthExceeded, fault.StepLimit:
+	case fault.ContextLengthExceeded, fault.StepLimit: // no quota sets these
+		return ExitLimit, ""
+	case fault.RateLimited, fault.QuotaExceeded:
+		if e.Details["peer"] != nil {
+			return ExitLimit, ""
+		}
 		return ExitLimit, "agentos tenants quotas TENANT shows the limits, and changes them with --file"
 	case fault.Unavailable, fault.Timeout:
-		if e.Details["service"] == "quorum" {
-			return ExitUnreachable, "agentos cluster status shows which members are down"
-		}
-		if e.Details["service"] == "disk" {
-			return ExitUnreachable, "agentos cluster status names the full disks; the runbook AgentOSDiskFull says what frees them"
-		}
-		if e.Details["peer"] != nil {
-			return ExitUnreachable, "the other organisation's node is down or can't be reached; agentos peers list shows what is known about it"
-		}
-		return ExitUnreachable, hintUp
+		return ExitUnreachable, unavailableHint(e)
 	}
 	return ExitFailed, ""
 }
