@@ -4084,6 +4084,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
+        unavailable: {type: boolean, description: "The agent lacks its model, ruleset or only tool. Only in the response for one `agent_id`."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]

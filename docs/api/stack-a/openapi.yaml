@@ -148,6 +148,10 @@ paths:
             type: array
             maxItems: 32
             items: {type: string, pattern: "^[^:]{1,128}:.{0,256}$"}
+        - name: failed_calls
+          in: query
+          description: Only runs with a tool call that has failed, timed out or been denied. A page may be empty and still have a cursor.
+          schema: {type: boolean}
         - name: parent_run_id
           in: query
           description: Only runs that calls of this run created.

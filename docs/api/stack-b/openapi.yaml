@@ -2253,7 +2253,7 @@ components:
               type: array
               nullable: true
               maxItems: 32
-              description: "Patterns that block a model call, with `policy_blocked` and the reason `deny:<name>`."
+              description: "Patterns that block a model call or an `only_tool` run, with `policy_blocked` and the reason `deny:<name>`."
               items: {$ref: "#/components/schemas/Expression"}
             allow:
               type: array
