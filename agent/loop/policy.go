@@ -39,6 +39,7 @@ func (w *worker) planOnlyPolicy(p *Plan, input json.RawMessage) error {
 	}
 	p.CheckOutput = rules.CheckOutput
 	if blocked := rules.CheckOutbound([]string{p.Input}, input); blocked != nil && !begun {
+		blocked.Message = "Nothing was sent to the tool. " + blocked.Message
 		return blocked
 	}
 	return nil

@@ -109,10 +109,10 @@ func (m *market) export(t *testing.T, status int, grants []exportedGrant) harnes
 func TestOffers(t *testing.T) {
 	t.Parallel()
 	c := pairUp(t, 1)
+	t.Run("failures", func(t *testing.T) { offerFailures(t, c.market(t)) }) // first: it needs a check that passes
 	t.Run("prices", func(t *testing.T) { offerPrices(t, c.market(t)) })
 	t.Run("grants", func(t *testing.T) { offerGrants(t, c.market(t)) })
 	t.Run("changed grants", func(t *testing.T) { offerGrantChanges(t, c.market(t)) })
-	t.Run("failures", func(t *testing.T) { offerFailures(t, c.market(t)) })
 	t.Run("advice", func(t *testing.T) { offerAdvice(t, c.market(t)) })
 	t.Run("tools and models", func(t *testing.T) { offerTools(t, c.market(t)) })
 	t.Run("reports", func(t *testing.T) { offerReports(t, c.market(t)) })

@@ -21,7 +21,7 @@ const otherKey = "the key may have expired or been revoked; with another adminis
 	adminKey + " shows which; if none is left: agentos admin recover, on a node's machine"
 
 // aboutKey matches the messages that refuse the caller's credential, and not a join secret or a certificate.
-var aboutKey = regexp.MustCompile(`credential|API key|sign in`)
+var aboutKey = regexp.MustCompile(`credential|\bkey\b|sign in`)
 
 // roleHint names the least role that has the missing scope. No role helps with any other refusal, such
 // as that of a private address or of a partner's grant.

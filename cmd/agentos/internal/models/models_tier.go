@@ -144,6 +144,9 @@ func warnOfTier(ctx context.Context, a *cli.App, c *client.Client, t *client.Tie
 // warnOfLostOperations warns if a tier had a model for chat or for embeddings, and now has none.
 func warnOfLostOperations(ctx context.Context, a *cli.App, c *client.Client, before []string, t *client.Tier) {
 	capabilities := make(map[string][]string)
+	for m := range c.Models().All(ctx) { // only this list has the built-in models
+		capabilities[m.ID] = m.Capabilities
+	}
 	for _, id := range slices.Concat(before, t.Models) {
 		name, _, _ := strings.Cut(id, "/")
 		if b, err := c.GetBackend(ctx, name); err == nil {
