@@ -152,3 +152,15 @@ func (w *window) amongArticles(i int) bool {
 	return w.announces(i, []string{"barcode", "ean", "gtin", "upc"}) ||
 		slices.ContainsFunc(numbers, func(s string) bool { return articleNumber(s) && !strings.HasPrefix(s, "00") })
 }
+
+// leadingGroup and laterGroups match the parts of a number with spaces between its thousands.
+var (
+	leadingGroup = regexp.MustCompile(`(^|[^\pL\d+\pZ])\pZ?[1-9]\d{0,2}(\pZ\d{3})*\pZ$`)
+	laterGroups  = regexp.MustCompile(`^\d{3}(\pZ\d{3})+$`)
+)
+
+// thousands reports whether the text from i to end continues such a number that begins a cell or a
+// line, as in 4 006 381 333.
+func (w *window) thousands(i, end int) bool {
+	return laterGroups.MatchString(w.buf[i:end]) && leadingGroup.MatchString(w.buf[max(0, i-lookBehind):i])
+}

@@ -292,7 +292,7 @@ func (w *window) ordinaryPhone(i, n int) judgement {
 	if anyOf(words, otherNames) || decimal(text) || codePoints(text) || zip(text, w.buf[max(0, i-lookBehind):i]) {
 		return ordinary
 	}
-	if articleNumber(text) && w.amongArticles(i) && !w.announces(i, phoneNames) {
+	if (articleNumber(text) && w.amongArticles(i) || w.thousands(i, end)) && !w.announces(i, phoneNames) {
 		return ordinary
 	}
 	if len(text) > 2 && !is(text[2], cDigit) {
