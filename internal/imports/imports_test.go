@@ -44,7 +44,8 @@ var importers = []struct{ library, pkg, why string }{
 	{"github.com/a2aproject/a2a-go/v2", "internal/a2a", "an outside agent is untrusted, and its answers are limited and translated in one place"},
 	{"github.com/robfig/cron/v3", "agent/schedule", "its idea of daylight saving isn't ours, so that only its parser is used"},
 	{"github.com/jackc/pgx/v5", "agent/postgres", "a copy is written in one way, which may be repeated; nothing reads from the database"},
-	{"github.com/rogpeppe/go-internal", "cmd/agentos", "scripts test the command line; packages are tested in Go"},
+	{"github.com/rogpeppe/go-internal/testscript", "cmd/agentos", "scripts test the command line; packages are tested in Go"},
+	{"github.com/rogpeppe/go-internal/diff", "internal/jsondiff", "the command line and the console show the same differences"},
 }
 
 // shared are the packages of tests that any test may use, since they import nothing of this module.

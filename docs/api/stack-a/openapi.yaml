@@ -227,7 +227,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/RunStatsAnswer"}
               examples:
-                stats: {externalValue: examples/run-stats.response.json}
+                stats: {externalValue: examples/run-stats-get.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
