@@ -20,6 +20,7 @@ func (d trial) charsets(t *testing.T) {
 	d.run(t, 0, add+" --charset koi8-r", "koi8-r")
 	d.run(t, 0, add+" --charset cp1251", "windows-1251", "text/csv")
 	d.run(t, 0, "files add --charset cp1251 "+d.write(t, "utf8.csv", "товар"), "!windows-1251")
+	d.run(t, 0, "runs create --agent agt_sample_echo_v1 --watch --file @/ru.csv --charset cp1251", "товар;цена")
 	d.run(t, 1, "receipts verify @/ru.csv", "a CSV has no signatures", "--export")
 }
 

@@ -59,6 +59,10 @@ func unreadable(text, noun string, into any) *misfit {
 			m := misfitOf(f, text, noun)
 			known, _ := f.Details["known"].([]string)
 			m.Message = "There is no such field here, only " + strings.Join(known, ", ") + "."
+			field, _ := f.Details["field"].(string)
+			if meant := strictjson.Nearest(field, known); meant != "" {
+				m.Message += " Did you mean " + meant + "?"
+			}
 			return m
 		}
 		return nil

@@ -132,9 +132,6 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 		Kind: o.noun, ID: o.id, Action: p.Action, Changes: p.Changes, Effects: p.Effects, Warnings: answer.Warnings(),
 		object: o, etag: p.ETag, owner: p.ManagedBy,
 	}
-	for _, path := range o.unexpanded {
-		one.note(path + " contains ${…}, which is sent as it is; write {from_env: NAME}.")
-	}
 	if o.paused && p.Action == create {
 		one.note("The document says paused, but status is no part of a definition: it is created active.")
 	}

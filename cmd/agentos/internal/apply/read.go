@@ -33,8 +33,6 @@ type object struct {
 	// definition has no members that the node sets. After resolve, it has the values of its references.
 	definition members
 	paused     bool // the document says so, which has no effect
-	// unexpanded are the paths of the secrets that refer to a variable as a shell would.
-	unexpanded []string
 }
 
 // at returns the file and line of a member, whose path may begin with the noun.

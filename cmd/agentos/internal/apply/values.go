@@ -49,9 +49,6 @@ func (o *object) value(a *cli.App, path string, raw json.RawMessage, secret bool
 	if secret && raw[0] != '{' && decoded[string](raw) == "" {
 		return nil, o.errorAt(path, "%s is empty, or no text; put it in quotes, or write {from_env: NAME}", path)
 	}
-	if secret && strings.Contains(decoded[string](raw), "${") {
-		o.unexpanded = append(o.unexpanded, path)
-	}
 	if raw[0] == '{' {
 		var s source
 		if strictjson.DecodeKnown(raw, &s) != nil || (s.FromFile == "") == (s.FromEnv == "") || s.FromEnv != "" && !secret {

@@ -272,7 +272,7 @@ func statementRows(t *cli.Table, s receipt.Standing) {
 	origin, executor := s.Origin.Organization, s.Executor.Organization
 	t.Row("statement", fmt.Sprintf("%s, %s (%s)", s.Month, direction(s), s.Ledger))
 	t.Row("state", string(s.State)+": "+map[receipt.State]string{
-		receipt.Provisional: "the sums can still change, and are not signed by both",
+		receipt.Provisional: "the sums can still change; signatures cover only the runs so far",
 		receipt.Unsettled:   "only " + executor + " has signed the sums",
 		receipt.Agreed:      "both have signed the sums",
 		receipt.Disputed:    origin + " has signed that these are not its sums",

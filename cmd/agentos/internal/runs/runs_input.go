@@ -18,11 +18,13 @@ import (
 type inputFlags struct {
 	text, messages string
 	files          []string
+	charset        string
 }
 
 func (f *inputFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.text, "text", "", "input; - reads standard input")
 	cmd.Flags().StringArrayVar(&f.files, "file", nil, "image, PDF or text to upload and send with the input; may be repeated")
+	charsetFlag(cmd, &f.charset)
 	cmd.Flags().StringVar(&f.messages, "messages", "", "JSON or YAML file with the messages that precede the input, or with the whole input; - reads standard input")
 }
 
@@ -63,6 +65,7 @@ func readInput(a *cli.App, f *inputFlags) (in input, err error) {
 		if err != nil {
 			return in, err
 		}
+		one.charset = f.charset
 		in.files = append(in.files, one)
 	}
 	return in, nil
