@@ -35,3 +35,6 @@ func (r *Run) RetryObstacle() string {
 	}
 	return ""
 }
+
+// OutcomeUnknown reports whether r has failed with a call that may have had its effect.
+func (r *Run) OutcomeUnknown() bool { return r.Error != nil && r.Error.Details["outcome"] == "unknown" }

@@ -179,6 +179,14 @@ func TestWorkbench_Mishaps(t *testing.T) {
 		t.Error("the draft could be lost without a warning")
 	}
 	c.fill("[name=id]", "agt_drafted")
+	c.refused("403")
+	for _, elsewhere := range []struct{ path, message string }{{"sign-out", "session has ended"}, {"sign-in", "new session"}} {
+		eval[bool](c.tab, fmt.Sprintf(`window.done = !fetch("/console/%s", {method: "POST", body: new URLSearchParams(
+			{token: document.querySelector("[name=token]").value, key: %q})}).then(() => window.done = true)`, elsewhere.path, c.Key))
+		c.await(`window.done`)
+		c.click("button[value=save]")
+		c.shows(elsewhere.message)
+	}
 	c.click("button[value=save]")
 	c.shows("Saved.")
 	if a := c.Want(t, 200, "GET", "/v1/agents/agt_drafted", nil); !strings.Contains(string(a.Body), `"temperature":0.5`) {

@@ -28,6 +28,7 @@ var pages = []page{
 	{pattern: "POST /sign-in", serve: (*request).signIn, open: true},
 	{pattern: "GET /sign-in/with/{issuer}", serve: (*request).askIssuer, open: true},
 	{pattern: "GET /signed-in", serve: (*request).signedIn, open: true},
+	{pattern: "POST /session", serve: (*request).checkSession},
 	{pattern: "POST /sign-out", serve: (*request).endSession},
 
 	{pattern: "GET /runs", serve: (*request).listRuns},

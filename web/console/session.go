@@ -164,6 +164,15 @@ func (q *request) signOut(ended bool) {
 	http.Redirect(q.w, q.r, strings.TrimSuffix(Root+"sign-in?"+query.Encode(), "?"), http.StatusSeeOther)
 }
 
+// checkSession answers with 204 if a form would be accepted as far as its session, token and size go.
+func (q *request) checkSession() error {
+	if _, err := q.tenantOf(q.session.Key); fault.Is(err, fault.Unauthorized) {
+		return err
+	}
+	q.w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
 // endSession is the button to sign out.
 func (q *request) endSession() error {
 	q.signOut(false)

@@ -192,13 +192,13 @@
 
   // post sends a form without leaving the page, and passes the answer to use, which says whether it was
   // of use. Otherwise the reason appears in part, and everything that was typed stays.
-  async function post(form, button, part, use) {
+  async function post(form, button, part, use, address = form.getAttribute("action")) {
     if (part.ariaBusy === "true") return;
     part.ariaBusy = "true";
     let problem = "";
     try {
       const body = new URLSearchParams(new FormData(form, button));
-      const answer = await fetch(form.getAttribute("action"), {method: "POST", body, headers: {Accept: "text/html"}});
+      const answer = await fetch(address, {method: "POST", body, headers: {Accept: "text/html"}});
       const page = settle(new DOMParser().parseFromString(await answer.text(), "text/html"));
       const token = page.querySelector("[name=token]")?.value;
       if (page.querySelector(".sign-in")) {
@@ -236,6 +236,17 @@
     });
   }
 
+  // checkSession sends an editor's form only if the node would take it. Its refusal would replace the edits.
+  let checked = false;
+  function checkSession(form, button) {
+    post(form, button, form, (_, answer) => {
+      checked = answer.ok;
+      if (checked) form.requestSubmit(button);
+      checked = false;
+      return answer.ok;
+    }, "/console/session");
+  }
+
   // Whoever leaves an editor with changes is asked first. A form that was refused has nothing but changes.
   function changed(e) {
     if (e.type === "checkbox") return e.checked !== e.defaultChecked;
@@ -260,7 +271,7 @@
 
   document.addEventListener("submit", e => {
     const ask = e.submitter?.dataset.confirm ?? e.target.dataset.confirm;
-    if (ask && !confirm(ask)) return e.preventDefault();
+    if (ask && !checked && !confirm(ask)) return e.preventDefault();
     if (e.submitter?.dataset.swap) {
       e.preventDefault();
       return swap(e.target, e.submitter);
@@ -275,6 +286,10 @@
         renew(held);
         return true;
       });
+    }
+    if (e.target.matches("[data-edits]") && e.target.querySelector("[data-problem]") && !checked) {
+      e.preventDefault();
+      return checkSession(e.target, e.submitter);
     }
     sent = e.target;
     if (e.target.matches("[data-sparse]")) { // keeps empty fields out of the address

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"math"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -116,6 +117,9 @@ func (f Field) decode(raw json.RawMessage) (values []string) {
 	return []string{f.normalize(rawjson.TextOrRaw(raw))}
 }
 
+// grouped matches a number whose point may separate thousands.
+var grouped = regexp.MustCompile(`^[1-9]\d{0,2}\.\d{3}$`)
+
 // encode returns nil for an empty field. What should be a number and isn't stays a string, for the node
 // to refuse.
 func (f Field) encode(values []string) json.RawMessage {
@@ -130,7 +134,7 @@ func (f Field) encode(values []string) json.RawMessage {
 	if f.unit > 1 {
 		n = math.Round(n * f.unit)
 	}
-	if f.kind == number && err == nil && !math.IsNaN(n) && !math.IsInf(n, 0) {
+	if f.kind == number && err == nil && !math.IsNaN(n) && !math.IsInf(n, 0) && !grouped.MatchString(trimmed) {
 		return rawjson.MustMarshal(n)
 	}
 	return rawjson.Quote(values[0])

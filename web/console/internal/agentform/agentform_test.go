@@ -29,6 +29,7 @@ func TestApply(t *testing.T) {
 		{"emptied", `{"policy_id":"p","tool_ids":["a"]}`, url.Values{"policy_id": {""}, "tool_ids": nil}, `{"tool_ids":[]}`},
 		{"zero is a limit", `{}`, url.Values{"run_defaults.max_cost_usd": {"0"}}, `{"run_defaults":{"max_cost_usd":0}}`},
 		{"no number", `{}`, url.Values{"run_defaults.max_cost_usd": {"0,5"}}, `{"run_defaults":{"max_cost_usd":"0,5"}}`},
+		{"ambiguous", `{}`, url.Values{"run_defaults.max_tokens": {"10.000"}}, `{"run_defaults":{"max_tokens":"10.000"}}`},
 		{"not finite", `{}`, url.Values{"run_defaults.max_steps": {"NaN"}}, `{"run_defaults":{"max_steps":"NaN"}}`},
 		{"a name of digits", `{}`, url.Values{"name": {"7"}}, `{"name":"7"}`},
 	} {
