@@ -40,6 +40,7 @@ func TestCharset_undeclared(t *testing.T) {
 		"windows-1252": {
 			"Größe;Maß;5 m³;20 °C;£3;½", "l’été à Noël, où ça ? «\u00a0déjà\u00a0»", "ação;informações;nº 1;está", "¿Qué año?",
 			"Müller;José;Søren;Åsa", "päivää;hääyö", "það;þýðing;á", "così è più", "„Tür“ – Acme™;5 µm;Ø 8",
+			"Revenue (£m)", "Temp°C", "N°Client",
 		},
 		"windows-1251": {"товар;цена", "да"}, "koi8-r": {"товар;цена"}, "ibm866": {"товар;цена"},
 		"shift_jis": {"商品;価格", "りんご"}, "euc-jp": {"商品;価格"}, "gbk": {"商品;价格"}, "big5": {"商品;價格"},

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -26,6 +27,9 @@ var alphabets = []string{
 	"äöüßé", "àâæçéèêëîïôœùûüÿ", "áàâãçéêíóôõúü", "áéíñóúü", "àçèéíïòóúü", "àèéìòù", "åäöé", "åæøéóòô",
 	"áæðéíóöúýþ", "áæðíóøú", "äõöüšž", "äëïöüéèáó",
 }
+
+// amount matches the units of money in a table's head.
+var amount = regexp.MustCompile(`^(GB|UK|JP|[kKM])?[£¥]([kKmM]|bn|mn|s)?$`)
 
 func (s *spelling) add(piece []byte) {
 	const enough, longest = 20_000, 64
@@ -72,6 +76,9 @@ func (s *spelling) western() bool {
 
 // oddWord reports whether a word, with the symbols that touch it, is unlikely in a western language.
 func oddWord(word []rune) bool {
+	if amount.MatchString(string(word)) {
+		return false
+	}
 	var accented []rune
 	plain := 0
 	letter := func(i int) bool { return i >= 0 && i < len(word) && unicode.IsLetter(word[i]) }
@@ -82,7 +89,7 @@ func oddWord(word []rune) bool {
 			plain++
 		case r == utf8.RuneError, unicode.IsControl(r), strings.ContainsRune("ƒˆ˜¨¯¸¬", r):
 			return true
-		case strings.ContainsRune("\u00a0\u00ad’´–—…·×", r): // these join words
+		case strings.ContainsRune("\u00a0\u00ad’´–—…·×°", r): // these join words
 		case strings.ContainsRune("³¹¼¾¶±£¥¤", r): // letters in central Europe, but m³ is a unit
 			if letter(i+1) || letter(i-1) && word[i-1] != 'm' {
 				return true

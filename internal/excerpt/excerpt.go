@@ -4,7 +4,9 @@ package excerpt
 
 import (
 	"cmp"
+	"html"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -19,7 +21,7 @@ type Body struct{ Text string }
 func (*Body) Error() string { return "error response" }
 
 // New returns the excerpt of the response to a request, which may be nil. Servers quote credentials, so
-// the values of the request's headers and query, and any further secrets, are masked.
+// the values of the request's headers and query, long parts of its path, and any further secrets, are masked.
 func New(request *http.Request, body []byte, secrets ...string) *Body {
 	const minSecret = 8 // shorter words, such as "Bearer", also occur in plain text
 	if request != nil {
@@ -30,13 +32,27 @@ func New(request *http.Request, body []byte, secrets ...string) *Body {
 				}
 			}
 		}
+		for _, pair := range strings.Split(request.URL.RawQuery, "&") {
+			secrets = append(secrets, pair[strings.IndexByte(pair, '=')+1:])
+		}
+		for segment := range strings.SplitSeq(request.URL.EscapedPath(), "/") {
+			if len(segment) >= 2*minSecret { // the addresses of webhooks have their key here
+				secrets = append(secrets, segment)
+			}
+		}
+		if _, password, ok := request.BasicAuth(); ok {
+			secrets = append(secrets, password)
+		}
+	}
+	secrets = slices.DeleteFunc(slices.Clone(secrets), func(s string) bool { return len(s) < minSecret })
+	for _, s := range secrets { // as URLs, HTML and JSON write them
+		secrets = append(secrets, url.QueryEscape(s), html.EscapeString(s), strings.ReplaceAll(s, "/", `\/`),
+			strings.ReplaceAll(s, "=", `\u003d`), strings.ReplaceAll(s, "+", `\u002B`))
 	}
 	slices.SortFunc(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may contain another
 	text := string(body)
 	for _, secret := range secrets {
-		if len(secret) >= minSecret {
-			text = strings.ReplaceAll(text, secret, "********")
-		}
+		text = strings.ReplaceAll(text, secret, "********")
 	}
 	text = strings.TrimSpace(text)
 	return &Body{strings.ToValidUTF8(text[:min(len(text), MaxBytes)], "")}

@@ -155,12 +155,17 @@ func (w *window) amongArticles(i int) bool {
 
 // leadingGroup and laterGroups match the parts of a number with spaces between its thousands.
 var (
-	leadingGroup = regexp.MustCompile(`(^|[^\pL\d+\pZ])\pZ?[1-9]\d{0,2}(\pZ\d{3})*\pZ$`)
+	leadingGroup = regexp.MustCompile(`(^|[\n\t;|"]|\D,)\pZ?[1-9]\d{0,2}(\pZ\d{3})*\pZ$`)
 	laterGroups  = regexp.MustCompile(`^\d{3}(\pZ\d{3})+$`)
 )
 
-// thousands reports whether the text from i to end continues such a number that begins a cell or a
-// line, as in 4 006 381 333.
+// thousands reports whether the text from i to end ends an article number in that form, which begins a
+// cell or a line. Any other may be a phone number after the number of its row.
 func (w *window) thousands(i, end int) bool {
-	return laterGroups.MatchString(w.buf[i:end]) && leadingGroup.MatchString(w.buf[max(0, i-lookBehind):i])
+	leading := leadingGroup.FindString(w.buf[max(0, i-lookBehind):i])
+	if leading == "" || !laterGroups.MatchString(w.buf[i:end]) {
+		return false
+	}
+	digits := strings.FieldsFunc(leading+w.buf[i:end], func(r rune) bool { return r < '0' || r > '9' })
+	return articleNumber(strings.Join(digits, ""))
 }

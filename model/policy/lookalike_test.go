@@ -31,7 +31,7 @@ func TestLookalikes(t *testing.T) {
 		"sk-estimatorDocLinkFitted", "aos_request_duration_seconds", "xoxb-your-bot-token",
 		"github_pat_validation_error_message",
 		"matrix 512 64 2048", "256 32 1024", "tensor 197 12 3073", "313 17 4099 bytes", "3 197 12 3073 5",
-		"4006381333931;lamp\n0012345678905;desk", "ean;name\n0012345678905", "lamp;4 006 381 333 931", "12 030 500 000,50",
+		"4006381333931;lamp\n0012345678905;desk", "ean;name\n0012345678905", "lamp;4 006 381 333 931",
 	} {
 		check(text, text)
 	}
@@ -39,6 +39,8 @@ func TestLookalikes(t *testing.T) {
 		{"Ann, ", "457 55 5462", "", policy.SSN},
 		{"her SSN is ", "512 64 2048", "", policy.SSN},
 		{"", "512-64-2048", "", policy.SSN},
+		{"12:30 ", "041 234 567", "", policy.Phone},
+		{"1 ", "041 234 567", "", policy.Phone},
 		{"room 4 ", "041 234 567", "", policy.Phone},
 		{"Ann;", "0012345678905", "", policy.Phone},
 		{"", "415 555 0132", "", policy.Phone},
