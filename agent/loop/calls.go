@@ -24,7 +24,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
 		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange), Caller: w.work.Caller,
 	}
-	caller := w.caller
+	caller, checkOutput := w.caller, w.state.plan.CheckOutput
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}
 		defer func() {
@@ -34,6 +34,11 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 			w.results <- result
 		}()
 		result = w.invoke(ctx, in)
+		if result.Err == nil && len(result.Output) > 0 { // before the journal has it, which a partner may read
+			if result.Err = deniedOutput(checkOutput, result.Output); result.Err != nil {
+				result.Output = nil
+			}
+		}
 		result.CallID, result.Err = callID, w.r.withExcerpt(caller, result.Err)
 	})
 	return Outcome{Kind: ToolStarted}, nil

@@ -78,13 +78,9 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 		files, truncated = result.Files, result.Truncated
 		value, words = s.plan.answerIn(&result, value)
 	}
-	if s.plan.CheckOutput != nil {
-		if blocked := s.plan.CheckOutput(value); blocked != nil {
-			blocked.Message = "The tool was called, and its output can't be the answer. " + blocked.Message
-			blocked.Code = fault.PolicyBlocked // also for a deleted ruleset: nobody may repeat the call
-			s.fatal = errorOf(blocked)
-			return
-		}
+	if err := deniedOutput(s.plan.CheckOutput, value); err != nil { // that of a tool worker or a child run
+		s.fatal = errorOf(err)
+		return
 	}
 	if len(s.plan.OutputSchema) > 0 {
 		if _, why := s.plan.valueOf(string(value)); why != "" {

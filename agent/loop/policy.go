@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
@@ -27,7 +29,12 @@ func (w *worker) planOnlyPolicy(p *Plan, input json.RawMessage) error {
 		return nil
 	}
 	begun := slices.ContainsFunc(w.work.Journal, func(e event.Envelope) bool {
-		return e.Type == event.ToolCallRequested || e.Type == event.RunWaiting
+		if e.Type != event.RunWaiting {
+			return e.Type == event.ToolCallRequested
+		}
+		var wait payload.RunWaiting
+		sent := func(c payload.WaitingCall) bool { return run.Needs(c.Needs) != run.NeedsApproval }
+		return json.Unmarshal(e.Payload, &wait) != nil || slices.ContainsFunc(wait.Calls, sent)
 	})
 	rules, err := w.r.rules(w.caller)
 	switch {
@@ -43,6 +50,20 @@ func (w *worker) planOnlyPolicy(p *Plan, input json.RawMessage) error {
 		return blocked
 	}
 	return nil
+}
+
+// deniedOutput applies Plan.CheckOutput, which may be nil.
+func deniedOutput(check func(json.RawMessage) *fault.Error, output json.RawMessage) error {
+	if check == nil {
+		return nil
+	}
+	blocked := check(output)
+	if blocked == nil {
+		return nil
+	}
+	blocked.Message = "The tool was called, and its output can't be the answer. " + blocked.Message
+	blocked.Code = fault.PolicyBlocked // also for a deleted ruleset: nobody may repeat the call
+	return blocked
 }
 
 // withExcerpt adds what a failed tool has answered to its error, as far as the run's ruleset allows.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
@@ -76,7 +77,19 @@ func (d trial) denyRules(t *testing.T) {
 	ask(0, "ann@example.com", "!REDACTED")
 	ask(8, "falcon", "policy_blocked", "!tool.call.requested")
 	ask(8, `f\u0061lcon`, "policy_blocked", "!tool.call.requested")
-	ask(8, "heron", "policy_blocked", "The tool was called")
+	ask(8, "heron", "policy_blocked", "The tool was called", `!"status":"ok"`)
+
+	// A rule that is added while the call waits for its approval still stops it.
+	d.put(t, "policy", "pol_later", "redact: [email]")
+	d.put(t, "agents", "agt_later", "name: l\nonly_tool: tool.echo\npolicy_id: pol_later")
+	made := d.run(t, 0, "runs create --agent agt_later --text falcon --require-approval tool.echo --output json")
+	runID, callID := regexp.MustCompile(`run_[0-9A-Z]{26}`).FindString(made), ""
+	for deadline := time.Now().Add(time.Minute); callID == "" && time.Now().Before(deadline); {
+		callID = regexp.MustCompile(`tcall_\w+`).FindString(d.run(t, 0, "calls list --output json --run "+runID))
+	}
+	d.put(t, "policy", "pol_later", rules)
+	d.run(t, 0, "calls approve "+callID)
+	d.run(t, 8, "runs watch --output json "+runID, "Nothing was sent", "!tool.call.requested")
 
 	const check = "policy check --ruleset pol_birds --text "
 	d.run(t, 0, check+"falcon", "blocked")
@@ -105,4 +118,19 @@ func (d trial) warnings(t *testing.T) {
 		d.run(t, 2, "agents put agt_w --file "+d.write(t, "w.yaml", field+": x"), "did you mean "+meant+"?")
 	}
 	d.follow(t, d.run(t, 0, "models tier fast builtin/echo-1 --output json", "for embed calls", `"tier"`), "!warning")
+}
+
+// A run whose call may have had its effect is retried only on purpose.
+func TestRetry_unknownOutcome(t *testing.T) {
+	answers := map[string]string{
+		"GET /v1/runs/run_a": `{"run":{"run_id":"run_a","agent_id":"agt_a","status":"failed","input":{"text":"pay"},` +
+			`"error":{"message":"Check first.","details":{"outcome":"unknown"}}}}`,
+		"POST /v1/agents/agt_a/runs": `{"run":{"run_id":"run_b"}}`,
+	}
+	if _, said, code := told(t, answers, "runs", "retry", "run_a"); code != 5 || !strings.Contains(said, "Check first.") {
+		t.Errorf("exit code %d: %s", code, said)
+	}
+	if out, said, _ := told(t, answers, "runs", "retry", "run_a", "--yes-really"); !strings.Contains(out, "run_b") {
+		t.Errorf("confirmed: %s%s", out, said)
+	}
 }

@@ -14,6 +14,7 @@ import (
 
 func runsRetryCommand(a *cli.App) *cobra.Command {
 	var f runFlags
+	var confirmed bool
 	cmd := &cobra.Command{
 		Use: "retry RUN", Short: "Create a new run with the request of one that has ended",
 		Long: `Create a new run with the input, context, conversation, limits, tool restrictions, data class and region of
@@ -35,6 +36,10 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 			if why := old.RetryObstacle(); why != "" {
 				return cli.Fail(cli.ExitConflict, fmt.Errorf("%s can't be retried: %s", old.ID, why), retryHint(old))
 			}
+			if old.OutcomeUnknown() && !confirmed {
+				return cli.Fail(cli.ExitConflict, fmt.Errorf("%s may have had its effect: %s", old.ID, cli.Escape(old.Error.Message)),
+					"if it has not, add --yes-really")
+			}
 			r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), old.AgentID, old.Request())
 			if err != nil {
 				return err
@@ -48,6 +53,7 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 	}
 	cmd.Flags().BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")
 	cmd.Flags().StringVar(&f.key, "idempotency-key", "", "requests with the same key create one run")
+	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "also retry a run whose outcome is unknown")
 	patienceFlag(cmd, &f.patience)
 	return cmd
 }
