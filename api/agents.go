@@ -30,7 +30,7 @@ func agents(c *call) resource[agent.Agent, agent.Agent] {
 			}
 			return c.part("agent.run_defaults", a.RunDefaults, new(agent.RunDefaults))
 		},
-		warnings: c.agentWarnings, plan: c.agentPlanner(),
+		warnings: c.agentWarnings, warnsOnGet: true, plan: c.agentPlanner(),
 	}
 }
 
@@ -43,7 +43,7 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 	if err != nil {
 		return nil
 	}
-	caller.AgentID = a.ID
+	caller.AgentID, caller.PolicyID = a.ID, a.PolicyID
 	entitled := caller.Tenant.Entitlements.ToolIDsAllowed
 	for _, toolID := range a.ToolIDs {
 		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, a.TenantID, toolID)
@@ -59,10 +59,12 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 			if !c.planned.hasRuleset(a.PolicyID) {
 				warn("There is no policy %s; until there is, runs of this agent fail.", a.PolicyID)
 			}
-			return out // without it, the model can't be looked up as a run would
+			caller.PolicyID = "" // so that only a missing model fails the lookup
 		}
 	}
-	caller.PolicyID = a.PolicyID
+	if a.OnlyTool != "" { // it calls no model
+		return out
+	}
 	try := &model.ChatRequest{ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}}}
 	if _, err := c.s.o.Models.Explain(c.ctx(), caller, try); fault.Is(err, fault.NotFound) {
 		warn("There is no model %s that the tenant may use; until there is, runs of this agent fail.", a.ModelRef)

@@ -35,6 +35,8 @@ type resource[T, V any] struct {
 	updated func(*V) time.Time
 	// warnings, if set, returns what may be wrong with a stored object.
 	warnings func(*V) []string
+	// warnsOnGet is set if a get returns the warnings too. They must not need the network.
+	warnsOnGet bool
 	// approvals is set where somebody may mean to ask for approvals: a misplaced setting is refused.
 	approvals bool
 	// plan is set for the kinds that can be planned, and belong to a set.
@@ -44,13 +46,19 @@ type resource[T, V any] struct {
 func get[T, V any](of func(*call) resource[T, V]) func(*call) error {
 	return func(c *call) error {
 		r := of(c)
-		return getOne(c, r.noun, r.param, func(ctx context.Context, read storage.Read, tenantID, name string) (*V, uint64, error) {
-			v, index, err := r.get(ctx, read, tenantID, name)
-			if err == nil {
-				c.edition(r.updated(v))
+		name, read, err := c.readOne(r.param)
+		if err != nil {
+			return err
+		}
+		v, index, err := r.get(c.ctx(), read, c.auth.TenantID, name)
+		members := []member{{r.noun, v}}
+		if err == nil {
+			c.edition(r.updated(v))
+			if r.warnsOnGet {
+				members = append(members, warnings(r.warnings(v))...)
 			}
-			return v, index, err
-		})
+		}
+		return c.result(index, err, http.StatusOK, members...)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -20,9 +21,22 @@ func webhooks(c *call) resource[webhook.Webhook, webhook.Webhook] {
 			if c.planned != nil { // the address would be looked up
 				return nil
 			}
-			return s.Warnings(c.ctx(), w)
+			return append(s.Warnings(c.ctx(), w), c.webhookAgentWarnings(w)...)
 		},
 	}
+}
+
+// webhookAgentWarnings names the agents of w that are neither here nor reachable by a route.
+func (c *call) webhookAgentWarnings(w *webhook.Webhook) (out []string) {
+	for _, agentID := range w.AgentIDs {
+		if _, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, w.TenantID, agentID); !fault.Is(err, fault.NotFound) {
+			continue
+		}
+		if hosted, err := c.elsewhere(agentID); err == nil && hosted == nil {
+			out = append(out, "There is no agent "+agentID+"; until there is, the webhook gets no events for it.")
+		}
+	}
+	return out
 }
 
 func (c *call) listDeliveries() error {

@@ -40,13 +40,14 @@ func TestCharset_undeclared(t *testing.T) {
 		"windows-1252": {
 			"Größe;Maß;5 m³;20 °C;£3;½", "l’été à Noël, où ça ? «\u00a0déjà\u00a0»", "ação;informações;nº 1;está", "¿Qué año?",
 			"Müller;José;Søren;Åsa", "päivää;hääyö", "það;þýðing;á", "così è più", "„Tür“ – Acme™;5 µm;Ø 8",
-			"Revenue (£m)", "Temp°C", "N°Client",
+			"Revenue (£m)", "Temp°C", "N°Client", "Škoda;tšekki", "l’Œuvre;CŒUR", "L’HAŸ", "Tórshavn;Føroyar;røða",
 		},
 		"windows-1251": {"товар;цена", "да"}, "koi8-r": {"товар;цена"}, "ibm866": {"товар;цена"},
 		"shift_jis": {"商品;価格", "りんご"}, "euc-jp": {"商品;価格"}, "gbk": {"商品;价格"}, "big5": {"商品;價格"},
 		"euc-kr": {"상품;가격"}, "windows-1253": {"προϊόν;τιμή"}, "windows-1255": {"מוצר;מחיר"},
 		"windows-1256": {"منتج;سعر"}, "windows-874": {"สินค้า;ราคา"}, "windows-1254": {"ürün;fiyatı;ağırlık"},
-		"windows-1250": {"Łódź;jabłka", "město;množství", "vevő;ár;szám"}, "macintosh": {"Größe;grün"},
+		"windows-1250": {"Łódź;jabłka", "město;množství", "vevő;ár;szám", "Dvořák;Plzeň", "Jiří"},
+		"macintosh":    {"Größe;grün", "Müller;Köln", "Köln", "über", "Bäcker", "Rémy", "Håkan"},
 	} {
 		encoding, _ := htmlindex.Get(charset)
 		for _, text := range texts {

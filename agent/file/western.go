@@ -22,10 +22,11 @@ type spelling struct {
 // Hungarian, Romanian and the Baltic languages become.
 var clashes = [][2]string{{"šž", "èæ"}, {"õû", "á"}, {"ã", "îþ"}, {"ð", "ëâîû"}}
 
-// alphabets are the letters beyond ASCII that can occur in one word of a western language.
+// alphabets are the letters beyond ASCII that can occur in one word of a western language. Faroese
+// ø with á, í or ú is left out: far more often, that is Czech ř.
 var alphabets = []string{
 	"äöüßé", "àâæçéèêëîïôœùûüÿ", "áàâãçéêíóôõúü", "áéíñóúü", "àçèéíïòóúü", "àèéìòù", "åäöé", "åæøéóòô",
-	"áæðéíóöúýþ", "áæðíóøú", "äõöüšž", "äëïöüéèáó",
+	"áæðéíóöúýþ", "æðóø", "äõöüšž", "äëïöüéèáó",
 }
 
 // amount matches the units of money in a table's head.
@@ -98,7 +99,8 @@ func oddWord(word []rune) bool {
 			if inside || i > 0 && strings.ContainsRune("ÂÃ", word[i-1]) { // the latter is UTF-8
 				return true
 			}
-		case (lower == 'ì' || lower == 'ù') && letter(i+1), lower != r && i > 0 && unicode.IsLower(word[i-1]):
+		case (lower == 'ì' || lower == 'ù') && letter(i+1), lower != r && i > 0 && unicode.IsLower(word[i-1]),
+			macVowel(word, i):
 			return true
 		default:
 			accented = append(accented, lower)
@@ -110,4 +112,22 @@ func oddWord(word []rune) bool {
 	return len(accented) > 2*plain+1 || !slices.ContainsFunc(alphabets, func(alphabet string) bool {
 		return strings.Trim(string(accented), alphabet) == ""
 	})
+}
+
+// macVowel reports whether word[i] is likely a small vowel of Mac Roman: ü, ä, é and å become capitals
+// among small letters, and ö and û become š and ž without a vowel beside them.
+func macVowel(word []rune, i int) bool {
+	if i+1 == len(word) || !unicode.IsLower(word[i+1]) {
+		return false
+	}
+	consonant := func(r rune) bool { return strings.ContainsRune("bcdfghjklmnpqrstvwxz", unicode.ToLower(r)) }
+	switch word[i] {
+	case 'Ÿ':
+		return true
+	case 'Š', 'Ž', 'Œ':
+		return i > 0 && unicode.IsLetter(word[i-1])
+	case 'š', 'ž':
+		return i > 0 && consonant(word[i-1]) && consonant(word[i+1])
+	}
+	return false
 }

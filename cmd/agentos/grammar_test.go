@@ -66,6 +66,10 @@ func TestGrammar_flags(t *testing.T) {
 				if f.Value.Set("2d") != nil || f.Value.String() != "48h0m0s" {
 					problem = "takes no days"
 				}
+			case f.Name == "since", f.Name == "from" && strings.HasPrefix(f.Usage, "only "):
+				if flags.Lookup("since") == nil || flags.Lookup("until") == nil {
+					problem = "needs --since and --until"
+				}
 			case inMS && flags.Lookup(stem) == nil:
 				problem = "has no counterpart that takes a duration"
 			case strings.HasPrefix(f.Usage, "ruleset ") && f.Name != "ruleset":

@@ -88,7 +88,7 @@ func (d trial) denyRules(t *testing.T) {
 		callID = regexp.MustCompile(`tcall_\w+`).FindString(d.run(t, 0, "calls list --output json --run "+runID))
 	}
 	d.put(t, "policy", "pol_later", rules)
-	d.run(t, 0, "calls approve "+callID)
+	d.run(t, 0, "calls approve "+runID+" "+callID)
 	d.run(t, 8, "runs watch --output json "+runID, "Nothing was sent", "!tool.call.requested")
 
 	const check = "policy check --ruleset pol_birds --text "

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -204,11 +205,15 @@ func (w *window) ordinarySSN(i, n int) judgement {
 func (w *window) ordinaryEmail(i, n int) judgement {
 	user, domain, _ := strings.Cut(w.buf[i:i+n], "@")
 	switch {
-	case user == "git", user == "hg", user == "svn", strings.HasSuffix(w.buf[:i], "ssh://"), versioned(domain):
+	case user == "git", user == "hg", user == "svn", strings.HasSuffix(w.buf[:i], "ssh://"), versioned(domain),
+		scaledImage.MatchString(domain):
 		return ordinary
 	}
 	return w.remotePath(i + n)
 }
+
+// scaledImage matches what follows the @ in logo@2x.png. None of its extensions is a top-level domain.
+var scaledImage = regexp.MustCompile(`(?i)^\d+x[\w.-]*\.(png|jpe?g|gif|webp|avif|svg|heic|tiff?|bmp|ico|pdf)$`)
 
 // versioned reports whether s begins like a version: v1.2 or 1.2.
 func versioned(s string) bool {

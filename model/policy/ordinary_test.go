@@ -46,3 +46,13 @@ func TestRules_Measurements(t *testing.T) {
 		}
 	}
 }
+
+func TestRules_ScaledImages(t *testing.T) {
+	t.Parallel()
+	rules := MustCompile(t, policy.Default())
+	const images = "logo@2x.png img/a@3x.JPG b@2x-dark.webp c@2x.3fa9.png "
+	in, want := images+"ann@2x.com", images+"[REDACTED:email]"
+	if got, _ := whole(t, rules, in); got != want || stream(t, rules, chunks(in, 1)) != want {
+		t.Errorf("got %q, and streamed %q", got, stream(t, rules, chunks(in, 1)))
+	}
+}

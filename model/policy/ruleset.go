@@ -226,11 +226,15 @@ func (e Expression) compile(prefix, field string) (*expression, int, error) {
 	if err != nil || len(program.Inst) > MaxInstructions {
 		return nil, 0, fault.Invalid(field+".pattern", "The expression is too large; make it simpler.")
 	}
-	first, err := regexp.Compile(e.Pattern)
+	// The limits apply to the pattern as written, so that stored rulesets stay valid.
+	tree = widenSpaces(tree)
+	_, longest = span(tree)
+	pattern := tree.String()
+	first, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, 0, fault.Invalid(field+".pattern", "The expression can't be read: %v.", err)
 	}
-	later, err := regexp.Compile("(?s:.)((?:" + e.Pattern + "))")
+	later, err := regexp.Compile("(?s:.)((?:" + pattern + "))")
 	if err != nil {
 		return nil, 0, fault.Invalid(field+".pattern", "The expression can't be read: %v.", err)
 	}

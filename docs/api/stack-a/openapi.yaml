@@ -7120,6 +7120,7 @@ components:
       required: [agent, tenant_id, correlation_id]
       properties:
         agent: {$ref: "#/components/schemas/ListedAgent"}
+        warnings: {type: array, items: {type: string}, description: "What the agent lacks, as after a put."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     AgentList:

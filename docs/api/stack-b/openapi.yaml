@@ -2219,7 +2219,7 @@ components:
           type: string
           minLength: 1
           maxLength: 1024
-          description: "A regular expression (RE2). It must not match the empty string, and its longest match is at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
+          description: "A regular expression (RE2), in which a space matches any Unicode space. It must not match the empty string, and its longest match is at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
         direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Whether the rule applies to the model's input (`in`), its output (`out`) or `both`."}
     Limits:
       type: object

@@ -20,6 +20,7 @@ func Commands(a *cli.App) []*cobra.Command {
 func agentsCommand(a *cli.App) *cobra.Command {
 	agents := cli.Resource[client.Agent]{
 		Noun: "agent", Argument: "one agent id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin, Rows: agentRows,
+		Managed: (*client.Client).GetAgent,
 	}
 	list := cli.Listing[client.Agent]{
 		Role: cli.RoleUser, Plural: "agents", From: (*client.Client).Agents,

@@ -58,7 +58,13 @@ func memoryListCommand(a *cli.App) *cobra.Command {
 		},
 	}.Command(a, &cobra.Command{
 		Use: "list NAMESPACE", Short: "List the values of a namespace", Example: "  agentos memory list kv",
-		Args:   cli.ExactArgs(1, "one namespace, such as kv"),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if err := cli.ExactArgs(1, "one namespace")(cmd, args); err != nil {
+				return cli.WithHint(err, "agents use kv or, by their memory_owner, kv.agent.AGENT, kv.user.USER or kv.run.RUN; "+
+					"a search tool names its own namespace")
+			}
+			return nil
+		},
 		PreRun: func(_ *cobra.Command, args []string) { namespace = args[0] },
 	})
 }

@@ -13,6 +13,7 @@ import (
 func toolsCommand(a *cli.App) *cobra.Command {
 	tools := cli.Resource[client.Tool]{
 		Noun: "tool", Argument: "one tool id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin, Rows: toolRows,
+		Managed: (*client.Client).GetTool,
 	}
 	list := cli.Listing[client.Tool]{
 		Role: cli.RoleUser, Plural: "tools", From: (*client.Client).Tools,

@@ -83,6 +83,7 @@ the settings that were removed.`,
 				if err := a.PrintResponse(c, func(t *cli.Table) { toolRows(t, stored) }); err != nil {
 					return err
 				}
+				a.WarnOfApply(stored.ID, stored.ManagedBy)
 				warnOfEntitlement(cmd.Context(), a, c.Client, stored)
 				return nil
 			})

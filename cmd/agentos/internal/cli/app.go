@@ -153,7 +153,7 @@ func refuseStrangers(cmd *cobra.Command) {
 			return UsageError("%s needs a command", cmd.CommandPath())
 		}
 		err := &codedError{code: ExitUsage, err: fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])}
-		var near []string
+		near := synonyms(cmd, args[0])
 		for cmd.SuggestionsMinimumDistance = 1; len(near) == 0 && cmd.SuggestionsMinimumDistance <= 2; cmd.SuggestionsMinimumDistance++ {
 			near = cmd.SuggestionsFor(args[0])
 		}

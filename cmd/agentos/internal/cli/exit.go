@@ -117,10 +117,10 @@ const (
 func (a *App) fitting(cmd *cobra.Command, hint string) string {
 	switch hint {
 	case hintNone:
+		if cmd != nil && cmd.CommandPath() == "agentos logs" && a.NamesCluster() {
+			return "a node in production logs to standard error: read that where it runs, with journalctl, docker logs or kubectl logs"
+		}
 		if cmd != nil && cmd.CommandPath() == "agentos status" {
-			if a.apiURL != "" {
-				return "agentos cluster status shows the cluster of the node that --api-url or AGENTOS_API_URL names"
-			}
 			return "agentos up makes one to try things out; agentos cluster status shows a cluster in production"
 		}
 	case hintStatus, hintUp:

@@ -1,6 +1,10 @@
 package cli
 
 import (
+	"regexp"
+	"slices"
+	"strings"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -34,6 +38,35 @@ func standardName(cmd *cobra.Command) string {
 		return "get"
 	}
 	return cmd.Name()
+}
+
+// commandWords matches a command line up to its first flag or id.
+var commandWords = regexp.MustCompile(`\bagentos( [a-z][\w.-]*)+`)
+
+// withStandardNames rewrites the command lines in text to use the names under which help lists them.
+func withStandardNames(root *cobra.Command, text string) string {
+	return commandWords.ReplaceAllStringFunc(text, func(line string) string {
+		words := strings.Fields(line)
+		for i, parent := 1, root; i < len(words); i++ {
+			cmd, _, err := parent.Find(words[i : i+1])
+			if err != nil || cmd == parent {
+				break
+			}
+			words[i], parent = standardName(cmd), cmd
+		}
+		return strings.Join(words, " ")
+	})
+}
+
+// synonyms returns the commands of group that store an object, if verb asks for that.
+func synonyms(group *cobra.Command, verb string) (names []string) {
+	storing := []string{"put", "create", "new"}
+	for _, cmd := range group.Commands() {
+		if name := standardName(cmd); slices.Contains(storing, name) && (verb == "add" || slices.Contains(storing, verb)) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // applyGrammar adds the standard names to all commands below parent, and days to their durations.

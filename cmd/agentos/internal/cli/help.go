@@ -74,13 +74,13 @@ func (a *App) help(cmd *cobra.Command, _ []string) {
 		b.WriteString(strings.Join(Wrap(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
 	}
 	if cmd.Example != "" {
-		fmt.Fprintf(&b, "Examples:\n%s\n\n", cmd.Example)
+		fmt.Fprintf(&b, "Examples:\n%s\n\n", withStandardNames(cmd.Root(), cmd.Example))
 	}
 	if cmd.HasAvailableSubCommands() {
 		listCommands(&b, cmd, columns)
 	}
 	if cmd.Runnable() && !cmd.HasSubCommands() || cmd.Name() == "models" {
-		fmt.Fprintf(&b, "Usage:\n  %s\n\n", cmd.UseLine())
+		fmt.Fprintf(&b, "Usage:\n  %s\n\n", withStandardNames(cmd.Root(), cmd.UseLine()))
 	}
 	if len(cmd.Aliases) > 0 {
 		fmt.Fprintf(&b, "Names:\n  %s\n\n", cmd.NameAndAliases())

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/textproto"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -92,10 +93,17 @@ func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 		return err
 	}
 	if err := objectfile.Decode(raw, noun, v); err != nil {
+		if applyReference.Match(raw) {
+			return Fail(ExitUsage, fmt.Errorf("%s: %w", SourceName(file), err),
+				"only apply reads from_file and from_env: agentos apply --file "+ShellQuote(file))
+		}
 		return UsageError("%s: %w", SourceName(file), err)
 	}
 	return nil
 }
+
+// applyReference matches the members with which a file for apply refers to a value.
+var applyReference = regexp.MustCompile(`\bfrom_(file|env)"?\s*:`)
 
 // SourceName names a file, or standard input for "-", in an error.
 func SourceName(file string) string {

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"reflect"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,8 @@ type Resource[T any] struct {
 	Rows                func(*Table, *T)
 	// Printer, if set, replaces Rows for an object whose output is more than one table.
 	Printer func(context.Context, *Conn, *T) error
+	// Managed reads an object. It is set for the kinds that apply manages, which have a field ManagedBy.
+	Managed func(*client.Client, context.Context, string) (*T, error)
 }
 
 // Group returns cmd, which only contains the commands subs.
@@ -57,6 +60,9 @@ func (r Resource[T]) call(a *App, cmd *cobra.Command, role string, call func(*cl
 		if err != nil {
 			return err
 		}
+		if cmd.Name() == "put" || cmd.Name() == "revert" {
+			a.WarnOfApply(args[0], r.managedBy(v))
+		}
 		return r.show(cmd.Context(), a, c, v)
 	})
 	return cmd
@@ -93,6 +99,7 @@ func (r Resource[T]) Put(a *App, cmd *cobra.Command, clear func(*T), put func(*c
 			if err != nil {
 				return err
 			}
+			a.WarnOfApply(args[0], r.managedBy(stored))
 			return r.show(cmd.Context(), a, c, stored)
 		})
 	}
@@ -114,7 +121,17 @@ func editionOf(v any) string {
 
 // Delete deletes the object that the argument names.
 func (r Resource[T]) Delete(a *App, cmd *cobra.Command, del func(*client.Client, context.Context, string) error) *cobra.Command {
-	a.ActionCommand(cmd, r.WriteRole, r.Argument, "deleted", del)
+	a.ActionCommand(cmd, r.WriteRole, r.Argument, "deleted", func(c *client.Client, ctx context.Context, id string) error {
+		var before *T
+		if r.Managed != nil {
+			before, _ = r.Managed(c, ctx, id) // only for the warning
+		}
+		if err := del(c, ctx, id); err != nil {
+			return err
+		}
+		a.WarnOfApply(id, r.managedBy(before))
+		return nil
+	})
 	switch r.Noun {
 	case "agent", "tool", "ruleset", "route": // which other objects refer to
 		a.NameDependents(cmd, r.Noun, r.WriteRole)
@@ -132,4 +149,20 @@ func (a *App) ActionCommand(cmd *cobra.Command, role, id, done string, do func(*
 		return a.PrintDone(done, args[0])
 	})
 	return cmd
+}
+
+// managedBy returns the set of apply that v belongs to, or "".
+func (r Resource[T]) managedBy(v *T) string {
+	if r.Managed == nil || v == nil {
+		return ""
+	}
+	return reflect.ValueOf(v).Elem().FieldByName("ManagedBy").String()
+}
+
+// WarnOfApply warns after a change to an object that belongs to a set of apply. set may be "".
+func (a *App) WarnOfApply(id, set string) {
+	if set != "" {
+		a.Say("warning: %s belongs to the set %s; the next apply undoes this unless you change its files too",
+			Escape(id), Escape(set))
+	}
 }

@@ -35,7 +35,11 @@ func Status(ctx context.Context, a *cli.App) error {
 	}
 	for _, m := range view.Members {
 		if err == nil && (m.Status != "alive" || m.State != "active" || m.Diverged) {
-			err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("%s is not ready", cli.Escape(m.StackID)), "")
+			hint := ""
+			if m.State == "draining" {
+				hint = undrainHint(m.StackID)
+			}
+			err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("%s is not ready", cli.Escape(m.StackID)), hint)
 		}
 	}
 	return err
@@ -54,7 +58,14 @@ func showReadiness(ctx context.Context, a *cli.App, c *cli.Conn, hint string) er
 		}
 	})
 	if err == nil && !r.Ready() {
+		if r.Drained() {
+			hint = undrainHint("NODE")
+		}
 		err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("the node takes no work: %s", r.Status), hint)
 	}
 	return err
+}
+
+func undrainHint(node string) string {
+	return "agentos cluster drain " + cli.Escape(node) + " --undo lets it take runs again"
 }

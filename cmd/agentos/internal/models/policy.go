@@ -15,6 +15,7 @@ func policyCommand(a *cli.App) *cobra.Command {
 	rulesets := cli.Resource[client.Ruleset]{
 		Noun: "ruleset", Argument: "one ruleset id",
 		ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: rulesetRows,
+		Managed: (*client.Client).GetRuleset,
 	}
 	list := cli.Listing[client.Ruleset]{
 		Role: cli.RoleTenantAdmin, Plural: "rulesets", From: (*client.Client).Rulesets,

@@ -56,6 +56,8 @@ rows for a spreadsheet.`,
 	cmd.Flags().StringVar(&q.Window, "window", "", "day or month; day when left out")
 	cmd.Flags().StringVar(&from, "from", "", "only from this day on, such as 2026-12-01 (UTC); this month when left out")
 	cmd.Flags().StringVar(&to, "to", "", "only up to and including this day")
+	cli.AliasFlag(cmd.Flags(), "from", "since")
+	cli.AliasFlag(cmd.Flags(), "to", "until")
 	return cmd
 }
 

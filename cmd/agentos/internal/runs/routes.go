@@ -16,6 +16,7 @@ func routesCommand(a *cli.App) *cobra.Command {
 	routes := cli.Resource[client.Route]{
 		Noun: "route", Argument: "one route id",
 		ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: routeRows,
+		Managed: (*client.Client).GetRoute,
 	}
 	list := cli.Listing[client.Route]{
 		Role: cli.RoleTenantAdmin, Plural: "routes", From: (*client.Client).Routes,

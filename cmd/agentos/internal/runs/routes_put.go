@@ -54,6 +54,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 				}
 				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
 				if err == nil {
+					a.WarnOfApply(put.ID, put.ManagedBy)
 					warnOfRoute(cmd.Context(), a, c, put)
 					warnOfRedaction(cmd.Context(), a, c, put.Redact)
 				}

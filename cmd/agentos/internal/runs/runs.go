@@ -224,7 +224,7 @@ func waitsFor(r *client.Run) string {
 func runsListCommand(a *cli.App) *cobra.Command {
 	var f client.RunFilter
 	var labels []string
-	var since string
+	var since, until string
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
 		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome"},
@@ -248,7 +248,7 @@ you give --all or --label, and replays, unless you give --all. JSON output inclu
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
 			f.Labels, err = labelFlags(labels)
-			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From))
+			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From), cli.ParseTimeFlag("--until", until, &f.To))
 		},
 	})
 	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
@@ -257,6 +257,7 @@ you give --all or --label, and replays, unless you give --all. JSON output inclu
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
 	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d")
+	cmd.Flags().StringVar(&until, "until", "", "only runs created before this time")
 	cmd.Flags().BoolVar(&f.FailedCalls, "failed-calls", false, "only runs with a tool call that failed, timed out or was denied")
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "only runs with this label, KEY=VALUE; may be repeated")
 	return cmd

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
@@ -16,6 +17,7 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 	all := cli.Resource[client.Schedule]{
 		Noun: "schedule", Argument: "one schedule id",
 		ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: scheduleRows,
+		Managed: (*client.Client).GetSchedule,
 	}
 	list := cli.Listing[client.Schedule]{
 		Role: cli.RoleUser, Plural: "schedules", From: (*client.Client).Schedules,
@@ -110,6 +112,18 @@ you. A file has the fields that "schedules get --output yaml" prints.`,
 
 func scheduleRows(t *cli.Table, v *client.Schedule) {
 	t.Row("schedule", v.ID)
+	var run struct {
+		AgentID string          `json:"agent_id"`
+		Input   json.RawMessage `json:"input"`
+	}
+	if json.Unmarshal(v.RunRequest, &run) == nil {
+		var input struct {
+			Text string `json:"text"`
+		}
+		_ = json.Unmarshal(run.Input, &input) // any other input is shown as JSON
+		t.Row("agent", run.AgentID)
+		t.Row("input", cmp.Or(input.Text, string(run.Input)))
+	}
 	t.Row("cron", v.Cron+" in "+v.Timezone)
 	t.Row("overlap", v.Overlap)
 	t.Row("status", strings.TrimSuffix(v.Status+": "+v.PausedBecause, ": "))

@@ -16,6 +16,7 @@ func webhooksCommand(a *cli.App) *cobra.Command {
 	hooks := cli.Resource[client.Webhook]{
 		Noun: "webhook", Argument: "one webhook id",
 		ReadRole: cli.RoleTenantAdmin, WriteRole: cli.RoleTenantAdmin, Rows: webhookRows,
+		Managed: (*client.Client).GetWebhook,
 	}
 	list := cli.Listing[client.Webhook]{
 		Role: cli.RoleTenantAdmin, Plural: "webhooks", From: (*client.Client).Webhooks,

@@ -61,6 +61,8 @@ func auditListCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create")
 	cmd.Flags().StringVar(&from, "from", "", "only from this date or time on, such as 2026-12-01 (UTC unless it has an offset)")
 	cmd.Flags().StringVar(&to, "to", "", "only before this date or time")
+	cli.AliasFlag(cmd.Flags(), "from", "since")
+	cli.AliasFlag(cmd.Flags(), "to", "until")
 	cmd.Flags().BoolVar(&f.Newest, "newest", false, "newest first")
 	cmd.Flags().BoolVar(&oneALine, "lines", false, "print each record as JSON on one line, as verify --file reads it")
 	return cmd

@@ -46,6 +46,11 @@ func keysCommand(a *cli.App) *cobra.Command {
 		run := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			useContextTenant(cmd.Context(), a)
+			if cmd.Name() == "list" {
+				if err := checkTenant(cmd.Context(), a); err != nil && !fault.Is(err, fault.Forbidden) {
+					return err
+				}
+			}
 			return run(cmd, args)
 		}
 	}
@@ -64,6 +69,14 @@ func useContextTenant(ctx context.Context, a *cli.App) {
 			a.Tenant = own
 		}
 		return nil
+	})
+}
+
+// checkTenant reads the tenant, because a node returns an empty list of keys for an unknown one.
+func checkTenant(ctx context.Context, a *cli.App) error {
+	return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
+		_, err := c.GetTenant(ctx, keysTenant(a))
+		return err
 	})
 }
 
