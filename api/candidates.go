@@ -98,5 +98,5 @@ func (c *call) replayRun() error {
 	if err != nil {
 		return err
 	}
-	return c.result(index, nil, c.posted(repeated), member{"run", r})
+	return c.replyCreated(r, repeated, index)
 }

@@ -289,8 +289,11 @@ func (c *call) againIfCurrent() (func(context.Context) error, error) {
 }
 
 // again returns a function that checks the caller's rights again while a stream is open.
-func (c *call) again() (func(context.Context) error, error) {
-	s, auth, source, route, scope := c.s, c.auth, c.source(), c.route, c.route.Scope
+func (c *call) again() (func(context.Context) error, error) { return c.againWith(c.route.Scope) }
+
+// againWith is like again, for another scope than the route's.
+func (c *call) againWith(scope tenancy.Scope) (func(context.Context) error, error) {
+	s, auth, source, route := c.s, c.auth, c.source(), c.route
 	if p := c.peer; p != nil {
 		opened := *p
 		return func(ctx context.Context) error {

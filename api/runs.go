@@ -46,7 +46,10 @@ func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
 		return c.reply(http.StatusOK, member{"dry_run", dry})
 	}
 	r, replayed, index, err := c.s.o.Runs.Create(c.ctx(), by, agentID, req, meta)
-	return c.result(index, err, c.posted(replayed), member{"run", r})
+	if err != nil {
+		return err
+	}
+	return c.replyCreated(r, replayed, index)
 }
 
 func (c *call) getRun() error {

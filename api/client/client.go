@@ -82,6 +82,9 @@ type Call struct {
 	// IfMatch is the ETag of an earlier Answer: the node changes a definition only if it is still as it was then, and otherwise returns a
 	// conflict. IfNoneMatch "*" only makes new ones. Both count for PUT, PATCH and DELETE.
 	IfMatch, IfNoneMatch string
+	// Wait makes a call that creates a run return once the run has ended or waits for a person, or
+	// after this time, rounded up to seconds. A node may answer sooner, so check the run's status.
+	Wait time.Duration
 	// Answer, if set, receives the response of each call, including failed ones; after several calls it holds the last.
 	Answer *Answer
 }

@@ -106,7 +106,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 		}
 	}
 	late, noticed := time.Now().Add(Notice), func() {}
-	if c.o.Delayed != nil && !r.Slow {
+	if c.o.Delayed != nil && !r.Slow && c.waitSeconds(r) == 0 {
 		noticed = notice(c.o.Delayed)
 		defer noticed()
 	}
@@ -178,11 +178,20 @@ func pause(ctx context.Context, try int, floor time.Duration) bool {
 	return retry.Wait(ctx, nil, wait)
 }
 
+// waitSeconds returns how long the node is asked to hold its response to r. None waits over an hour.
+func (c *Client) waitSeconds(r Request) int {
+	if r.Method != http.MethodPost || c.call.Wait <= 0 {
+		return 0
+	}
+	return int((min(c.call.Wait, time.Hour) + time.Second - 1) / time.Second)
+}
+
 // try makes one attempt.
 func (c *Client) try(ctx context.Context, r Request, body []byte) (*Answer, error) {
 	if c.o.Timeout > 0 && !r.Slow {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, c.o.Timeout, fmt.Errorf("no answer within %v: %w", c.o.Timeout, os.ErrDeadlineExceeded))
+		timeout := c.o.Timeout + time.Duration(c.waitSeconds(r))*time.Second
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v: %w", timeout, os.ErrDeadlineExceeded))
 		defer cancel()
 	}
 	resp, err := c.send(ctx, r, body, "application/json")
@@ -234,6 +243,9 @@ func (c *Client) send(ctx context.Context, r Request, body []byte, accept string
 	}
 	if c.call.MinIndex > 0 {
 		set("X-AgentOS-Index", strconv.FormatUint(c.call.MinIndex, 10))
+	}
+	if seconds := c.waitSeconds(r); seconds > 0 {
+		set("Prefer", "wait="+strconv.Itoa(seconds))
 	}
 	if r.after > 0 {
 		set("Last-Event-ID", strconv.FormatUint(r.after, 10))

@@ -31,6 +31,14 @@ components:
       in: header
       description: Must be the credential's own tenant. Only a platform admin's service principal may name another. At most once.
       schema: {$ref: "#/components/schemas/Name"}
+    Prefer:
+      name: Prefer
+      in: header
+      description: >-
+        `wait=SECONDS` (RFC 7240) holds the answer until the run has ended or waits for a person, for at most that time and
+        at most an hour. It needs `runs:read`. A node may answer sooner, so check the run's status.
+      schema: {type: string}
+      example: wait=30
     CorrelationHeader:
       name: X-Correlation-Id
       in: header
@@ -82,6 +90,9 @@ components:
       schema: {type: string}
 
   headers:
+    PreferenceApplied:
+      description: "`wait=SECONDS`, if the node has waited as `Prefer` asked."
+      schema: {type: string}
     RequestId:
       description: Of this one exchange.
       required: true

@@ -59,6 +59,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/AgentId"
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -71,13 +72,14 @@ paths:
               text: {externalValue: examples/runs-create.request.json}
       responses:
         "201":
-          description: The run, queued.
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/RunAnswer"}
@@ -91,6 +93,7 @@ paths:
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
             application/json:
@@ -332,6 +335,7 @@ paths:
       x-agentos-scope: runs:create
       parameters:
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -344,13 +348,14 @@ paths:
               one: {externalValue: examples/runs-replay.request.json}
       responses:
         "201":
-          description: The run, queued.
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/RunAnswer"}
@@ -364,6 +369,7 @@ paths:
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
             application/json:
@@ -1023,6 +1029,7 @@ paths:
       x-agentos-scope: agents:write
       parameters:
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -1035,13 +1042,14 @@ paths:
               one: {externalValue: examples/agents-try.request.json}
       responses:
         "201":
-          description: The run, queued.
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/RunAnswer"}
@@ -1055,6 +1063,7 @@ paths:
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
             application/json:
