@@ -20,7 +20,7 @@ const (
 )
 
 // packAbout is pack with a note as the first file; there is none if about is nil.
-func packAbout(fs vfs.FS, dir string, about []byte) (*archive, error) {
+func packAbout(fs vfs.FS, dir string, about []byte, patches []Patch) (*archive, error) {
 	if about != nil {
 		if len(about) > maxAbout {
 			return nil, fmt.Errorf("storage: the note of a backup has %d bytes, and may have %d", len(about), maxAbout)
@@ -29,7 +29,7 @@ func packAbout(fs vfs.FS, dir string, about []byte) (*archive, error) {
 			return nil, err
 		}
 	}
-	return pack(fs, dir)
+	return pack(fs, dir, patches)
 }
 
 // ReadAbout returns the note of a backup, or nil if it has none, and a reader of the whole backup for Restore or Check.

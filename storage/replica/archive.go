@@ -42,53 +42,69 @@ func (a *archive) Close() error {
 	return err
 }
 
-// pack returns a stream of the files in dir, which must not change meanwhile.
-func pack(fs vfs.FS, dir string) (*archive, error) {
+// archiveEntry is one file of an archive.
+type archiveEntry struct {
+	name  string
+	size  int64
+	write func(io.Writer) error
+}
+
+// pack returns a stream of the files in dir, which must not change meanwhile, and of the patches.
+func pack(fs vfs.FS, dir string, patches []Patch) (*archive, error) {
 	names, err := fs.List(dir)
 	if err != nil {
 		return nil, err
 	}
 	sort.Strings(names)
-	sizes, size, sums := make([]int64, len(names)), int64(0), int64(0)
-	for i, name := range names {
-		info, err := fs.Stat(fs.PathJoin(dir, name))
+	var entries []archiveEntry
+	for _, name := range names {
+		path := fs.PathJoin(dir, name)
+		info, err := fs.Stat(path)
 		if err != nil {
 			return nil, err
 		}
-		sizes[i] = info.Size()
-		size += 512 + padded(sizes[i])
-		sums += int64(len(sumsLine(0, name)))
+		entries = append(entries, archiveEntry{name, info.Size(), func(w io.Writer) error {
+			f, err := fs.Open(path)
+			if err != nil {
+				return err
+			}
+			_, err = io.Copy(w, f)
+			return errors.Join(err, f.Close())
+		}})
+	}
+	for i, p := range patches {
+		entries = append(entries, p.entry(i))
+	}
+	var size, sums int64
+	for _, e := range entries {
+		size += 512 + padded(e.size)
+		sums += int64(len(sumsLine(0, e.name)))
 	}
 	size += 512 + padded(sums) + 1024
 	r, w := io.Pipe()
 	a := &archive{PipeReader: r, size: size, done: make(chan struct{})}
 	go func() {
 		defer close(a.done)
-		_ = w.CloseWithError(writeArchive(w, fs, dir, names, sizes))
+		_ = w.CloseWithError(writeArchive(w, entries))
 	}()
 	return a, nil
 }
 
-func writeArchive(w io.Writer, fs vfs.FS, dir string, names []string, sizes []int64) error {
+func writeArchive(w io.Writer, entries []archiveEntry) error {
 	t := tar.NewWriter(w)
 	var sums strings.Builder
-	for i, name := range names {
-		if err := t.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: sizes[i], Format: tar.FormatUSTAR}); err != nil {
-			return err
-		}
-		f, err := fs.Open(fs.PathJoin(dir, name))
-		if err != nil {
+	for _, e := range entries {
+		if err := t.WriteHeader(&tar.Header{Name: e.name, Mode: 0o600, Size: e.size, Format: tar.FormatUSTAR}); err != nil {
 			return err
 		}
 		sum := crc32.New(castagnoli)
-		n, err := io.Copy(t, io.TeeReader(f, sum))
-		if err = errors.Join(err, f.Close()); err != nil {
+		if err := e.write(io.MultiWriter(t, sum)); err != nil {
 			return err
 		}
-		if n != sizes[i] {
-			return fmt.Errorf("storage: %s changed while it was sent", name)
+		if err := t.Flush(); err != nil { // also if it was shorter than announced
+			return fmt.Errorf("storage: sending %s: %w", e.name, err)
 		}
-		sums.WriteString(sumsLine(sum.Sum32(), name))
+		sums.WriteString(sumsLine(sum.Sum32(), e.name))
 	}
 	if err := t.WriteHeader(&tar.Header{Name: sumsName, Mode: 0o600, Size: int64(sums.Len()), Format: tar.FormatUSTAR}); err != nil {
 		return err

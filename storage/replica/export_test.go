@@ -93,7 +93,7 @@ func (s *Store) Barrier() error { return s.raft.Barrier(0).Error() }
 // the term in which OpenSnapshot was called.
 func (s *Store) OpenSnapshot(id string) (send func() error, err error) {
 	term := s.raft.CurrentTerm()
-	meta, state, err := s.openCheckpoint(nil)
+	meta, state, err := s.openCheckpoint(nil, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,11 @@ func (s *Store) Backup(ctx context.Context) (*Backup, error) { return s.BackupAb
 
 // BackupAbout is Backup with a note at the beginning of the stream, of at most 64 KiB, which ReadAbout returns.
 func (s *Store) BackupAbout(ctx context.Context, about []byte) (*Backup, error) {
+	return s.BackupPatched(ctx, about, nil)
+}
+
+// BackupPatched is BackupAbout with the patches that patcher returns, unless that is nil.
+func (s *Store) BackupPatched(ctx context.Context, about []byte, patcher Patcher) (*Backup, error) {
 	if s.stopped() || s.failed.Load() {
 		return nil, storage.Closed()
 	}
@@ -36,7 +41,7 @@ func (s *Store) BackupAbout(ctx context.Context, about []byte) (*Backup, error) 
 		return nil, err
 	}
 	s.backupMu.Lock()
-	m, r, err := s.openCheckpoint(about)
+	m, r, err := s.openCheckpoint(about, patcher)
 	if err != nil {
 		s.backupMu.Unlock()
 		return nil, err
@@ -101,6 +106,9 @@ func (s *Store) adoptBackup(path string) error {
 	s.cur = newState(db, path)
 	if s.fsm.m, s.fsm.conf, err = readMeta(db); err != nil {
 		return damaged("the backup", err)
+	}
+	if err := s.applyPatches(db, path); err != nil {
+		return err
 	}
 	if err := s.claim(db, s.fsm.m); err != nil {
 		return err

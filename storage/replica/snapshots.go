@@ -57,7 +57,7 @@ func (p snapshots) Create(_ raft.SnapshotVersion, index, term uint64, _ raft.Con
 // Open implements raft.SnapshotStore. Raft calls it to send the state to a member, and to pass a received snapshot to Restore.
 func (p snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if id == flushedID {
-		return p.s.openCheckpoint(nil)
+		return p.s.openCheckpoint(nil, nil)
 	}
 	p.s.installMu.Lock()
 	in := p.s.received
@@ -122,7 +122,7 @@ func (s *Store) noteFlushed(at flushed) {
 }
 
 // openCheckpoint creates a checkpoint and returns it as a stream, with a note if about is set.
-func (s *Store) openCheckpoint(about []byte) (*raft.SnapshotMeta, *archive, error) {
+func (s *Store) openCheckpoint(about []byte, patcher Patcher) (*raft.SnapshotMeta, *archive, error) {
 	if !s.disk.hasRoom(s.disk.lower) {
 		return nil, nil, errNoRoom()
 	}
@@ -130,7 +130,11 @@ func (s *Store) openCheckpoint(about []byte) (*raft.SnapshotMeta, *archive, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	out, err := packAbout(s.disk, dir, about)
+	var out *archive
+	patches, err := s.patchesOf(dir, patcher)
+	if err == nil {
+		out, err = packAbout(s.disk, dir, about, patches)
+	}
 	if err != nil {
 		return nil, nil, errors.Join(err, s.disk.RemoveAll(dir))
 	}
