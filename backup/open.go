@@ -93,7 +93,7 @@ func (s Source) find(ctx context.Context) (at place, name, full string, done fun
 
 func (s Source) findObject(ctx context.Context) (at place, name, full string, done func(), err error) {
 	v := new(*s.S3)
-	if err := cmp.Or(v.complete(), v.validate()); err != nil {
+	if err := v.Complete("backup_target.s3"); err != nil {
 		return nil, "", "", nil, err
 	}
 	if v.SecretKey == nil && v.Credentials == "" {

@@ -44,7 +44,7 @@ func openBucket(ctx context.Context, s *S3, policy safehttp.Policy) (*bucket, er
 		return nil, err
 	}
 	b := &bucket{transport: policy.Transport(), name: s.Bucket, prefix: s.Prefix}
-	b.transport.ResponseHeaderTimeout = stall
+	b.transport.ResponseHeaderTimeout, b.transport.MaxIdleConnsPerHost = stall, 16
 	switch s.Encryption {
 	case EncryptS3:
 		b.encryption = encrypt.NewSSE()

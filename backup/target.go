@@ -127,7 +127,7 @@ func (t *Target) complete() error {
 		return fault.Invalid("backup_target.keep_days", "keep_days is from 0, which sets no limit, to %d.", maxKeep)
 	}
 	if t.S3 != nil {
-		if err := t.S3.complete(); err != nil {
+		if err := t.S3.complete(targetS3); err != nil {
 			return err
 		}
 	}
@@ -135,32 +135,39 @@ func (t *Target) complete() error {
 	case t.S3 != nil && t.Directory != "":
 		return fault.Invalid("backup_target.s3", "A backup target has either a directory or s3.")
 	case t.S3 != nil:
-		return t.S3.validate()
+		return t.S3.validate(targetS3)
 	case !filepath.IsAbs(t.Directory) || len(t.Directory) > maxText || strings.ContainsRune(t.Directory, 0):
 		return fault.Invalid("backup_target.directory", "directory is an absolute path, the same on all nodes.")
 	}
 	return nil
 }
 
+// targetS3 begins the paths of the fields of a target's bucket.
+const targetS3 = "backup_target.s3."
+
+// Complete sets the defaults and validates s. field is its path in the request.
+func (s *S3) Complete(field string) error {
+	return cmp.Or(s.complete(field+"."), s.validate(field+"."))
+}
+
 // complete sets the defaults, and refuses what is missing or too long.
-func (s *S3) complete() error {
+func (s *S3) complete(at string) error {
 	s.Region = cmp.Or(s.Region, defaultRegion)
 	for _, v := range []struct{ name, text string }{{"endpoint", s.Endpoint}, {"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
 		if v.text == "" && v.name != "access_key_id" || len(v.text) > maxText {
-			return fault.Invalid("backup_target.s3."+v.name, "%s has 1 to %d bytes.", v.name, maxText)
+			return fault.Invalid(at+v.name, "%s has 1 to %d bytes.", v.name, maxText)
 		}
 	}
 	if len(s.Prefix) > maxPrefix {
-		return fault.Invalid("backup_target.s3.prefix", "prefix has up to %d bytes.", maxPrefix)
+		return fault.Invalid(at+"prefix", "prefix has up to %d bytes.", maxPrefix)
 	}
 	if s.SecretKey != nil && (*s.SecretKey == "" || len(*s.SecretKey) > maxSecret) {
-		return fault.Invalid("backup_target.s3.secret_access_key", "secret_access_key has 1 to %d bytes.", maxSecret)
+		return fault.Invalid(at+"secret_access_key", "secret_access_key has 1 to %d bytes.", maxSecret)
 	}
-	return s.validateOptions()
+	return s.validateOptions(at)
 }
 
-func (s *S3) validateOptions() error {
-	const at = "backup_target.s3."
+func (s *S3) validateOptions(at string) error {
 	switch {
 	case s.Credentials != "" && s.Credentials != FromEnvironment && s.Credentials != FromWebIdentity:
 		return fault.Invalid(at+"credentials", "credentials is environment or web_identity.")
@@ -171,25 +178,25 @@ func (s *S3) validateOptions() error {
 	case s.KMSKeyID != "" && s.Encryption != EncryptKMS, len(s.KMSKeyID) > maxText, !httpguts.ValidHeaderFieldValue(s.KMSKeyID):
 		return fault.Invalid(at+"kms_key_id", "kms_key_id is one line of up to %d bytes, and goes with the encryption aws:kms.", maxText)
 	case s.Credentials != "" && (s.AccessKeyID != "" || s.SecretKey != nil):
-		return fault.Invalid(at+"credentials", "A target has either credentials or an access key.")
+		return fault.Invalid(at+"credentials", "A bucket has either credentials or an access key.")
 	case s.Credentials == "" && s.AccessKeyID == "":
-		return fault.Invalid(at+"access_key_id", "A target needs access_key_id, or credentials.")
+		return fault.Invalid(at+"access_key_id", "A bucket needs access_key_id, or credentials.")
 	}
 	return nil
 }
 
-func (s *S3) validate() error {
+func (s *S3) validate(at string) error {
 	u, err := url.Parse(s.Endpoint)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
-		return fault.Invalid("backup_target.s3.endpoint", "endpoint is https://HOST or https://HOST:PORT, without a bucket.")
+		return fault.Invalid(at+"endpoint", "endpoint is https://HOST or https://HOST:PORT, without a bucket.")
 	}
 	for _, v := range []struct{ name, text string }{{"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
 		if strings.ContainsAny(v.text, " /\r\n\t") {
-			return fault.Invalid("backup_target.s3."+v.name, "%s has white space or a slash.", v.name)
+			return fault.Invalid(at+v.name, "%s has white space or a slash.", v.name)
 		}
 	}
 	if strings.HasPrefix(s.Prefix, "/") || strings.ContainsAny(s.Prefix, "\r\n\x00") {
-		return fault.Invalid("backup_target.s3.prefix", "prefix doesn't begin with a slash, and is one line.")
+		return fault.Invalid(at+"prefix", "prefix doesn't begin with a slash, and is one line.")
 	}
 	return nil
 }

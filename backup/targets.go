@@ -129,31 +129,35 @@ func (t *Targets) seal(ctx context.Context, name string, s *S3) (err error) {
 			return err
 		}
 	}
+	return s.Seal(t.o.Seal, purpose(name))
+}
+
+// Seal replaces the secrets of s by their stored form.
+func (s *S3) Seal(key Sealer, purpose string) (err error) {
 	if s.Sealed, s.SealedToken = nil, nil; s.SecretKey == nil {
 		return nil
 	}
-	if t.o.Seal == nil {
+	if key == nil {
 		return noSeal()
 	}
-	s.Sealed, err = t.o.Seal.Seal(purpose(name), []byte(*s.SecretKey))
+	s.Sealed, err = key.Seal(purpose, []byte(*s.SecretKey))
 	if err == nil && s.SessionToken != nil {
-		s.SealedToken, err = t.o.Seal.Seal(purpose(name), []byte(*s.SessionToken))
+		s.SealedToken, err = key.Seal(purpose, []byte(*s.SessionToken))
 	}
 	s.SecretKey, s.SessionToken = nil, nil
 	return err
 }
 
-// unseal returns a target's bucket with its secrets in plain form.
-func (t *Targets) unseal(v *Target) (*S3, error) {
-	s := *v.S3
+// Unseal returns a copy of s with its secrets in plain form.
+func (s S3) Unseal(key Sealer, purpose string) (*S3, error) {
 	for plain, sealed := range map[**string][]byte{&s.SecretKey: s.Sealed, &s.SessionToken: s.SealedToken} {
 		if sealed == nil {
 			continue
 		}
-		if t.o.Seal == nil {
+		if key == nil {
 			return nil, noSeal()
 		}
-		text, err := t.o.Seal.Open(purpose(v.Name), sealed)
+		text, err := key.Open(purpose, sealed)
 		if err != nil {
 			return nil, err
 		}

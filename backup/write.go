@@ -141,7 +141,7 @@ func (t *Targets) open(ctx context.Context, v *Target) (at place, closePlace fun
 	if v.S3 == nil {
 		return directory(v.Directory), func() {}, nil
 	}
-	s, err := t.unseal(v)
+	s, err := v.S3.Unseal(t.o.Seal, purpose(v.Name))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -155,12 +155,19 @@ func (t *Targets) open(ctx context.Context, v *Target) (at place, closePlace fun
 // reason returns the text of an error at a target, bounded and without secrets that a server may
 // have repeated.
 func (t *Targets) reason(v *Target, err error) string {
+	var s *S3
+	if v.S3 != nil {
+		s, _ = v.S3.Unseal(t.o.Seal, purpose(v.Name))
+	}
+	return s.redact(err)
+}
+
+// redact is like reason. s holds its secrets in plain form, or is nil.
+func (s *S3) redact(err error) string {
 	text := strings.ToValidUTF8(err.Error(), "?")
 	secrets := []string{os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN")}
-	if v.S3 != nil {
-		if s, err := t.unseal(v); err == nil {
-			secrets = append(secrets, *cmp.Or(s.SecretKey, new(string)), *cmp.Or(s.SessionToken, new(string)))
-		}
+	if s != nil {
+		secrets = append(secrets, *cmp.Or(s.SecretKey, new(string)), *cmp.Or(s.SessionToken, new(string)))
 	}
 	for _, secret := range secrets {
 		if secret != "" {
