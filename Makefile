@@ -131,7 +131,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle operations joins linearizable kills upgrades cluster onenode federation suites kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle operations joins linearizable kills bucket upgrades cluster onenode federation suites kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -150,8 +150,9 @@ part.operations   = -run TestOperations ./tests/cluster
 part.joins        = -parallel 1 -run TestJoin_ ./tests/cluster
 part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
 part.kills        = -run '$(KILLS)' ./tests/cluster
+part.bucket       = -run TestFileBucket_ ./tests/cluster
 part.upgrades     = -run '$(UPGRADES)' ./tests/cluster
-part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
+part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
 part.onenode      = ./tests/faults
 part.federation   = ./tests/federation
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk monitoring models browser bench)

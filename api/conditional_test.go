@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // conditional returns a request with a precondition.
@@ -37,6 +38,7 @@ func TestServer_Preconditions(t *testing.T) {
 		"/v1/memory/notes/x":             `{"value":1}`,
 		"/v1/admin/issuers/work":         issuerBody,
 		"/v1/admin/backup-targets/x":     `{"backup_target":{"directory":"` + t.TempDir() + `"}}`,
+		"/v1/admin/file-bucket":          s3server.Settings("https://s3.invalid"),
 		"/v1/admin/backends/x":           `{"backend":{"kind":"openai","url":"` + models.URL + `/v1"}}`,
 		"/v1/admin/tenants/tnt_b":        `{"tenant_update":{"display_name":"x"}}`,
 		"/v1/admin/tenants/tnt_b/quotas": `{"quota_config":{}}`,

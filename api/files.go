@@ -55,6 +55,32 @@ func (c *call) fileContent() error {
 		return err
 	}
 	c.index = index
+	if c.r.Method == http.MethodHead {
+		c.fileHeaders(f)
+		c.w.WriteHeader(http.StatusOK)
+		return nil
+	}
+	rc := http.NewResponseController(c.w)
+	err = c.s.o.Files.Content(c.ctx(), f, func(piece []byte) error {
+		if !c.wrote {
+			c.fileHeaders(f)
+		}
+		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout))
+		_, err := c.w.Write(piece)
+		return err
+	})
+	if !c.wrote {
+		return err
+	}
+	if err != nil {
+		panic(http.ErrAbortHandler) // the reader must not take a part for the whole
+	}
+	_ = rc.SetWriteDeadline(time.Time{})
+	return nil
+}
+
+// fileHeaders begins the response with a file's bytes.
+func (c *call) fileHeaders(f *file.File) {
 	c.outHeaders()
 	h := c.w.Header()
 	h.Set("Content-Type", f.ContentType())
@@ -62,21 +88,6 @@ func (c *call) fileContent() error {
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.Name}))
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
 	c.wrote, c.status = true, http.StatusOK
-	if c.r.Method == http.MethodHead {
-		c.w.WriteHeader(http.StatusOK)
-		return nil
-	}
-	rc := http.NewResponseController(c.w)
-	err = c.s.o.Files.Content(c.ctx(), f, func(piece []byte) error {
-		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout))
-		_, err := c.w.Write(piece)
-		return err
-	})
-	if err != nil {
-		panic(http.ErrAbortHandler) // the reader must not take a part for the whole
-	}
-	_ = rc.SetWriteDeadline(time.Time{})
-	return nil
 }
 
 // checkFileScope refuses a model call with uploaded files if the caller may not read them, because

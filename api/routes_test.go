@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/oidc"
 	"github.com/nexixai/agentos/tests/ports"
+	"github.com/nexixai/agentos/tests/s3server"
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
@@ -77,6 +78,10 @@ var samples = map[string]sample{
 	"POST /v1/admin/cluster:retire-ca":                  {status: 200},
 	"POST /v1/admin/cluster:finalize":                   {status: 200},
 	"POST /v1/admin/backup":                             {status: 200},
+	"GET /v1/admin/file-bucket":                         {status: 200},
+	"PUT /v1/admin/file-bucket":                         {status: 200, body: s3server.Settings("https://s3.invalid")},
+	"DELETE /v1/admin/file-bucket":                      {status: 204},
+	"POST /v1/admin/file-bucket:move":                   {status: 200},
 	"GET /v1/admin/backup-targets":                      {status: 200},
 	"GET /v1/admin/backup-targets/{name}":               {status: 200},
 	"PUT /v1/admin/backup-targets/{name}":               {status: 200, body: `{"backup_target":{"directory":"/mnt/backups"}}`},
@@ -290,6 +295,11 @@ func eachRoute(t *testing.T, test func(t *testing.T, w *world, r api.Route, s sa
 			}
 			if strings.Contains(r.Template, "/backup-targets/") {
 				_, _, _, err := w.backups.Put(t.Context(), actor("tnt_a"), backup.Target{Name: values["name"], Directory: "/mnt/backups"})
+				w.must(err)
+			}
+			if strings.Contains(r.Template, "/file-bucket") {
+				s3 := backup.S3{Endpoint: "https://s3.invalid", Bucket: "files", Credentials: backup.FromEnvironment}
+				_, _, err := w.bucket.Put(t.Context(), actor("tnt_a"), s3)
 				w.must(err)
 			}
 			if strings.Contains(r.Template, "/calls/") {

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
@@ -78,9 +79,10 @@ type Options struct {
 	// Schedules stores when runs are to be created, and creates them.
 	Schedules *schedule.Service
 	// Files stores what messages refer to.
-	Files  *file.Service
-	Memory *memory.Store
-	Models Models
+	Files      *file.Service
+	FileBucket *bucket.Service
+	Memory     *memory.Store
+	Models     Models
 	// Backends stores the model backends that are connected while nodes run.
 	Backends *backend.Backends
 	// Backups stores where backups are written, and writes them.

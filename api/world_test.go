@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/loop"
@@ -54,6 +55,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/oidc"
+	"github.com/nexixai/agentos/tests/s3server"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -70,6 +72,7 @@ type world struct {
 	periods   *audit.Retention
 	webhooks  *webhook.Service
 	files     *file.Service
+	bucket    *bucket.Service
 	schedules *schedule.Service
 	memory    *memory.Store
 	catalog   *agent.Catalog
@@ -138,7 +141,12 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Addresses: func() []string { return []string{w.federation} },
 	})
 	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: oidc.Define(reg)})
-	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands, Tokens: w.issuers})
+	w.bucket = bucket.New(bucket.Options{
+		Store: w.store, Commands: bucket.Define(reg), ClusterID: "clu_a", Seal: trust.NewSealKey(), Objects: new(s3server.Bucket),
+	})
+	w.files = file.New(file.Options{Store: w.store, Commands: file.Define(reg), Bucket: w.bucket})
+	exporters := map[string]tenancy.Exporter{file.ExportedContent: w.files.ExportContent}
+	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands, Tokens: w.issuers, Exporters: exporters})
 	w.periods = audit.NewRetention(audit.RetentionOptions{Store: w.store, Commands: audit.Define(reg), Signer: unsigned{}})
 	w.memory = memory.New(memory.Options{Store: w.store, Commands: memoryCommands})
 	w.sets = policy.NewRulesets(w.store, policyCommands, zap.NewNop())
@@ -151,7 +159,6 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Store: w.store, Commands: backup.Define(reg), Seal: trust.NewSealKey(),
 		Backup: func(context.Context) (*replica.Backup, error) { return nil, errors.New("this store has no copies") },
 	})
-	w.files = file.New(file.Options{Store: w.store, Commands: file.Define(reg)})
 	gateway, err := model.New(model.Options{
 		Providers: []model.Provider{builtin.New()}, Connected: w.backends.Connected, Policy: policy.New(policy.Options{Lookup: w.sets.Lookup}), Routes: route.New(route.Options{}),
 		Meter: tariff, Budget: model.NewLedger(w.store, modelCommands), NodeID: "stk_a", Files: w.files,
@@ -183,7 +190,8 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 			Runs: w.runs.Service, Queries: w.runs.Query, Inbound: w.runs.Inbound, Outbound: w.runs.Outbound,
 		}),
 		Store: w.store, Tenants: w.tenants, Issuers: w.issuers, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
-		Cluster: nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
+		FileBucket: w.bucket,
+		Cluster:    nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
 		Runs: w.runs.Service, RunQueries: w.runs.Query, History: w.runs.History, ToolQueue: w.runs.ToolQueue, Chats: w.runs.Chat,
 		Replays:    w.runs.Replay,
 		MCP:        mcp.Protocol{},
@@ -223,6 +231,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		w.backends.Close()
 		w.issuers.Close()
 		w.backups.Close()
+		w.bucket.Close()
 		hub.Close()
 		w.routes.Close()
 		ledgers.Close()

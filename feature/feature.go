@@ -94,6 +94,8 @@ const (
 	ToolCallers   Feature = 12 // send_caller and bind
 	SearchTools   Feature = 12
 	OutsideAgents Feature = 12 // their contexts in partners' conversations, and results that go with their run
+
+	FileBucket Feature = 13
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

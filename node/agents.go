@@ -224,6 +224,7 @@ func (n *Node) openDeleter() {
 		Store:    w.store,
 		Commands: w.commands.tenancy,
 		EndRuns:  w.runs.Retention.EndAll,
+		Purge:    w.bucket.Purge,
 		Logger:   n.log.Named("tenancy"),
 		AwaitsAudit: func(tenantID string, sequence uint64) bool {
 			return w.postgres != nil && w.postgres.AwaitsAudit(tenantID, sequence)

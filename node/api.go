@@ -49,6 +49,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Prices:           w.prices,
 		Backends:         w.backends,
 		Backups:          w.backups,
+		FileBucket:       w.bucket,
 		Cluster:          n.cluster.membership,
 		Peerings:         pairs,
 		Introductions:    n.startIntroductions(pairs, seller),

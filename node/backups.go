@@ -61,7 +61,9 @@ func (n *Node) backup(ctx context.Context) (*replica.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.w.replica.BackupAbout(ctx, raw)
+	return n.w.files.Backup(ctx, func(files replica.Patcher) (*replica.Backup, error) {
+		return n.w.replica.BackupPatched(ctx, raw, files)
+	})
 }
 
 // checkSealed returns an error if the node has another seal key than its cluster. Its backups would name that one, and no key would open them.

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/collector"
 	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/s3server"
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
@@ -88,6 +90,9 @@ func (o *organisation) administer() {
 		"input":{"messages":[{"role":"user","content":"x"}]}}}`)
 	o.do("PUT", "/v1/admin/tiers/fast", `{"tier":{"models":["builtin/echo-1"]}}`)
 	o.do("PUT", "/v1/admin/prices", `{"prices":{"default":{"input_usd_per_million":1,"output_usd_per_million":1}}}`)
+	s3 := httptest.NewServer(new(s3server.Bucket))
+	o.Cleanup(s3.Close)
+	o.do("PUT", "/v1/admin/file-bucket", s3server.Settings(s3.URL))
 	o.do("PUT", "/v1/admin/backup-targets/disk", `{"backup_target":{"directory":"`+o.TempDir()+`"}}`)
 	o.do("POST", "/v1/admin/cluster/join-secrets", `{"nodes":["stk_next"]}`)
 	_, err = o.admin.CreateJoinToken(o.Context(), time.Hour, 1)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/node/internal/datadir"
@@ -33,6 +34,7 @@ type Simulation struct {
 	// Outside takes the requests to tools and webhooks.
 	Outside    webhook.Client
 	Federation net.Listener
+	Bucket     bucket.Objects
 }
 
 // Commands returns a registry with all commands of a node.
@@ -57,6 +59,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 		w, c := &n.w, &n.cluster
 		w.store = &monitoredStore{serviceStore: s.Store}
 		w.fetchClient, w.toolClient, w.webhookClient, w.serverClient = s.Outside, s.Outside, s.Outside, s.Outside
+		w.objects = s.Bucket
 		w.bootClock = func() time.Duration { return time.Since(booted) }
 		c.credentials, c.gossiping = &credentials{tls: s.Credentials, seal: s.Seal}, s.Gossip
 		c.membership = new(cluster.Membership) // the test makes no calls about the cluster

@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // orgNames are the organisations in the order in which runs are forwarded.
@@ -43,6 +44,8 @@ type org struct {
 	revoked  moment // when it revoked its peering with the organisation before it
 	deleting bool   // the busy tenant may be deleted
 	deletion moment // when that was certainly accepted
+
+	bucket s3server.Bucket
 }
 
 // uplink is an organisation's connection to the others. Its context ends when it is cut.
@@ -120,7 +123,7 @@ func (o *org) assemble(i int) *process {
 			Build: node.Build{Version: "1.0.0"}, Network: p, Logger: zap.New(core),
 		},
 		Store: p.store, Cluster: o.record, Credentials: o.ca.Node(o.stackID(i)), Seal: o.seal,
-		Gossip: o.gossip, Outside: p, Federation: p.listener,
+		Gossip: o.gossip, Outside: p, Federation: p.listener, Bucket: &o.bucket,
 	}
 	var err error
 	p.node, err = simulation.Assemble(o.w.ctx())

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
@@ -67,7 +66,6 @@ func (n *Node) openModels(context.Context) error {
 	n.down.close("prices", w.prices.Close)
 	w.rulesets = policy.NewRulesets(w.store, w.commands.policy, n.log)
 	w.policy = policy.New(policy.Options{Lookup: w.rulesets.Lookup, Key: w.rulesets.Key})
-	w.files = file.New(file.Options{Store: w.store, Commands: w.commands.file, Logger: n.log.Named("file")})
 	w.router = route.New(route.Options{})
 	w.gateway, err = model.New(model.Options{
 		Providers: own,

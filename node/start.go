@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/file"
@@ -89,6 +90,8 @@ type services struct {
 	webhooks       *webhook.Service
 	schedules      *schedule.Service
 	files          *file.Service
+	bucket         *bucket.Service
+	objects        bucket.Objects // for the bucket; nil means the server of its settings
 	runtime        *loop.Runtime
 	forwarder      *forward.Forwarder
 	ledger         *ledger.Service
@@ -106,6 +109,7 @@ type commands struct {
 	agent    *agent.Commands
 	feed     *feed.Commands
 	file     *file.Commands
+	bucket   *bucket.Commands
 	memory   *memory.Commands
 	queue    *queue.Commands
 	run      *wiring.Commands
@@ -132,6 +136,7 @@ func define() commands {
 	c.tenancy = tenancy.Define(reg)
 	c.audit = audit.Define(reg)
 	c.file = file.Define(reg)
+	c.bucket = bucket.Define(reg)
 	c.agent = agent.Define(reg)
 	c.feed = feed.Define(reg)
 	c.response = responsestore.Define(reg)
@@ -209,11 +214,13 @@ func (n *Node) openTenancy(context.Context) error {
 	n.down.close("issuers", w.issuers.Close)
 	w.metrics.Total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.Total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
+	n.openFiles()
 	w.directory = tenancy.New(tenancy.Options{
 		Store:       w.store,
 		Commands:    w.commands.tenancy,
 		Tokens:      w.issuers,
 		Unended:     retention.Unended,
+		Exporters:   map[string]tenancy.Exporter{file.ExportedContent: w.files.ExportContent},
 		AuditCopied: n.o.PostgresURLFile != "",
 		Logger:      n.log.Named("tenancy"),
 	})

@@ -23,7 +23,10 @@ type DeleterOptions struct {
 	// AwaitsAudit, if set, reports whether a copy outside of the cluster still lacks a tenant's audit
 	// log up to a record. The deletion waits for it, at most MaxAuditWait.
 	AwaitsAudit func(tenantID string, sequence uint64) bool
-	Logger      *zap.Logger
+	// Purge, if set, begins to delete what a removed tenant has outside of the store, and reports
+	// whether all of it is gone. The deletion waits for that.
+	Purge  func(ctx context.Context, tenantID string) (done bool, err error)
+	Logger *zap.Logger
 }
 
 // MaxAuditWait is how long a copy of the audit log can hold up a tenant's deletion.
@@ -97,6 +100,11 @@ func (d *Deleter) step(ctx context.Context, one *Deletion) error {
 	}
 	for piece := range slices.Chunk(entries, onePiece) {
 		if _, _, err := d.o.Commands.removeEntries.Do(ctx, d.o.Store, "", removeEntries{TenantID: one.TenantID, Keys: piece}); err != nil {
+			return err
+		}
+	}
+	if d.o.Purge != nil {
+		if done, err := d.o.Purge(ctx, one.TenantID); err != nil || !done {
 			return err
 		}
 	}

@@ -32,6 +32,8 @@ type Options struct {
 	Unended func(r storage.Reader, tenantID string, since time.Time) ([]UnendedRuns, error)
 	// AuditCopied says that deletions wait for a copy of the audit log; see DeleterOptions.AwaitsAudit.
 	AuditCopied bool
+	// Exporters write the kinds that were declared without an export function, by the name of their lines.
+	Exporters map[string]Exporter
 	// Now is the clock that decides whether keys have expired; nil means time.Now.
 	Now func() time.Time
 }
@@ -46,6 +48,7 @@ type Directory struct {
 	unended func(r storage.Reader, tenantID string, since time.Time) ([]UnendedRuns, error)
 
 	auditCopied bool
+	exporters   map[string]Exporter
 
 	tenants   Records[Tenant]
 	keys      Records[keyRecord]
@@ -62,7 +65,7 @@ func New(o Options) *Directory {
 		o.Now = time.Now
 	}
 	d := &Directory{
-		store: o.Store, cmds: o.Commands, now: o.Now, tokens: o.Tokens,
+		store: o.Store, cmds: o.Commands, now: o.Now, tokens: o.Tokens, exporters: o.Exporters,
 		unended: o.Unended, auditCopied: o.AuditCopied, memory: follow(o.Store, o.Logger),
 	}
 	d.tenants = Records[Tenant]{Table: &o.Commands.tenants, Store: o.Store, Log: o.Logger}

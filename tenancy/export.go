@@ -37,6 +37,12 @@ func (d *Directory) Export(ctx context.Context, read storage.Read, tenantID stri
 		kinds[prefix] = append(kinds[prefix], k)
 	}
 	for _, prefix := range append(prefixes, audit) {
+		if k := kinds[prefix]; len(k) == 1 && k[0].export == nil {
+			if err := d.runExporter(ctx, read, tenantID, k[0].member, w); err != nil {
+				return err
+			}
+			continue
+		}
 		for span, more := storage.Prefix(prefix), true; more; {
 			var page []byte
 			err := d.store.View(ctx, read, func(s storage.Snapshot) error {
@@ -61,6 +67,23 @@ func (d *Directory) Export(ctx context.Context, read storage.Read, tenantID stri
 		}
 	}
 	return nil
+}
+
+// An Exporter calls emit for each line of a kind whose data may lie outside of the store.
+type Exporter func(ctx context.Context, read storage.Read, tenantID string, emit func(any) error) error
+
+func (d *Directory) runExporter(ctx context.Context, read storage.Read, tenantID, member string, w io.Writer) error {
+	export := d.exporters[member]
+	if export == nil {
+		return fmt.Errorf("tenancy: Options.Exporters lacks %s", member)
+	}
+	return export(ctx, read, tenantID, func(v any) error {
+		raw, err := storage.Encode(v)
+		if err == nil {
+			_, err = fmt.Fprintf(w, "{%q:%s}\n", member, raw)
+		}
+		return err
+	})
 }
 
 // appendLine appends the line of a record if it is of one of the kinds. An unreadable record doesn't

@@ -55,7 +55,8 @@ type Entry struct {
 }
 
 // DeclareExported adds a kind that is exported and deleted with its tenant. export returns a record
-// as the API shows it, without secrets, or nil to leave it out; member names its line.
+// as the API shows it, without secrets, or nil to leave it out; member names its line. If export is
+// nil, one of Options.Exporters writes the kind, which must share its prefix with no other.
 func DeclareExported(reg *storage.Registry, member, pattern string, export func(Entry) (any, error)) {
 	reg.Declare(kind{pattern: pattern, class: exportedClass, member: member, export: export})
 }

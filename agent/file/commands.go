@@ -3,13 +3,11 @@ package file
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -18,7 +16,7 @@ import (
 )
 
 // UploadTime is how long an upload may take. It is longer than the time that the API gives a body of the largest size.
-const UploadTime = 15 * time.Minute
+const UploadTime = bucket.WriteTime
 
 // Commands are the commands that change files.
 type Commands struct {
@@ -29,6 +27,8 @@ type Commands struct {
 	remove storage.Call[removeArgs, struct{}]
 	touch  storage.Call[dropArgs, struct{}]
 	append storage.Call[appendArgs, int64]
+	begin  storage.Call[beginArgs, *bucket.Blob]
+	move   storage.Call[moveArgs, *bucket.Blob]
 }
 
 // Define registers the commands with reg.
@@ -40,8 +40,10 @@ func Define(reg *storage.Registry) *Commands {
 	c.remove = storage.Define(reg, "file.delete", c.evalRemove)
 	c.touch = storage.Define(reg, "file.touch", c.evalTouch)
 	c.append = storage.Define(reg, "file.append", evalAppend)
+	c.begin = storage.Define(reg, "file.begin", evalBegin)
+	c.move = storage.Define(reg, "file.move", evalMove)
 	c.table.Declare(reg, "file", tenancy.ExportJSON(tenancy.Whole[File]))
-	tenancy.DeclareExported(reg, "file_content", "tenant/{tenant}/file-pieces/{file}/{piece}", c.exportPiece)
+	tenancy.DeclareExported(reg, ExportedContent, "tenant/{tenant}/file-pieces/{file}/{piece}", nil)
 	tenancy.Derived.Declare(reg,
 		"tenant/{tenant}/file-upload/{file}",
 		"tenant/{tenant}/file-key/{hash}",
@@ -49,19 +51,6 @@ func Define(reg *storage.Registry) *Commands {
 		"tenant/{tenant}/run-files/{run}/{file}",
 	)
 	return c
-}
-
-// exportPiece returns a piece of a file's content, or nil for one of an unfinished upload.
-func (c *Commands) exportPiece(e tenancy.Entry) (any, error) {
-	if record, err := e.Reader.Get(c.table.Key(e.TenantID, e.Parts[0])); err != nil || record == nil {
-		return nil, err
-	}
-	n, err := strconv.Atoi(e.Parts[1])
-	return struct {
-		FileID string `json:"file_id"`
-		Piece  int    `json:"piece"`
-		Data   []byte `json:"data"`
-	}{e.Parts[0], n, e.Value}, err
 }
 
 func newTable() tenancy.Table[stored] {
@@ -96,83 +85,11 @@ func idempotencyKey(tenantID, principal, key string) string {
 	return tenancy.TenantKey(tenantID, "file-key", hex.EncodeToString(sum[:]))
 }
 
-// upload is what is stored of a file that isn't complete yet.
-type upload struct {
-	Pieces  int   `json:"pieces"`
-	Bytes   int64 `json:"bytes"`
-	Charged int64 `json:"charged"` // towards the tenant's quota
-	// The other fields are set only by Reserve. Token tells the upload from an earlier one of the same file.
-	Size   int64     `json:"size,omitempty"`
-	SHA256 string    `json:"sha256,omitempty"`
-	Token  string    `json:"token,omitempty"`
-	Due    time.Time `json:"due,omitzero"`
-}
-
-func readUpload(r storage.Reader, tenantID, fileID string) (*upload, error) {
-	return jsonkv.Find[upload](r, uploadKey(tenantID, fileID))
-}
-
-type writeArgs struct {
-	TenantID string `json:"tenant_id"`
-	FileID   string `json:"file_id"`
-	Piece    int    `json:"piece"`
-	Data     []byte `json:"data"`
-	// Announced is the size of the whole file, if it is known, so that one that doesn't fit is refused at once.
-	Announced int64 `json:"announced,omitempty"`
-	// Paid says that the file counts towards the quota, but isn't refused for it.
-	Paid bool `json:"paid,omitempty"`
-}
-
-func errGivenUp() error {
-	return fault.New(fault.Timeout, "The upload took too long, or the file that it repeats was deleted meanwhile; send it again.")
-}
-
-// evalWrite stores the next piece of an upload. A piece that it has is a repetition, because an answer was lost.
-func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err error) {
-	u, err := readUpload(tx, a.TenantID, a.FileID)
-	var whole *File
-	if u == nil && err == nil {
-		whole, err = Find(tx, a.TenantID, a.FileID)
-	}
-	switch {
-	case err != nil, whole != nil: // two nodes may store the same result
-		return none, err
-	case u == nil && a.Piece > 0:
-		return none, errGivenUp()
-	case u == nil:
-		if err := feature.Files.Require(tx); err != nil {
-			return none, err
-		}
-		u = new(upload)
-		tx.Set(tenancy.DueKey(tenancy.DueFile, tx.Now().Add(UploadTime), a.TenantID, a.FileID), nil)
-	case a.Piece < u.Pieces:
-		return none, nil
-	}
-	t, err := tenancy.GetTenant(tx, a.TenantID)
-	if err != nil {
-		return none, err
-	}
-	if a.Paid {
-		t = &tenancy.Tenant{ID: t.ID}
-	}
-	u.Pieces, u.Bytes = a.Piece+1, u.Bytes+int64(len(a.Data))
-	if more := charged(max(u.Bytes, a.Announced)) - u.Charged; more > 0 {
-		if err := quota.TakeFileBytes(tx, t, more); err != nil {
-			return none, err
-		}
-		u.Charged += more
-	}
-	raw, err := json.Marshal(u)
-	if err == nil {
-		tx.Set(uploadKey(a.TenantID, a.FileID), raw)
-		tx.Set(pieceKey(a.TenantID, a.FileID, a.Piece), a.Data)
-	}
-	return none, err
-}
-
 type commitArgs struct {
 	tenancy.By
 	File stored `json:"file"`
+	// Blob is the id of the blob that has the bytes, or "" if the store has them.
+	Blob string `json:"blob,omitempty"`
 }
 
 type committed struct {
@@ -208,8 +125,14 @@ func (c *Commands) evalCommit(tx storage.Tx, a commitArgs) (committed, error) {
 	if err != nil {
 		return committed{}, err
 	}
-	if u == nil || u.Bytes != f.Bytes {
+	if u == nil || a.Blob == "" && u.Bytes != f.Bytes {
 		return committed{}, errGivenUp()
+	}
+	if err := u.charge(tx, a.TenantID, f.Bytes, false); err != nil { // a blob whose size wasn't announced
+		return committed{}, err
+	}
+	if err := keepOnly(tx, &f.File, a.Blob); err != nil {
+		return committed{}, err
 	}
 	tx.Delete(uploadKey(a.TenantID, f.ID))
 	if err := quota.ReturnFileBytes(tx, a.TenantID, u.Charged-charged(f.Bytes)); err != nil {
@@ -331,6 +254,9 @@ func Discard(tx storage.Tx, tenantID, fileID string) error {
 	if !u.Due.IsZero() {
 		tx.Delete(tenancy.DueKey(tenancy.DueFile, u.Due, tenantID, fileID))
 	}
+	if err := bucket.Release(tx, tenantID, fileID); err != nil {
+		return err
+	}
 	return quota.ReturnFileBytes(tx, tenantID, u.Charged)
 }
 
@@ -369,6 +295,9 @@ func forget(tx storage.Tx, f *stored) error {
 	tx.Delete(tenancy.DueKey(tenancy.DueFile, f.ExpiresAt, f.TenantID, f.ID))
 	if f.Key != "" {
 		tx.Delete(f.Key)
+	}
+	if err := bucket.Release(tx, f.TenantID, f.ID); err != nil {
+		return err
 	}
 	return quota.ReturnFileBytes(tx, f.TenantID, charged(f.Bytes))
 }

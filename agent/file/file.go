@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -20,7 +21,7 @@ const (
 	// maxMediaType is the length of the longest media type, in bytes.
 	maxMediaType = 100
 	// pieceBytes is how much of a file one command stores. Other commands wait that long.
-	pieceBytes = 256 << 10
+	pieceBytes = bucket.PieceBytes
 	// leastBytes is what a file counts at least towards the tenant's quota, because its record takes space, too.
 	leastBytes = 4 << 10
 )

@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -22,6 +23,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 	"github.com/nexixai/agentos/tenancy/sweep"
+	"github.com/nexixai/agentos/tests/s3server"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -30,8 +32,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type world struct {
 	*testing.T
 	*file.Service
-	store *mem.Store
-	do    storage.Call[func(storage.Tx) error, struct{}]
+	store   *mem.Store
+	bucket  *bucket.Service
+	objects s3server.Bucket
+	seal    sealKey
+	do      storage.Call[func(storage.Tx) error, struct{}]
 }
 
 func newWorld(t *testing.T) *world {
@@ -39,12 +44,15 @@ func newWorld(t *testing.T) *world {
 	w, commands := &world{T: t}, file.Define(reg)
 	tenants, sweeps := tenancy.Define(reg), sweep.Define(reg, commands.Expire)
 	w.do = storage.Define(reg, "test.do", func(tx storage.Tx, f func(storage.Tx) error) (none struct{}, err error) { return none, f(tx) })
+	blobs := bucket.Define(reg)
 	w.store = mem.New(mem.Options{Registry: reg})
 	directory := tenancy.New(tenancy.Options{Store: w.store, Commands: tenants})
 	sweeper := sweep.New(sweep.Options{Store: w.store, Commands: sweeps})
-	w.Service = file.New(file.Options{Store: w.store, Commands: commands})
+	w.bucket = bucket.New(bucket.Options{Store: w.store, Commands: blobs, ClusterID: "clu_a", Seal: &w.seal, Objects: &w.objects})
+	w.Service = file.New(file.Options{Store: w.store, Commands: commands, Bucket: w.bucket})
 	w.store.Start()
 	t.Cleanup(func() {
+		w.bucket.Close()
 		sweeper.Close()
 		directory.Close()
 		w.store.Close()

@@ -97,7 +97,7 @@ func (s *Service) SaveResult(ctx context.Context, r Result) (*Description, error
 		var done committed
 		if _, err = s.write(ctx, &one, &u, false); err == nil { // a retry continues what is left, or that expires
 			by := tenancy.By{TenantID: r.TenantID, Principal: tenancy.NodePrincipal}
-			done, _, err = s.c.commit.Do(ctx, s.store, "", commitArgs{By: by, File: one})
+			done, _, err = s.c.commit.Do(ctx, s.store, "", commitArgs{By: by, File: one, Blob: idOf(u.blob)})
 		}
 		f = &done.File
 	}

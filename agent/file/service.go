@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -23,7 +24,9 @@ import (
 type Options struct {
 	Store    storage.Store
 	Commands *Commands
-	Logger   *zap.Logger
+	// Bucket is required if the store may have the settings of one.
+	Bucket *bucket.Service
+	Logger *zap.Logger
 }
 
 // Service stores and reads files of all tenants. It is safe for concurrent use, and checks no scopes.
@@ -31,6 +34,7 @@ type Service struct {
 	tenancy.View[stored, File] // lists the oldest file first
 	store                      storage.Store
 	c                          *Commands
+	bucket                     *bucket.Service
 	records                    tenancy.Records[stored]
 	log                        *zap.Logger
 	writing                    chan struct{} // has an entry for each piece on its way to the store
@@ -43,7 +47,7 @@ const maxWriting = 2
 // New returns a Service.
 func New(o Options) *Service {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	s := &Service{store: o.Store, c: o.Commands, log: o.Logger, writing: make(chan struct{}, maxWriting)}
+	s := &Service{store: o.Store, c: o.Commands, bucket: o.Bucket, log: o.Logger, writing: make(chan struct{}, maxWriting)}
 	s.records = tenancy.Records[stored]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	s.View = tenancy.NewView(&s.records, shown)
 	return s
@@ -67,7 +71,9 @@ type Upload struct {
 	// to use the file, it goes as soon as an unfinished upload does.
 	Keep time.Duration
 
-	paid bool // see Result.Paid
+	paid     bool         // see Result.Paid
+	embedded bool         // the bytes go to the store even if there is a bucket
+	blob     *bucket.Blob // where they went otherwise
 }
 
 // Create reads an upload to its end and stores it as a file. It needs memory for one piece only. With an idempotency key that the caller has
@@ -91,7 +97,7 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *Fi
 	written, err := s.write(ctx, &one, &u, known)
 	var done committed
 	if err == nil {
-		done, index, err = s.c.commit.Do(ctx, s.store, "", commitArgs{By: by.ForTenant(), File: one})
+		done, index, err = s.c.commit.Do(ctx, s.store, "", commitArgs{By: by.ForTenant(), File: one, Blob: idOf(u.blob)})
 	}
 	if err != nil {
 		if written {
@@ -118,6 +124,18 @@ func (s *Service) begin(ctx context.Context, key string) (known bool, err error)
 // write stores the bytes of f, and completes f with what they are. written reports whether something may have been stored. If the file is known,
 // the bytes are only read: a repetition must not need space of its own.
 func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (written bool, err error) {
+	written, err = s.writePieces(ctx, f, u, known)
+	// What a run has produced can't be sent again, and may have been paid for.
+	if body, ok := u.Body.(io.Seeker); ok && (f.Result || u.OfRun) && bucket.Unavailable(err) {
+		f.Bytes, u.embedded, u.blob = 0, true, nil
+		if _, err = body.Seek(0, io.SeekStart); err == nil {
+			_, err = s.writePieces(ctx, f, u, known)
+		}
+	}
+	return written, err
+}
+
+func (s *Service) writePieces(ctx context.Context, f *stored, u *Upload, known bool) (written bool, err error) {
 	var look inspector
 	hash := sha256.New()
 	piece := make([]byte, pieceBytes)
@@ -136,7 +154,7 @@ func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (
 		}
 		if size > 0 && !known {
 			written = true
-			if err := s.send(ctx, writeArgs{f.TenantID, f.ID, n, piece[:size:size], max(u.Size, 0), u.paid}); err != nil {
+			if err := s.send(ctx, u, writeArgs{f.TenantID, f.ID, n, piece[:size:size], max(u.Size, 0), u.paid}); err != nil {
 				return written, err
 			}
 		}
@@ -155,8 +173,35 @@ func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (
 	return written, err
 }
 
-// send stores one piece, when it is its turn.
-func (s *Service) send(ctx context.Context, piece writeArgs) error {
+// hasBucket reports whether this node knows of a bucket.
+func (s *Service) hasBucket(ctx context.Context) (on bool, err error) {
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) { on, err = bucket.Enabled(r); return err })
+	return on, err
+}
+
+// idOf returns the id of a blob, or "" for nil.
+func idOf(b *bucket.Blob) string {
+	if b == nil {
+		return ""
+	}
+	return b.ID
+}
+
+// send stores one piece. The first decides whether the upload goes to the bucket.
+func (s *Service) send(ctx context.Context, u *Upload, piece writeArgs) error {
+	if piece.Piece == 0 && !u.embedded {
+		on, err := s.hasBucket(ctx)
+		if on {
+			args := beginArgs{piece.TenantID, piece.FileID, piece.Announced, piece.Paid, id.New("")}
+			u.blob, _, err = s.c.begin.Do(ctx, s.store, "", args)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if u.blob != nil {
+		return s.bucket.Write(ctx, u.blob, piece.Piece, piece.Data)
+	}
 	return s.inTurn(ctx, func() error {
 		_, _, err := s.c.write.Do(ctx, s.store, "", piece)
 		return err
@@ -199,35 +244,6 @@ func (s *Service) giveUp(ctx context.Context, f *stored) {
 func (s *Service) Delete(ctx context.Context, by tenancy.Actor, fileID string) (index uint64, err error) {
 	_, index, err = s.c.remove.Do(ctx, s.store, id.New(id.Command), removeArgs{By: by.ForTenant(), ID: fileID})
 	return index, err
-}
-
-// Content calls visit for each piece of a file's bytes, in order. Each is read when the one before it has been dealt with, and belongs to the
-// caller.
-func (s *Service) Content(ctx context.Context, f *File, visit func(piece []byte) error) error {
-	for n, left := 0, f.Bytes; left > 0; n++ {
-		piece, err := s.Piece(ctx, f.TenantID, f.ID, n)
-		if err != nil {
-			return err
-		}
-		left -= int64(len(piece))
-		if err := visit(piece); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Piece returns the piece of a file with the number n, counted from 0, or fault.NotFound.
-func (s *Service) Piece(ctx context.Context, tenantID, fileID string, n int) (piece []byte, err error) {
-	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		raw, err := r.Get(pieceKey(tenantID, fileID, n))
-		piece = append(piece, raw...)
-		return err
-	})
-	if err == nil && len(piece) == 0 {
-		err = s.c.table.NotFound() // it was deleted meanwhile
-	}
-	return piece, err
 }
 
 var _ model.Files = (*Service)(nil)

@@ -7,6 +7,7 @@ import (
 	"mime"
 	"time"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -81,6 +82,9 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, f *Description, token string, d t
 		return 0, err
 	}
 	tx.Set(tenancy.DueKey(tenancy.DueFile, u.Due, t.ID, f.ID), nil)
+	if _, err := bucket.Begin(tx, t.ID, f.ID, token, f.Bytes); err != nil {
+		return 0, err
+	}
 	return 0, jsonkv.Set(tx, uploadKey(t.ID, f.ID), u)
 }
 
@@ -92,36 +96,78 @@ type appendArgs struct {
 	FileID   string `json:"file_id"`
 	Offset   int64  `json:"offset"`
 	Data     []byte `json:"data"`
+	// Blob, in place of Data, is the id of the blob to which the piece has been written.
+	Blob string `json:"blob,omitempty"`
 }
 
 // Append stores the piece at offset of a reserved file, and returns how many of its bytes are
 // there. A piece that is there already changes nothing. The error is fault.NotFound if the file
 // isn't reserved.
 func (s *Service) Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error) {
+	a := appendArgs{TenantID: tenantID, FileID: fileID, Offset: offset, Data: piece}
+	if err := s.appendToBlob(ctx, &a); err != nil {
+		return 0, 0, err
+	}
 	err = s.inTurn(ctx, func() (err error) {
-		received, index, err = s.c.append.Do(ctx, s.store, "", appendArgs{tenantID, fileID, offset, piece})
+		received, index, err = s.c.append.Do(ctx, s.store, "", a)
 		return err
 	})
 	return received, index, err
 }
 
+// appendToBlob writes the expected piece of an upload that has a blob, and takes it out of a.
+func (s *Service) appendToBlob(ctx context.Context, a *appendArgs) error {
+	if on, err := s.hasBucket(ctx); !on {
+		return err
+	}
+	var u *upload
+	var blob *bucket.Blob
+	err := s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
+		u, blob, err = a.reserved(r)
+		return err
+	})
+	if err != nil || blob == nil || a.Offset < u.Bytes {
+		return err
+	}
+	err = s.bucket.Write(ctx, blob, u.Pieces, a.Data)
+	a.Blob, a.Data = blob.ID, nil
+	return err
+}
+
+// reserved returns the upload and its blob, if any. It fails unless the piece is the next or a repetition.
+func (a *appendArgs) reserved(r storage.Reader) (*upload, *bucket.Blob, error) {
+	u, err := readUpload(r, a.TenantID, a.FileID)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case u == nil || u.Token == "":
+		return nil, nil, fault.New(fault.NotFound, "No such file is expected; forward its run again.")
+	case a.Offset > u.Bytes:
+		return nil, nil, fault.Invalid("offset", "The next piece begins at byte %d.", u.Bytes)
+	}
+	if want := u.nextPiece(); a.Offset == u.Bytes && a.Blob == "" && (int64(len(a.Data)) != want || want == 0) {
+		return nil, nil, fault.Invalid("body", "The piece has %d bytes; that at byte %d of this file has %d.", len(a.Data), a.Offset, want)
+	}
+	blob, err := bucket.Find(r, a.TenantID, a.FileID)
+	return u, blob, err
+}
+
+// nextPiece returns the size of the piece that a reserved upload expects.
+func (u *upload) nextPiece() int64 { return min(u.Size-u.Bytes, pieceBytes) }
+
 func evalAppend(tx storage.Tx, a appendArgs) (received int64, err error) {
-	u, err := readUpload(tx, a.TenantID, a.FileID)
+	u, blob, err := a.reserved(tx)
 	switch {
 	case err != nil:
 		return 0, err
-	case u == nil || u.Token == "":
-		return 0, fault.New(fault.NotFound, "No such file is expected; forward its run again.")
 	case a.Offset < u.Bytes:
 		return u.Bytes, nil
-	case a.Offset > u.Bytes:
-		return 0, fault.Invalid("offset", "The next piece begins at byte %d.", u.Bytes)
+	case a.Blob != idOf(blob):
+		return 0, fault.New(fault.Unavailable, "The storage of the file has changed; send the piece again.")
+	case blob == nil:
+		tx.Set(pieceKey(a.TenantID, a.FileID, u.Pieces), a.Data)
 	}
-	if want := min(u.Size-u.Bytes, pieceBytes); int64(len(a.Data)) != want || want == 0 {
-		return 0, fault.Invalid("body", "The piece has %d bytes; that at byte %d of this file has %d.", len(a.Data), a.Offset, want)
-	}
-	tx.Set(pieceKey(a.TenantID, a.FileID, u.Pieces), a.Data)
-	u.Pieces, u.Bytes = u.Pieces+1, u.Bytes+int64(len(a.Data))
+	u.Pieces, u.Bytes = u.Pieces+1, u.Bytes+u.nextPiece()
 	return u.Bytes, jsonkv.Set(tx, uploadKey(a.TenantID, a.FileID), u)
 }
 
@@ -132,6 +178,14 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 	var look inspector
 	var u *upload
 	hash, complete := sha256.New(), false
+	var blob *bucket.Blob
+	add := func(piece []byte) {
+		look.add(piece)
+		hash.Write(piece)
+		if IsText(f.MediaType) {
+			text = append(text, piece...)
+		}
+	}
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
 		if u, err = readUpload(r, tenantID, f.ID); err != nil || u == nil {
 			return err
@@ -139,15 +193,16 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 		if complete = u.Bytes == f.Bytes && u.Size == f.Bytes && u.SHA256 == f.SHA256; !complete {
 			return nil
 		}
-		return r.Scan(piecesOf(tenantID, f.ID), func(_ string, piece []byte) bool {
-			look.add(piece)
-			hash.Write(piece)
-			if IsText(f.MediaType) {
-				text = append(text, piece...)
-			}
-			return true
-		})
+		if blob, err = bucket.Find(r, tenantID, f.ID); err != nil || blob != nil {
+			return err
+		}
+		return r.Scan(piecesOf(tenantID, f.ID), func(_ string, piece []byte) bool { add(piece); return true })
 	})
+	if err == nil && blob != nil {
+		if err = s.bucket.ReadAll(ctx, blob, add); fault.Is(err, fault.NotFound) { // it has expired meanwhile
+			return nil, nil
+		}
+	}
 	if err != nil || !complete {
 		return nil, err
 	}
@@ -174,6 +229,13 @@ func Adopt(tx storage.Tx, by tenancy.By, in *Incoming) (adopted bool, err error)
 	f := &stored{Received: true, File: File{
 		ID: in.ID, TenantID: by.TenantID, Name: in.Name, MediaType: in.MediaType, Bytes: in.Bytes, SHA256: in.SHA256,
 	}}
+	blob, err := bucket.Find(tx, by.TenantID, in.ID)
+	if err == nil {
+		err = keepOnly(tx, &f.File, idOf(blob))
+	}
+	if err != nil {
+		return false, err
+	}
 	f.expire(tx, tx.Now().Add(Kept))
 	table := newTable()
 	_, err = table.Put(tx, by, f, map[string]any{"name": f.Name, "bytes": f.Bytes})

@@ -25,6 +25,8 @@ func TestGrammar_verbs(t *testing.T) {
 		"audit":         "get put delete",  // a log, which is read in ranges
 		"conversations": "put",             // the first run creates one
 		"cluster token": "list get delete", // it is shown once, and expires
+
+		"cluster file-bucket": "list", // a cluster has one
 	}
 	each(testApp().Root(), func(group *cobra.Command) {
 		taken := map[string]bool{}

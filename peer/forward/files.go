@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,13 @@ func (r *relay) loadFiles(sent *run.Input) (err error) {
 		r.files, err = r.f.o.Files.OutgoingFiles(r.ctx, r.it, sent)
 	}
 	return err
+}
+
+// awaitBucket pauses because this cluster's file bucket is unavailable. That time doesn't count as the peer's silence.
+func (r *relay) awaitBucket() error {
+	err := r.idle(nil, longPause)
+	r.lastSeen = r.f.o.Now()
+	return cmp.Or(err, r.load())
 }
 
 func (r *relay) describeFiles() (list []file.Description) {

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
@@ -50,6 +51,9 @@ func (r *relay) send() error {
 	body, err := r.request(&peer)
 	if fault.Is(err, fault.NotFound) { // a file of an earlier turn has just been deleted
 		return cmp.Or(r.idle(nil, firstPause), r.load())
+	}
+	if bucket.Unavailable(err) {
+		return r.awaitBucket()
 	}
 	if err != nil {
 		return err

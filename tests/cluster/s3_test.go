@@ -44,18 +44,22 @@ func newS3(t *testing.T) *s3Server {
 			t.Fatal(err)
 		}
 	}
-	argv := []string{"weed", "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=" + dir, "-volume.max=20", "-master.volumeSizeLimitMB=100", "-s3", "-s3.config=" + filepath.Join(dir, "s3.json")}
+	argv := []string{"weed", "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=" + dir, "-volume.max=60", "-master.volumeSizeLimitMB=100", "-s3", "-s3.config=" + filepath.Join(dir, "s3.json")}
+	// A sole master needs no election, and the fixed port of Iceberg would end a second server.
+	argv = append(argv, "-master.peers=none", "-s3.port.iceberg=0", "-master.telemetry=false")
 	for i, name := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port", "s3.port.grpc"} {
 		argv = append(argv, fmt.Sprintf("-%s=%d", name, p+i))
 	}
 	server := starter.Launch(t, dir, nil, argv)
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-		resp, err := http.Post(s.filer+"/buckets/"+s.Bucket+"/", "", nil)
+		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", p+6)) // S3 starts last
 		if err != nil {
 			return false
 		}
-		resp.Body.Close()
-		return resp.StatusCode/100 == 2
+		conn.Close()
+		// This creates the bucket. A new server takes many seconds for its first write to a volume.
+		a, err := harness.NewClient(s.filer, "").Try(t.Context(), "PUT", "/buckets/"+s.Bucket+"/first", make([]byte, 1<<20))
+		return err == nil && a.Status/100 == 2
 	}) {
 		t.Fatalf("the S3 server doesn't start:\n%s", server.Output())
 	}
@@ -106,7 +110,7 @@ func (s *s3Server) Write(b []byte) (int, error) {
 // objects returns the names of all objects below a folder of the bucket, as the server's own file list has them.
 func (s *s3Server) objects(t *testing.T, folder string) (names []string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(context.Background(), "GET", s.filer+"/buckets/"+s.Bucket+"/"+folder+"/", nil)
+	req, err := http.NewRequestWithContext(context.Background(), "GET", s.filer+"/buckets/"+s.Bucket+"/"+folder+"/?limit=100000", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,8 @@ func unread() map[string]string {
 // calls reports whether a node calls the server that a request names. Such requests keep the server of their sample: a generated address
 // could be anybody's.
 func calls(o *conformance.Operation) bool {
-	return key(o) == "PUT /v1/admin/backends/{name}" || key(o) == "PUT /v1/admin/backup-targets/{name}" || key(o) == "PUT /v1/tools/{tool_id}"
+	return key(o) == "PUT /v1/admin/backends/{name}" || key(o) == "PUT /v1/admin/backup-targets/{name}" || key(o) == "PUT /v1/tools/{tool_id}" ||
+		key(o) == "PUT /v1/admin/file-bucket"
 }
 
 // TestGenerated sends valid and invalid generated requests to every operation that has a body or query parameters. Every

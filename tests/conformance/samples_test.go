@@ -44,7 +44,7 @@ func expect(status int, s sample) sample {
 // samples returns a sample for every operation of the API, by method and path template. An operation without one fails the test.
 func samples() map[string]sample {
 	all := map[string]sample{}
-	for _, some := range []map[string]sample{runSamples(), catalogSamples(), toolLoginSamples(), a2aSamples(), webhookSamples(), fileSamples(), scheduleSamples(), modelSamples(), backendSamples(), issuerSamples(), backupSamples(), federationSamples(), offerSamples(), introductionSamples(), receiptSamples(), adminSamples()} {
+	for _, some := range []map[string]sample{runSamples(), catalogSamples(), toolLoginSamples(), a2aSamples(), webhookSamples(), fileSamples(), scheduleSamples(), modelSamples(), backendSamples(), issuerSamples(), backupSamples(), fileBucketSamples(), federationSamples(), offerSamples(), introductionSamples(), receiptSamples(), adminSamples()} {
 		for at, s := range some {
 			all[at] = s
 		}

@@ -5040,6 +5040,177 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/file-bucket:
+    get:
+      operationId: fileBucketGet
+      tags: [admin]
+      summary: Show the file bucket, and count its files
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The bucket.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: fileBucketPut
+      tags: [admin]
+      summary: Keep the bytes of new files in a bucket
+      description: >-
+        The node first writes, reads and deletes an object there. The cluster has to use store version 13.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/FileBucketPut"}
+            examples:
+              one: {externalValue: examples/file-bucket-put.request.json}
+      responses:
+        "200":
+          description: The bucket.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-get.response.json}
+        "201":
+          description: The bucket.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: fileBucketDelete
+      tags: [admin]
+      summary: Stop using a bucket that holds no files
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: The members store new files again.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/file-bucket:move:
+    post:
+      operationId: fileBucketMove
+      tags: [admin]
+      summary: Move files to the bucket for about ten seconds
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The bucket. Repeat the call until `embedded_files` is 0.
+          headers:
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/admin/backup:
     post:
       operationId: backupCreate
@@ -8783,6 +8954,59 @@ components:
       properties:
         backup_targets: {type: array, items: {$ref: "#/components/schemas/BackupTarget"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    FileBucketPut:
+      type: object
+      required: [file_bucket]
+      properties:
+        file_bucket:
+          type: object
+          required: [s3]
+          properties:
+            s3:
+              type: object
+              required: [endpoint, bucket]
+              properties:
+                endpoint: {type: string, maxLength: 1024, description: "`https://HOST` or `https://HOST:PORT`."}
+                region: {type: string, default: us-east-1, description: "With the default, the region that the endpoint or the server names is used."}
+                bucket: {type: string}
+                prefix: {type: string, maxLength: 512, default: "", description: "What the names of the objects begin with, such as `acme/`."}
+                access_key_id: {type: string}
+                secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Required with `access_key_id`."}
+                session_token: {type: string, maxLength: 8192, description: "Of a temporary access key. It goes with `secret_access_key`, and is treated like it."}
+                credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
+                encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+                kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
+    FileBucket:
+      type: object
+      required: [s3, folder, files, bytes, embedded_files, unfinished_uploads, pending_deletions, created_at, updated_at]
+      properties:
+        s3:
+          type: object
+          required: [endpoint, region, bucket, prefix, access_key_id]
+          properties:
+            endpoint: {type: string}
+            region: {type: string}
+            bucket: {type: string}
+            prefix: {type: string}
+            access_key_id: {type: string}
+            credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
+            encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+            kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
+        folder: {type: string, description: "Follows the prefix in the names of this cluster's objects."}
+        files: {type: integer, description: Files in the bucket.}
+        bytes: {type: integer, format: int64, description: Their size.}
+        embedded_files: {type: integer, description: Files that the members store.}
+        unfinished_uploads: {type: integer, description: Uploads and moves that are in progress or were interrupted.}
+        pending_deletions: {type: integer, description: Deleted files and uploads whose objects are still there.}
+        created_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    FileBucketAnswer:
+      type: object
+      required: [file_bucket, tenant_id, correlation_id]
+      properties:
+        file_bucket: {$ref: "#/components/schemas/FileBucket"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     PricePut:

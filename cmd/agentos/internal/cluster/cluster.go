@@ -46,6 +46,7 @@ old one. A member that is down receives it when it is back. An interrupted rotat
 			Example: "  agentos cluster rotate-gossip-key",
 		}, "rotated the gossip key of", (*client.Client).RotateGossipKey),
 		clusterRotateCACommand(a),
+		fileBucketCommand(a),
 		clusterChange(a, &cobra.Command{
 			Use:   "retire-ca",
 			Short: "Retire the old CA now, without waiting for members and peers",

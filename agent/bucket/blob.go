@@ -1,0 +1,119 @@
+package bucket
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+)
+
+// The keys lie outside of the tenants' prefixes, which are deleted without being read.
+const (
+	allKeys      = "file-bucket/"
+	settingsKeys = allKeys + "settings/"
+	blobKeys     = allKeys + "blobs/"
+	garbageKeys  = allKeys + "garbage/"
+	holdKeys     = allKeys + "holds/"
+)
+
+const (
+	// PieceBytes is the size of every piece of a blob but the last.
+	PieceBytes = 256 << 10
+	// WriteTime is how long after Begin a blob's pieces may be written.
+	WriteTime = 15 * time.Minute
+)
+
+// A Blob is the content of one file in the bucket.
+type Blob struct {
+	ID       string `json:"id"`
+	TenantID string `json:"tenant_id,omitempty"`
+	FileID   string `json:"file_id,omitempty"`
+	// Bytes is an upper bound until the blob is complete.
+	Bytes      int64     `json:"bytes"`
+	Complete   bool      `json:"complete,omitempty"`
+	WriteUntil time.Time `json:"write_until"`
+}
+
+func blobKey(tenantID, fileID string) string { return blobKeys + tenantID + "/" + fileID }
+
+func (b *Blob) pieces() int { return int((b.Bytes + PieceBytes - 1) / PieceBytes) }
+
+func (b *Blob) object(n int) string { return fmt.Sprintf("%s-%02d", b.ID, n) }
+
+// Find returns the blob of a file or an upload, or nil.
+func Find(r storage.Reader, tenantID, fileID string) (*Blob, error) {
+	return jsonkv.Find[Blob](r, blobKey(tenantID, fileID))
+}
+
+// Begin records a blob of up to size bytes for a file, or continues the one that it has. It returns
+// nil if the cluster has no bucket. token must be new for each call.
+func Begin(tx storage.Tx, tenantID, fileID, token string, size int64) (*Blob, error) {
+	if on, err := Enabled(tx); !on {
+		return nil, err
+	}
+	b, err := Find(tx, tenantID, fileID)
+	if err != nil {
+		return nil, err
+	}
+	if b == nil {
+		unique := fmt.Sprintf("%s %s %d", token, fileID, tx.Now().UnixNano())
+		b = &Blob{ID: id.Derive("", unique, 0), TenantID: tenantID, FileID: fileID, Bytes: size}
+	}
+	b.WriteUntil = tx.Now().Add(WriteTime)
+	return b, jsonkv.Set(tx, blobKey(tenantID, fileID), b)
+}
+
+// Complete records that all size bytes of a file's blob have been written. It fails if that blob has
+// been released.
+func Complete(tx storage.Tx, tenantID, fileID, blobID string, size int64) error {
+	b, err := Find(tx, tenantID, fileID)
+	if err != nil || b == nil || b.ID != blobID {
+		return cmp.Or(err, errReleased())
+	}
+	b.Complete, b.Bytes = true, size
+	return jsonkv.Set(tx, blobKey(tenantID, fileID), b)
+}
+
+// Release turns a file's blob into garbage, if it has one. The leader then deletes its objects.
+func Release(tx storage.Tx, tenantID, fileID string) error {
+	b, err := Find(tx, tenantID, fileID)
+	if b == nil || err != nil {
+		return err
+	}
+	tx.Delete(blobKey(tenantID, fileID))
+	g := garbage{Blob: *b, Due: tx.Now()}
+	return jsonkv.Set(tx, g.key(), g)
+}
+
+func errReleased() error {
+	return fault.New(fault.Timeout, "Storing the file took too long, or it was deleted meanwhile; try again.")
+}
+
+// scan decodes the records below a prefix until visit returns false.
+func scan[T any](r storage.Reader, prefix string, visit func(*T) bool) error {
+	var broken error
+	err := r.Scan(storage.Prefix(prefix), func(key string, raw []byte) bool {
+		v := new(T)
+		broken = jsonkv.Decode(key, raw, v)
+		return broken == nil && visit(v)
+	})
+	return cmp.Or(err, broken)
+}
+
+// first returns the first blob below a prefix that matches, or nil.
+func first(r storage.Reader, prefix string, matches func(*Blob) bool) (found *Blob, err error) {
+	err = scan(r, prefix, func(b *Blob) bool {
+		if matches(b) {
+			found = b
+		}
+		return found == nil
+	})
+	return found, err
+}
+
+// owned reports whether a blob still has objects for a tenant; see garbage.
+func owned(b *Blob) bool { return b.TenantID != "" }

@@ -1,0 +1,50 @@
+package bucket
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
+
+// atOnce is how many requests an operation on whole blobs has in progress.
+const atOnce = 8
+
+type pieceOf struct {
+	*Blob
+	n int
+}
+
+func piecesOf(blobs []*Blob) (all []pieceOf) {
+	for _, b := range blobs {
+		for n := range b.pieces() {
+			all = append(all, pieceOf{b, n})
+		}
+	}
+	return all
+}
+
+// concurrently calls do for 0 to n-1, waits for all calls, and returns the first error.
+func concurrently(n int, do func(i int) error) error {
+	var wg sync.WaitGroup
+	errs := make([]error, n)
+	for i := range n {
+		wg.Go(func() { errs[i] = do(i) })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// readAhead visits the pieces of the blobs in order, and reads atOnce of them at a time.
+func readAhead(blobs []*Blob, read func(pieceOf) ([]byte, error), visit func([]byte) error) error {
+	for some := range slices.Chunk(piecesOf(blobs), atOnce) {
+		pieces := make([][]byte, len(some))
+		err := concurrently(len(some), func(i int) (err error) { pieces[i], err = read(some[i]); return err })
+		for i := 0; i < len(pieces) && err == nil; i++ {
+			err = visit(pieces[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

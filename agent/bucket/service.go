@@ -1,0 +1,270 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/internal/zaplog"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Commands are the commands with which this package changes the store.
+type Commands struct {
+	table     tenancy.Table[Settings]
+	put       storage.Call[putArgs, bool]
+	remove    storage.Call[tenancy.By, struct{}]
+	hold      storage.Call[holdArgs, struct{}]
+	collected storage.Call[garbage, struct{}]
+	purge     storage.Call[string, struct{}]
+}
+
+// Define registers the commands with reg.
+func Define(reg *storage.Registry) *Commands {
+	c := &Commands{table: tenancy.Table[Settings]{
+		Prefix: settingsKeys, Noun: "file_bucket", Plural: "file buckets",
+		ID:    func(*Settings) string { return settingsID },
+		Dates: func(v *Settings) (created, updated *time.Time) { return &v.CreatedAt, &v.UpdatedAt },
+	}}
+	c.put = storage.Define(reg, "bucket.put", c.evalPut)
+	c.remove = storage.Define(reg, "bucket.delete", c.evalRemove)
+	c.hold = storage.Define(reg, "bucket.hold", evalHold)
+	c.collected = storage.Define(reg, "bucket.collected", evalCollected)
+	c.purge = storage.Define(reg, "bucket.purge", evalPurge)
+	tenancy.Platform.Declare(reg, settingsKeys+"{id}", holdKeys+"{id}")
+	tenancy.Transient.Declare(reg, blobKeys+"{tenant}/{file}", garbageKeys+"{due}/{blob}")
+	return c
+}
+
+// Objects is a client of a bucket. backup.Objects describes its methods.
+type Objects interface {
+	Put(ctx context.Context, name string, content []byte) error
+	Get(ctx context.Context, name string, limit int64) ([]byte, error)
+	Delete(ctx context.Context, name string) error
+	Close()
+}
+
+// Options configure a Service. Store, Commands and ClusterID are required.
+type Options struct {
+	Store     storage.Store
+	Commands  *Commands
+	ClusterID string
+	// Epoch, if set, returns a value that changes when a cluster is recovered from one member's data.
+	Epoch func(storage.Reader) (string, error)
+	// Seal encrypts objects and access keys; without it, this node can't use a bucket. CheckSeal, if
+	// set, returns an error unless it has the cluster's key.
+	Seal      backup.Sealer
+	CheckSeal func(context.Context) error
+	Outbound  safehttp.Policy
+	// Objects, if set, replaces the server that the settings name.
+	Objects Objects
+	Logger  *zap.Logger
+}
+
+// Service reads and writes blobs, and deletes garbage while its node leads. It is safe for concurrent use.
+type Service struct {
+	o        Options
+	task     *leader.Task
+	client   atomic.Pointer[client]
+	failures *zaplog.Limiter
+}
+
+// New returns a Service, which must be closed. The store must not have been started.
+func New(o Options) *Service {
+	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	if o.Epoch == nil {
+		o.Epoch = func(storage.Reader) (string, error) { return "", nil }
+	}
+	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute)}
+	s.task = leader.Start(leader.Options{
+		Store: o.Store, Name: "file_bucket", Pass: s.collect, Watch: []string{garbageKeys, holdKeys}, Logger: o.Logger,
+	})
+	return s
+}
+
+// Close stops watching the store, and closes idle connections.
+func (s *Service) Close() {
+	s.task.Close()
+	s.replaceClient(nil)
+}
+
+// Write stores the piece of b with the number n, counted from 0.
+func (s *Service) Write(ctx context.Context, b *Blob, n int, piece []byte) error {
+	if n >= b.pieces() { // it would never be deleted
+		return fault.Invalid("body", "The file is longer than announced.")
+	}
+	switch now, err := s.current(ctx, storage.Read{}, b); {
+	case err != nil:
+		return err
+	case now == nil || time.Now().After(b.WriteUntil):
+		return errReleased()
+	case now.Complete: // by another node
+		return nil
+	}
+	err := s.request(ctx, func(ctx context.Context, c *client) error { return c.write(ctx, b.object(n), piece) })
+	return s.forTenant(ctx, b, err)
+}
+
+// Read returns the piece of b with the number n, or fault.NotFound if b has been released.
+func (s *Service) Read(ctx context.Context, b *Blob, n int) ([]byte, error) {
+	piece, err := s.read(ctx, b, n)
+	if errors.Is(err, fs.ErrNotExist) {
+		if now, err := s.current(ctx, storage.Read{Consistency: storage.Linearizable}, b); err == nil && now == nil {
+			return nil, fault.New(fault.NotFound, "The file has been deleted.")
+		}
+	}
+	return piece, s.forTenant(ctx, b, err)
+}
+
+// ReadAll is like Read for all pieces of b, in order. It reads several at a time.
+func (s *Service) ReadAll(ctx context.Context, b *Blob, visit func(piece []byte)) error {
+	read := func(p pieceOf) ([]byte, error) { return s.Read(ctx, b, p.n) }
+	return readAhead([]*Blob{b}, read, func(piece []byte) error { visit(piece); return nil })
+}
+
+func (s *Service) read(ctx context.Context, b *Blob, n int) (piece []byte, err error) {
+	err = s.request(ctx, func(ctx context.Context, c *client) (err error) {
+		piece, err = c.read(ctx, b.object(n))
+		return err
+	})
+	return piece, err
+}
+
+// current returns the record of b, or nil if it has been released.
+func (s *Service) current(ctx context.Context, read storage.Read, b *Blob) (now *Blob, err error) {
+	err = s.o.Store.View(ctx, read, func(r storage.Snapshot) (err error) {
+		if now, err = Find(r, b.TenantID, b.FileID); now != nil && now.ID != b.ID {
+			now = nil
+		}
+		return err
+	})
+	return now, err
+}
+
+// serviceName is details.service of the errors that the bucket causes.
+const serviceName = "file_bucket"
+
+// Unavailable reports whether the bucket has caused an error of Read or Write.
+func Unavailable(err error) bool {
+	return err != nil && fault.Of(err).Details["service"] == serviceName
+}
+
+// forTenant logs a failed request, and returns an error that says nothing about the server.
+func (s *Service) forTenant(ctx context.Context, b *Blob, err error) error {
+	if err == nil {
+		return nil
+	} else if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	message := "The storage of files is unavailable; try again later."
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) {
+		message = "The file's content is missing or damaged in its storage; upload it again, or ask the operator."
+	}
+	if left, ok := s.failures.Allow(message); ok {
+		s.o.Logger.Warn("a request to the file bucket failed", zap.String("tenant_id", b.TenantID),
+			zap.String("file_id", b.FileID), zap.Int("left_out", left), zap.Error(err))
+	}
+	return fault.New(fault.Unavailable, "%s", message).With("service", serviceName).After(time.Second)
+}
+
+const (
+	// requestTime limits one request with its retries. The library alone would wait for a server that hangs.
+	requestTime = 20 * time.Second
+	// clientLife is how long a client is used, and so how soon renewed credentials are read.
+	clientLife = time.Minute
+)
+
+// request calls do with a client for the current settings.
+func (s *Service) request(ctx context.Context, do func(context.Context, *client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	var v *Settings
+	err := s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		v, err = readSettings(r)
+		return err
+	})
+	if err != nil || v == nil {
+		return cmp.Or(err, errNoBucket())
+	}
+	if c := s.client.Load(); c != nil && c.edition.Equal(v.UpdatedAt) && time.Since(c.opened) < clientLife {
+		return do(ctx, c)
+	}
+	c, err := s.connect(ctx, v)
+	if err != nil {
+		return err
+	}
+	if err := do(ctx, c); err != nil { // it may have failed to learn the bucket's region, too
+		c.Close()
+		return err
+	}
+	s.replaceClient(c)
+	return nil
+}
+
+func (s *Service) replaceClient(c *client) {
+	if old := s.client.Swap(c); old != nil {
+		old.Close()
+	}
+}
+
+// client seals each object for its name, so that none can stand in for another.
+type client struct {
+	Objects
+	seal            backup.Sealer
+	edition, opened time.Time
+}
+
+var errDamaged = errors.New("its content is damaged")
+
+func errSealKey() error {
+	return fault.New(fault.Unavailable, "The file bucket needs the cluster's seal key: give this node --seal-key-file.")
+}
+
+func (s *Service) connect(ctx context.Context, v *Settings) (*client, error) {
+	if s.o.Seal == nil {
+		return nil, errSealKey()
+	}
+	if _, err := s.o.Seal.Open(purpose, v.SealCheck); err != nil {
+		return nil, errSealKey()
+	}
+	c := &client{Objects: s.o.Objects, seal: s.o.Seal, edition: v.UpdatedAt, opened: time.Now()}
+	s3, err := v.S3.Unseal(s.o.Seal, purpose)
+	if err == nil && c.Objects == nil {
+		s3.Prefix += v.Folder
+		c.Objects, err = backup.OpenObjects(ctx, s3, s.o.Outbound)
+	}
+	return c, err
+}
+
+func objectPurpose(name string) string { return "the file object " + name }
+
+func (c *client) write(ctx context.Context, name string, piece []byte) error {
+	sealed, err := c.seal.Seal(objectPurpose(name), piece)
+	if err != nil {
+		return err
+	}
+	return c.Put(ctx, name, sealed)
+}
+
+func (c *client) read(ctx context.Context, name string) ([]byte, error) {
+	sealed, err := c.Get(ctx, name, 2*PieceBytes)
+	if err != nil {
+		return nil, fmt.Errorf("object %s: %w", name, err)
+	}
+	piece, err := c.seal.Open(objectPurpose(name), sealed)
+	if err != nil {
+		return nil, fmt.Errorf("object %s: %w", name, errDamaged)
+	}
+	return piece, nil
+}

@@ -1,0 +1,87 @@
+package file
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/replica"
+)
+
+// Content calls visit for each piece of a file's bytes, in order. Each is read when the one before it
+// has been dealt with, and belongs to the caller. The last is withheld unless the file has its hash.
+func (s *Service) Content(ctx context.Context, f *File, visit func(piece []byte) error) error {
+	return verified(f, func(n int) ([]byte, error) { return s.Piece(ctx, f.TenantID, f.ID, n) }, visit)
+}
+
+// verified is Content for the pieces that read returns.
+func verified(f *File, read func(n int) ([]byte, error), visit func(piece []byte) error) error {
+	hash := sha256.New()
+	for n, left := 0, f.Bytes; left > 0; n++ {
+		piece, err := read(n)
+		if err != nil {
+			return err
+		}
+		hash.Write(piece)
+		if left -= int64(len(piece)); left <= 0 && hex.EncodeToString(hash.Sum(nil)) != f.SHA256 {
+			return fmt.Errorf("file: the content of %s of %s doesn't have its hash", f.ID, f.TenantID)
+		}
+		if err := visit(piece); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Piece returns the piece of a file with the number n, counted from 0, or fault.NotFound.
+func (s *Service) Piece(ctx context.Context, tenantID, fileID string, n int) (piece []byte, err error) {
+	var blob *bucket.Blob
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		raw, err := r.Get(pieceKey(tenantID, fileID, n))
+		if piece = append(piece, raw...); err == nil && len(piece) == 0 {
+			blob, err = bucket.Find(r, tenantID, fileID)
+		}
+		return err
+	})
+	switch {
+	case err != nil || len(piece) > 0:
+		return piece, err
+	case blob == nil || !blob.Complete: // it was deleted meanwhile
+		return nil, s.c.table.NotFound()
+	}
+	return s.bucket.Read(ctx, blob, n)
+}
+
+// ExportedContent names the lines of a tenant's export that ExportContent writes.
+const ExportedContent = "file_content"
+
+// ExportContent is the tenancy.Exporter of the pieces of all files, wherever they are stored.
+func (s *Service) ExportContent(ctx context.Context, read storage.Read, tenantID string, emit func(any) error) error {
+	type line struct {
+		FileID string `json:"file_id"`
+		Piece  int    `json:"piece"`
+		Data   []byte `json:"data"`
+	}
+	for cursor := ""; ; {
+		files, next, _, err := s.List(ctx, read, tenantID, cursor, 100)
+		for _, f := range files {
+			n := -1
+			err := s.Content(ctx, &f, func(piece []byte) error { n++; return emit(line{f.ID, n, piece}) })
+			if err != nil && !fault.Is(err, fault.NotFound) {
+				return err
+			}
+		}
+		if cursor = next; err != nil || next == "" {
+			return err
+		}
+	}
+}
+
+// Backup returns the backup that open makes, including the files in the bucket.
+func (s *Service) Backup(ctx context.Context, open func(replica.Patcher) (*replica.Backup, error)) (*replica.Backup, error) {
+	return s.bucket.Backup(ctx, pieceKey, open)
+}

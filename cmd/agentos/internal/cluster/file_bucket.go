@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+func fileBucketCommand(a *cli.App) *cobra.Command {
+	return cli.Group(
+		&cobra.Command{
+			Use: "file-bucket", Short: "Keep files in S3-compatible storage",
+			Long:    `Keep the bytes of files in one S3-compatible bucket. Without a bucket, every member stores every file.`,
+			Example: "  agentos cluster file-bucket get",
+		},
+		fileBucketCall(a, &cobra.Command{
+			Use: "get", Short: "Show the bucket, and count its files", Example: "  agentos cluster file-bucket get",
+		}, (*client.Client).GetFileBucket),
+		fileBucketPutCommand(a),
+		fileBucketCall(a, &cobra.Command{
+			Use: "move", Short: "Move the files that the members store to the bucket",
+			Long: `Move the files that the members store to the bucket. They stay readable meanwhile. You can interrupt
+the command and repeat it.`,
+			Example: "  agentos cluster file-bucket move",
+		}, func(c *client.Client, ctx context.Context) (*client.FileBucket, error) {
+			for {
+				b, err := c.MoveFiles(ctx)
+				if err != nil || b.EmbeddedFiles == 0 {
+					return b, err
+				}
+				a.Say("files left to move: %d", b.EmbeddedFiles)
+			}
+		}),
+		&cobra.Command{
+			Use: "delete", Short: "Stop using a bucket that holds no files", Args: cli.NoArgs,
+			Example: "  agentos cluster file-bucket delete",
+			RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
+				if err := c.DeleteFileBucket(cmd.Context()); err != nil {
+					return err
+				}
+				return a.PrintDone("deleted", "file-bucket")
+			}),
+		},
+	)
+}
+
+func fileBucketPutCommand(a *cli.App) *cobra.Command {
+	var s3 client.BackupS3
+	var secrets s3Secrets
+	cmd := &cobra.Command{
+		Use: "put", Short: "Set the bucket for new files, or replace its credentials",
+		Long: `Set the bucket for new files, or replace its credentials. The node first writes, reads and deletes an
+object there. Every member needs the seal key, and must be able to reach the bucket.`,
+		Example: "  agentos cluster file-bucket put --s3-endpoint https://s3.example.com --s3-bucket files --s3-credentials environment",
+		PreRunE: func(*cobra.Command, []string) (err error) {
+			s3.SecretKey, s3.SessionToken, err = secrets.read()
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT]")
+	flags.StringVar(&s3.Region, "s3-region", "", "region of the bucket; taken from the endpoint or the server when left out")
+	flags.StringVar(&s3.Bucket, "s3-bucket", "", "bucket, which has to exist")
+	flags.StringVar(&s3.Prefix, "s3-prefix", "", "prefix of the objects' names, such as acme/")
+	flags.StringVar(&s3.AccessKeyID, "s3-access-key", "", "ID of the access key")
+	secrets.flags(flags, &s3.Credentials)
+	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption on top of the seal key's: AES256 or aws:kms")
+	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
+	return fileBucketCall(a, cmd, func(c *client.Client, ctx context.Context) (*client.FileBucket, error) {
+		return c.PutFileBucket(ctx, s3)
+	})
+}
+
+// fileBucketCall completes a command that prints the bucket which call returns.
+func fileBucketCall(
+	a *cli.App, cmd *cobra.Command, call func(*client.Client, context.Context) (*client.FileBucket, error),
+) *cobra.Command {
+	cmd.Args = cli.NoArgs
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return cli.Fetch(a, cli.RolePlatformAdmin, fileBucketRows, func(c *cli.Conn) (*client.FileBucket, error) {
+			return call(c.Client, cmd.Context())
+		})
+	}
+	return cmd
+}
+
+func fileBucketRows(t *cli.Table, b *client.FileBucket) {
+	t.Row("endpoint", b.S3.Endpoint)
+	t.Row("bucket", b.S3.Bucket)
+	t.Row("folder", b.S3.Prefix+b.Folder)
+	t.Row("files", b.Files)
+	t.Row("bytes", b.Bytes)
+	t.Row("files to move", b.EmbeddedFiles)
+	t.Row("unfinished uploads", b.UnfinishedUploads)
+	t.Row("pending deletions", b.PendingDeletions)
+}

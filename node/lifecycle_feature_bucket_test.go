@@ -1,0 +1,76 @@
+package node_test
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// Organisations begin to use a bucket at any time, move their files to it, and lose it for a moment.
+// Every object belongs to a blob, every blob to a file or an upload, and no file lacks an object.
+var _ = register(feature{
+	name:    "bucket",
+	setup:   useBucket,
+	actions: []action{{2, useBucket}, {3, createWithFile}, {1, interruptBucket}},
+	atRest:  checkBuckets,
+})
+
+func useBucket(d *draw) step {
+	org := d.org()
+	return newStep(func(w *world) {
+		o := w.orgs[org]
+		if o.bucket.Down.Load() {
+			return
+		}
+		s3 := client.BackupS3{Endpoint: "https://s3.invalid", Bucket: "files", Credentials: "environment"}
+		if _, err := o.operator.PutFileBucket(w.ctx(), s3); w.accepted(err) {
+			_, err = o.operator.MoveFiles(w.ctx())
+			w.accepted(err)
+		}
+	}, "%s moves its files to a bucket", orgNames[org])
+}
+
+func interruptBucket(d *draw) step {
+	org, length := d.org(), oneOf(d, time.Second, 3*time.Second)
+	return newStep(func(w *world) {
+		down := &w.orgs[org].bucket.Down
+		down.Store(true)
+		w.disturbed = time.Now()
+		w.after(length, func() { down.Store(false); w.disturbed = time.Now() })
+	}, "the bucket of %s is down for %v", orgNames[org], length)
+}
+
+func checkBuckets(w *world) {
+	const invariant = "the bucket matches the store"
+	for _, o := range w.orgs {
+		objects := map[string]int64{} // by blob
+		for name := range o.bucket.Objects() {
+			blobID, _, _ := strings.Cut(name, "-")
+			objects[blobID]++
+			w.tally["objects in buckets"]++
+		}
+		o.read(func(s storage.Snapshot) error {
+			return s.Scan(storage.Prefix("file-bucket/"), func(key string, value []byte) bool {
+				var b bucket.Blob
+				w.must(json.Unmarshal(value, &b))
+				if strings.Contains(key, "/blobs/") {
+					file, _ := s.Get(tenancy.TenantKey(b.TenantID, "files", b.FileID))
+					upload, _ := s.Get(tenancy.TenantKey(b.TenantID, "file-upload", b.FileID))
+					if file == nil && upload == nil || b.Complete && objects[b.ID]*bucket.PieceBytes < b.Bytes {
+						w.violate(invariant, "%s has %d objects of %s, whose file is %q", o.name, objects[b.ID], value, file)
+					}
+				}
+				delete(objects, b.ID)
+				return true
+			})
+		})
+		if len(objects) > 0 {
+			w.violate(invariant, "%s has the orphans %v", o.name, objects)
+		}
+	}
+}
