@@ -20,12 +20,13 @@ import (
 
 	"github.com/nexixai/agentos/tests/a2aserver"
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // storeCommits are the commits whose binaries wrote the fixtures of store versions 1, 2, and so on.
 var storeCommits = []string{
 	harness.FirstRelease, "17366f2", "ab6c66b", "27d159f", harness.SecondRelease, "476a9328", "8d4ab5c4", "848e1f21",
-	"37a82de0", "fc487da1", "8832a2ec", "69412261",
+	"37a82de0", "fc487da1", "8832a2ec", "69412261", "34b76c48",
 }
 
 const (
@@ -49,6 +50,8 @@ type manifest struct {
 	Reads   []read   `json:"reads"`
 	// Journals holds the events of finished runs by run id.
 	Journals map[string][]string `json:"journals"`
+	// Objects are those in the file bucket, from store version 13 on.
+	Objects map[string][]byte `json:"objects,omitempty"`
 }
 
 // read is a GET request, and the response of the binary that wrote the fixture.
@@ -86,6 +89,9 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
 	n := c.Restored(t, fixtureNode, toolNetworks)
 	m := extract(t, fixturePath(version), n.DataDir)
+	for name, content := range m.Objects {
+		must(t, server.bucket.Put(t.Context(), name, content))
+	}
 	n.Launch(t)
 	n.AwaitReady(t)
 	admin, tenant := c.Admin(t, 0), n.Client(m.TenantKey)
@@ -216,7 +222,10 @@ func approve(t *testing.T, c *harness.Client, runID string) {
 
 // receiver is the server at fixtureServer. It accepts webhook deliveries, lists a model, and serves
 // an agent card.
-type receiver struct{ deliveries chan delivery }
+type receiver struct {
+	deliveries chan delivery
+	bucket     s3server.Bucket
+}
 
 type delivery struct {
 	header http.Header
@@ -244,7 +253,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case "/.well-known/agent-card.json":
 		fmt.Fprint(w, a2aserver.Card("Books trips.", "http://"+fixtureServer+"/a2a"))
 	default:
-		http.NotFound(w, req)
+		r.bucket.ServeHTTP(w, req)
 	}
 }
 

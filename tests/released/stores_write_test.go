@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // fixtureLifeMS is how long the records of a fixture stay valid: fifty years.
@@ -48,7 +49,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
-		w.version10, w.version11, w.version12,
+		w.version10, w.version11, w.version12, w.version13,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -415,4 +416,11 @@ func (w *fixtureWriter) archive(dataDir, path string) {
 	must(w.t, z.Close())
 	must(w.t, os.MkdirAll(filepath.Dir(path), 0o755))
 	must(w.t, os.WriteFile(path, out.Bytes(), 0o644))
+}
+
+func (w *fixtureWriter) version13() {
+	w.put(w.admin, "/v1/admin/file-bucket", s3server.Settings("http://"+fixtureServer))
+	file := "/v1/files/" + w.send(w.tenant, "POST", "/v1/files?name=far.txt", "In the bucket.").Str("file.file_id")
+	w.expect(w.tenant, file, file+"/content")
+	w.Objects = w.server.bucket.Objects()
 }
