@@ -301,3 +301,12 @@ func TestExpire(t *testing.T) {
 		}
 	})
 }
+
+// A result may have been paid for, and nobody can declare its charset afterwards.
+func TestSaveResult_UnknownCharset(t *testing.T) {
+	content := []byte("id;\xf2\xee\xe2\xe0\xf0\r\n")
+	d, err := newWorld(t).SaveResult(t.Context(), file.Result{TenantID: "tnt_b", RunID: "run_a", Name: "a.csv", Content: content})
+	if err != nil || d.Bytes != int64(len(content)) {
+		t.Errorf("got %+v, %v", d, err)
+	}
+}

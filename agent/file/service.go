@@ -170,6 +170,9 @@ func (s *Service) writePieces(ctx context.Context, f *stored, u *Upload, known b
 	if charset != "" && feature.FileCharsets.Check(ctx, s.store, storage.Read{}) == nil {
 		f.MediaType, f.Charset = mediaType, charset
 	}
+	if f.Result { // nobody can declare its charset, so it is kept as bytes
+		return written, nil
+	}
 	return written, err
 }
 
