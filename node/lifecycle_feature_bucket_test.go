@@ -31,6 +31,8 @@ func useBucket(d *draw) step {
 		if _, err := o.operator.PutFileBucket(w.ctx(), s3); w.accepted(err) {
 			_, err = o.operator.MoveFiles(w.ctx())
 			w.accepted(err)
+		} else if o.healthy() && w.recovered() {
+			w.violate("a working bucket is accepted", "%v", err)
 		}
 	}, "%s moves its files to a bucket", orgNames[org])
 }

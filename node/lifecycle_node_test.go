@@ -87,6 +87,9 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 // Found makes the node the first member of a new cluster, and returns the platform administrator's key.
 func (s *Simulated) Found(ctx context.Context, record registry.Cluster) (key string, err error) {
 	w := &s.n.w
+	if record.CAKey, err = s.n.cluster.credentials.seal.Seal(cluster.SealedCA, nil); err != nil { // identifies the seal key
+		return "", err
+	}
 	if _, _, err := w.commands.members.Init.Do(ctx, w.store, "", record); err != nil {
 		return "", err
 	}

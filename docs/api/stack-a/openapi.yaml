@@ -5115,7 +5115,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/FileBucketAnswer"}
               examples:
-                one: {externalValue: examples/file-bucket-get.response.json}
+                one: {externalValue: examples/file-bucket-put.response.json}
         "201":
           description: The bucket.
           headers:
@@ -5129,7 +5129,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/FileBucketAnswer"}
               examples:
-                one: {externalValue: examples/file-bucket-get.response.json}
+                one: {externalValue: examples/file-bucket-put.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -5200,7 +5200,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/FileBucketAnswer"}
               examples:
-                one: {externalValue: examples/file-bucket-get.response.json}
+                one: {externalValue: examples/file-bucket-move.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
