@@ -16,9 +16,7 @@ func wireFormats() []wireFormat {
 	return []wireFormat{
 		{"Messages", "/v1/messages", (*chatCompletion).asMessages},
 		{"Responses", "/v1/responses", (*chatCompletion).asResponses},
-		{"stored Responses", "/v1/responses", func(c *chatCompletion) string {
-			return strings.Replace(c.asResponses(), `"store":false`, `"store":true`, 1)
-		}},
+		{"stored Responses", "/v1/responses", (*chatCompletion).asStoredResponses},
 	}
 }
 
@@ -114,4 +112,8 @@ func (c *chatCompletion) asResponses() string {
 	}
 	return fmt.Sprintf(`{"model":%s,"store":false,"tools":[%s],"input":[%s]}`,
 		c.Model, strings.Join(tools, ","), strings.Join(items, ","))
+}
+
+func (c *chatCompletion) asStoredResponses() string {
+	return strings.Replace(c.asResponses(), `"store":false`, `"store":true`, 1)
 }

@@ -15,7 +15,7 @@ import (
 
 // order is the task of a load process, sent as JSON on its standard input.
 type order struct {
-	Do          string // post, alone, runs, turns, chat, fan, idle
+	Do          string // post, alone, runs, result, turns, chat, fan, idle
 	Addr        string
 	Also        []string // further nodes: the connections are distributed over all of them
 	Path        string   // path of the POST or the stream
@@ -64,6 +64,8 @@ func loadProcess() error {
 		l.each(l.alone)
 	case "runs":
 		l.each(l.complete)
+	case "result":
+		l.each(l.result)
 	case "turns":
 		l.each(l.turns)
 	case "chat":

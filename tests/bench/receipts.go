@@ -28,7 +28,7 @@ func (b *bench) receipts() {
 	for round := range b.rounds + 1 {
 		for turn := range pairs {
 			i := (turn + round) % 2 // neither always follows the other
-			if perSecond, cost := pairs[i].withLines(b); round > 0 {
+			if perSecond, cost := pairs[i].withLines(b, pairs[i].routed(b)); round > 0 {
 				rates[i], costs[i] = append(rates[i], perSecond), append(costs[i], cost)
 			}
 		}
@@ -55,7 +55,7 @@ func (t *two) routed(b *bench) order {
 
 // withLines returns the rate of forwarded runs, and their CPU time in ms. That includes the work on
 // their receipts after the load has ended, which must not fall into the other pair's round.
-func (t *two) withLines(b *bench) (perSecond, cost float64) {
+func (t *two) withLines(b *bench, o order) (perSecond, cost float64) {
 	used := func() (sum time.Duration) {
 		for _, c := range []*harness.Cluster{t.acme, t.globex} {
 			d, err := harness.CPU(c.Nodes[0].Pid())
@@ -65,7 +65,7 @@ func (t *two) withLines(b *bench) (perSecond, cost float64) {
 		return sum
 	}
 	before := used()
-	r := b.load(t.routed(b))
+	r := b.load(o)
 	time.Sleep(receiptsSettle)
 	return rate(r), ms(used()-before) / float64(r.Count)
 }

@@ -40,6 +40,14 @@ func (b *bench) modelServer() string {
 	return b.models
 }
 
+// builds returns "" for this tree, then the commit of -base if it is set.
+func (b *bench) builds() []string {
+	if b.base == "" {
+		return []string{""}
+	}
+	return []string{"", b.base}
+}
+
 func (b *bench) binaryOf(build string) string {
 	if build == "" {
 		return b.build.Binary(b.stage)

@@ -10,10 +10,15 @@ import (
 
 // agentRuns measures the rate and the CPU time of runs with a fake model, alternating between builds.
 func (b *bench) agentRuns(name, model string, nodes, connections int, peers ...*peer) {
+	b.alternate(name, "."+model, nodes, peers, func(s *subject) order { return s.runs(b, model, connections) })
+}
+
+// alternate is agentRuns for any order. profile is the suffix of the profile's file.
+func (b *bench) alternate(name, profile string, nodes int, peers []*peer, runs func(*subject) order) {
 	var rates, cpu series
 	for range b.rounds {
 		for i, s := range b.subjects(nodes) {
-			r, each := b.costing(s.runs(b, model, connections), s.pids()...)
+			r, each := b.costing(runs(s), s.pids()...)
 			s.noneFailed(b)
 			rates[i], cpu[i] = append(rates[i], rate(r)), append(cpu[i], each)
 		}
@@ -23,7 +28,7 @@ func (b *bench) agentRuns(name, model string, nodes, connections int, peers ...*
 	b.addPeers(name+": runs", rates[0], peers)
 	b.addSeries(name+": CPU per run", "ms", cpu)
 	if s := b.subjects(nodes)[0]; b.profile != "" {
-		b.writeProfile("."+model, s.Nodes[0].AdminURL(), s.runs(b, model, connections))
+		b.writeProfile(profile, s.Nodes[0].AdminURL(), runs(s))
 	}
 }
 
@@ -48,12 +53,8 @@ const slowRuns = 5000
 // resident memory then.
 func (b *bench) slowCalls() {
 	var inside, resident series
-	builds := []string{""}
-	if b.base != "" {
-		builds = append(builds, b.base)
-	}
 	for range min(b.rounds, 3) {
-		for i, build := range builds {
+		for i, build := range b.builds() {
 			s := b.newSubject(build, 1)
 			o := s.runs(b, slowModel, 50)
 			o.Do, o.Each, o.Seconds = "post", slowRuns/o.Connections, 600
