@@ -101,11 +101,15 @@ const (
 
 // find reads one record. If there is none, the error is fault.NotFound with the given message.
 func find[T any](r storage.Reader, key, missing string, args ...any) (v T, err error) {
-	ok, err := jsonkv.Get(r, key, &v)
-	if err == nil && !ok {
-		err = fault.New(fault.NotFound, missing, args...)
+	raw, err := r.Get(key)
+	if err != nil {
+		return v, err
 	}
-	return v, err
+	if raw == nil {
+		return v, fault.New(fault.NotFound, missing, args...)
+	}
+	found, err := jsonkv.DecodeRecent[T](key, raw)
+	return *found, err
 }
 
 // list reads all records under prefix. It leaves out those that can't be read, and calls damaged with an error that names them.

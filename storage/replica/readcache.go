@@ -2,6 +2,7 @@ package replica
 
 import (
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -11,16 +12,18 @@ import (
 
 // Limits of a readCache.
 const (
-	readCacheBytes = 2 << 20
-	maxCachedValue = 64 << 10
+	readCacheBytes  = 8 << 20
+	maxWrittenValue = 4 << 10 // larger ones are rarely read back
+	maxCachedValue  = 64 << 10
 )
 
 // readCache holds the results of repeated lookups in one state, including those that found nothing.
 // It is for keys that every request reads and few change, such as a tenant, an agent or the store
-// version: the engine has to search all newer tables for them.
+// version: the engine has to search all newer tables for them. It also holds the small values that were
+// written last, which a run's next step reads.
 //
-// A key is removed before a batch that changes it is committed. An entry therefore shows the state
-// from the generation at which it was added until now, and serves every reader that began since.
+// A key is replaced or removed before a batch that changes it is committed. An entry therefore shows
+// the state from its generation until now, and serves every reader that began since.
 //
 // The readers of one generation also share a snapshot, because the engine looks for something to
 // compact whenever one is closed.
@@ -29,12 +32,14 @@ type readCache struct {
 	// loads it before its first access to the engine.
 	generation atomic.Uint64
 
-	mu      sync.Mutex
-	shared  *sharedSnapshot        // of the current generation, or nil
-	entries map[string]cachedValue // by the engine's key
-	bytes   int
-	seed    maphash.Seed
-	missed  [1024]uint64 // hashes of recent misses; a key is added at its second miss
+	mu     sync.Mutex
+	shared *sharedSnapshot // of the current generation, or nil
+	// entries and older are by the engine's key, which is in at most one of them. When entries has half
+	// of readCacheBytes, it replaces older.
+	entries, older map[string]cachedValue
+	bytes          int // of entries
+	seed           maphash.Seed
+	missed         [1024]uint64 // hashes of recent misses; a key is added at its second miss
 }
 
 type cachedValue struct {
@@ -43,13 +48,16 @@ type cachedValue struct {
 }
 
 func newReadCache() *readCache {
-	return &readCache{entries: make(map[string]cachedValue), seed: maphash.MakeSeed()}
+	return &readCache{entries: map[string]cachedValue{}, older: map[string]cachedValue{}, seed: maphash.MakeSeed()}
 }
 
 // get returns the value of key in src, which a reader has opened at this generation.
 func (c *readCache) get(src source, generation uint64, key []byte) ([]byte, error) {
 	c.mu.Lock()
 	e, found := c.entries[string(key)]
+	if !found {
+		e, found = c.older[string(key)]
+	}
 	repeated := !found && c.miss(key)
 	c.mu.Unlock()
 	if found && e.generation <= generation {
@@ -74,13 +82,17 @@ func (c *readCache) miss(key []byte) (repeated bool) {
 func (c *readCache) add(key []byte, e cachedValue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.unchangedSince(e.generation) {
-		return
+	if c.unchangedSince(e.generation) {
+		c.put(key, e)
 	}
+}
+
+func (c *readCache) put(key []byte, e cachedValue) {
 	c.remove(key)
 	size := len(key) + len(e.value) + rowOverhead
-	if c.bytes+size > readCacheBytes {
-		c.clear()
+	if c.bytes+size > readCacheBytes/2 {
+		clear(c.older)
+		c.entries, c.older, c.bytes = c.older, c.entries, 0
 	}
 	c.entries[string(key)] = e
 	c.bytes += size
@@ -96,31 +108,44 @@ func (c *readCache) remove(key []byte) {
 	if e, found := c.entries[string(key)]; found {
 		delete(c.entries, string(key))
 		c.bytes -= len(key) + len(e.value) + rowOverhead
+	} else {
+		delete(c.older, string(key))
 	}
 }
 
 func (c *readCache) clear() {
 	clear(c.entries)
+	clear(c.older)
 	c.bytes = 0
 }
 
-// commit removes the keys of b from the cache, and commits it without a sync. Calls must not overlap.
+// commit applies b to the cache, and commits it without a sync. Calls must not overlap.
 func (c *readCache) commit(b *pebble.Batch) error {
 	c.mu.Lock()
-	c.generation.Add(1)
+	committed := c.generation.Add(1) + 1
 	defer c.generation.Add(1)
-	for r := batchrepr.Read(b.Repr()); len(r) > 0 && len(c.entries) > 0; {
-		kind, key, _, _, err := r.Next()
-		if err != nil || kind == pebble.InternalKeyKindRangeDelete {
+	for r := batchrepr.Read(b.Repr()); len(r) > 0; {
+		switch kind, key, value, _, err := r.Next(); {
+		case err != nil:
+			r = nil
 			c.clear()
+		case kind == pebble.InternalKeyKindRangeDelete:
+			c.clear()
+		case kind == pebble.InternalKeyKindSet && len(value) > 0 && len(value) <= maxWrittenValue:
+			c.put(key, cachedValue{slices.Clip(slices.Clone(value)), committed})
+		default: // the empty values are those of indexes, which are scanned
+			c.remove(key)
 		}
-		c.remove(key)
 	}
 	outdated := c.shared
 	c.shared = nil
 	c.mu.Unlock()
 	outdated.release()
-	return b.Commit(pebble.NoSync)
+	err := b.Commit(pebble.NoSync)
+	if err != nil {
+		c.reset()
+	}
+	return err
 }
 
 // reset drops everything, including the shared snapshot.

@@ -73,6 +73,42 @@ func TestStore_RepeatedReads(t *testing.T) {
 	}
 }
 
+// TestStore_ReadsBack writes more than the cache holds, so that keys change in both of its halves.
+func TestStore_ReadsBack(t *testing.T) {
+	reg := storage.NewRegistry()
+	write := storage.Define(reg, "write", func(tx storage.Tx, values map[string]string) (int, error) {
+		for key, value := range values {
+			if tx.Delete(key); value != "" {
+				tx.Set(key, []byte(value))
+			}
+		}
+		return 0, nil
+	})
+	s := mustOpen(t, replica.Options{Dir: t.TempDir(), Bootstrap: true, Registry: reg})
+	mustStart(t, s)
+	for round := range 60 {
+		values := make(map[string]string)
+		for i := range 100 {
+			key, repeats := fmt.Sprint("key/", round%21, "/", i), []int{0, 1000, 1000, 1000, 1100}[(round+i)%5]
+			values[key] = strings.Repeat(fmt.Sprintf("%4d", round), repeats)
+		}
+		if _, _, err := write.Do(t.Context(), s, "", values); err != nil {
+			t.Fatal(err)
+		}
+		err := s.View(t.Context(), storage.Read{}, func(r storage.Snapshot) error {
+			for key := range values {
+				if got, err := r.Get(key); err != nil || string(got) != values[key] {
+					t.Errorf("round %d: %s is %.8q, %v", round, key, got, err)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestStore_BusySpans checks that a flush gives a busy prefix a table of its own, and that many
 // quiet ones don't make many tables.
 func TestStore_BusySpans(t *testing.T) {

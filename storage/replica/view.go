@@ -102,7 +102,11 @@ func (s *snapshot) Scan(r storage.Range, visit func(string, []byte) bool) error 
 
 // Index implements storage.Snapshot.
 func (s *snapshot) Index() uint64 {
-	m, _, err := readMeta(s.open().src)
+	r, m := s.open(), meta{}
+	raw, err := r.cache.get(r.src, r.generation, metaKey)
+	if err == nil && raw != nil {
+		m, err = decodeMeta(raw)
+	}
 	if err != nil {
 		s.err = err
 	}

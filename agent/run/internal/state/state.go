@@ -210,8 +210,8 @@ func FindRecord[T any](r storage.Reader, key string) (*T, error) {
 	if err != nil || raw == nil {
 		return nil, err
 	}
-	v := new(T)
-	if err := jsonkv.Decode(key, raw, v); err != nil {
+	v, err := jsonkv.DecodeRecent[T](key, raw)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errBroken, err)
 	}
 	return v, nil
