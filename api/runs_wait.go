@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -9,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/storage"
@@ -85,23 +83,25 @@ func (w *runWait) wait(d time.Duration) (err error) {
 // follow waits for w.run. It returns false if that was replaced by a run that has to be followed.
 func (w *runWait) follow(ctx context.Context) (done bool, err error) {
 	o, runID := &w.c.s.o, w.run.ID
-	cursor, err := o.Events.Follow(ctx, storage.Read{MinIndex: w.index}, w.c.auth.TenantID, runID, 0)
-	if err != nil {
-		return false, err
-	}
-	defer cursor.Close()
-	for checked := time.Now(); !done && w.run.ID == runID; {
+	stopped, release := o.Events.WatchStops(w.c.auth.TenantID, runID)
+	defer release()
+	recheck := time.NewTicker(waitRecheck)
+	defer recheck.Stop()
+	for !done && w.run.ID == runID {
 		if err := o.Behind(); err != nil {
 			return false, err
 		}
-		b, _, err := cursor.Within(ctx, waitRecheck)
-		switch due := time.Since(checked) >= waitRecheck; {
-		case err != nil:
-		case b.Final, due && w.run.Waiting != nil, bytes.Contains(b.Frames, []byte(event.RunWaiting)):
+		select {
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-stopped:
 			done, err = w.refresh(ctx)
-			checked = time.Now()
-		case due:
-			checked, err = time.Now(), w.allowed(ctx)
+		case <-recheck.C:
+			if w.run.Waiting != nil {
+				done, err = w.refresh(ctx)
+			} else {
+				err = w.allowed(ctx)
+			}
 		}
 		if err != nil {
 			return false, err

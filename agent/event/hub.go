@@ -50,12 +50,14 @@ type Hub struct {
 	followers    atomic.Int64
 
 	mu     sync.RWMutex
-	topics map[string]*topic // by journal prefix: the followed and the recent runs
-	recent []*topic          // the most recently created runs, oldest first
+	topics map[string]*topic          // by journal prefix: the followed and the recent runs
+	recent []*topic                   // the most recently created runs, oldest first
+	stops  map[string][]chan struct{} // by journal prefix; see WatchStops
 }
 
 // Whoever creates a run usually follows its events a moment later. The newest runs are therefore buffered from their first event
-// on, whether or not anybody follows them, so that such a reader doesn't need to scan the store.
+// on, whether or not anybody follows them, so that such a reader doesn't need to scan the store. Their frames are built when
+// the first reader comes.
 const (
 	recentTopics = 512
 	recentWindow = 16 << 10 // window in bytes of a run that nobody follows
@@ -74,7 +76,7 @@ func New(o Options) *Hub {
 	}
 	h := &Hub{
 		store: o.Store, organization: o.Organization, heartbeat: o.Heartbeat, window: o.Window, memory: o.Memory, now: o.Now,
-		closed: make(chan struct{}), topics: make(map[string]*topic),
+		closed: make(chan struct{}), topics: make(map[string]*topic), stops: make(map[string][]chan struct{}),
 	}
 	h.stop = o.Store.Watch("tenant/", (*feed)(h))
 	return h
@@ -109,7 +111,10 @@ func (f *feed) Applied(_ uint64, changes []storage.Change) {
 		if !ok {
 			continue
 		}
-		t := h.topics[journal]
+		t, r := h.topics[journal], record{sequence, changes[i].Value}
+		if h.stops[journal] != nil && r.mayStop() {
+			h.signalStop(journal)
+		}
 		switch {
 		case changes[i].Value == nil:
 			if t != nil {
@@ -121,9 +126,11 @@ func (f *feed) Applied(_ uint64, changes []storage.Change) {
 		case t == nil:
 			continue
 		}
-		for sequence, envelope := range Unpack(changes[i].Key, changes[i].Value) {
-			t.add(h, sequence, envelope)
+		if t.readers == 0 {
+			t.keep(h, r)
+			continue
 		}
+		t.addRecord(h, r)
 		if woken != nil && woken != t { // keys are sorted, so a journal's events are adjacent
 			woken.notify()
 		}
@@ -144,6 +151,9 @@ func (f *feed) Jumped(uint64) {
 	}
 	for _, t := range h.topics {
 		t.invalidate(h)
+	}
+	for journal := range h.stops {
+		h.signalStop(journal)
 	}
 }
 
@@ -176,6 +186,7 @@ func (h *Hub) retireOldest() {
 	t := h.recent[0]
 	h.recent[0] = nil
 	h.recent = h.recent[1:]
+	t.takeUnread(h)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.recent = false; t.readers == 0 {
@@ -231,6 +242,9 @@ func (h *Hub) subscribe(journal string) *topic {
 	t.mu.Lock()
 	t.readers++
 	t.mu.Unlock()
+	for _, r := range t.takeUnread(h) {
+		t.addRecord(h, r)
+	}
 	h.followers.Add(1)
 	return t
 }

@@ -91,3 +91,31 @@ func TestHub_RecentRemoved(t *testing.T) {
 	defer c.Close()
 	expect(t, c, 0, 2)
 }
+
+// A watcher of stops sleeps through a run's steps, and misses no end, whenever it begins to watch.
+func TestHub_WatchStops(t *testing.T) {
+	s := mustCounted(t)
+	defer s.close()
+	watch := func(runID string) <-chan struct{} {
+		stopped, release := s.hub.WatchStops(head.TenantID, runID)
+		t.Cleanup(release)
+		return stopped
+	}
+	s.must(t, "run_1", 1, 2, false)
+	s.must(t, "run_2", 1, 2, false)
+	early, other := watch("run_1"), watch("run_2")
+	if s.must(t, "run_1", 3, 4, false); len(early) != 0 {
+		t.Error("a step woke the watcher")
+	}
+	if s.must(t, "run_1", 5, 5, true); len(early) != 1 || len(other) != 0 {
+		t.Errorf("the end woke %d watchers of its run, and %d of another", len(early), len(other))
+	}
+	late := watch("run_1")
+	s.mustFollow(t, "run_1", 0).Close()
+	if got := fmt.Sprint(len(late), len(watch("run_1")), len(watch("run_3"))); got != "1 1 1" {
+		t.Errorf("woken after the end, after a reader, and for an unknown run: %s", got)
+	}
+	if s.Jumped(0); len(other) != 1 {
+		t.Error("a replaced state woke no watcher")
+	}
+}

@@ -1,6 +1,7 @@
 package event
 
 import (
+	"bytes"
 	"sort"
 	"sync"
 
@@ -11,6 +12,9 @@ import (
 // beginning. Bytes already written never change, so readers can share them.
 type topic struct {
 	journal string
+	// unread are the newest records, while the topic has no readers. Both fields are guarded by Hub.mu.
+	unread      []record
+	unreadBytes int
 
 	mu      sync.Mutex
 	readers int    // writes also require Hub.mu
@@ -61,13 +65,35 @@ func (t *topic) reset(h *Hub) {
 // makeRoom makes room for n more bytes: if they don't fit into the window, or the hub's total memory is exceeded, the window starts
 // empty. Readers that still use the old bytes keep them alive.
 func (t *topic) makeRoom(h *Hub, n int) {
-	window := h.window
-	if t.readers == 0 {
-		window = min(window, recentWindow)
-	}
-	if len(t.buf) > 0 && (len(t.buf)+n > window || h.held.Load()+int64(n) > h.memory) {
+	if len(t.buf) > 0 && (len(t.buf)+n > h.window || h.held.Load()+int64(n) > h.memory) {
 		t.drop(h)
 	}
+}
+
+// keep holds a record for a later reader, in place of the older ones if there is no room. The caller
+// holds h.mu.
+func (t *topic) keep(h *Hub, r record) {
+	n := len(r.value)
+	if t.unreadBytes+n > min(h.window, recentWindow) || h.held.Load()+int64(n) > h.memory {
+		t.takeUnread(h)
+	}
+	t.unread, t.unreadBytes = append(t.unread, record{r.last, bytes.Clone(r.value)}), t.unreadBytes+n
+	h.held.Add(int64(n))
+}
+
+// takeUnread removes and returns the records that keep holds. The caller holds h.mu.
+func (t *topic) takeUnread(h *Hub) (records []record) {
+	h.held.Add(-int64(t.unreadBytes))
+	records, t.unread, t.unreadBytes = t.unread, nil, 0
+	return records
+}
+
+// addRecord appends the events of a record.
+func (t *topic) addRecord(h *Hub, r record) {
+	unpack(r.value, 1, r.last, func(sequence uint64, envelope []byte) bool {
+		t.add(h, sequence, envelope)
+		return true
+	})
 }
 
 // add appends one event. If the event isn't the next in sequence, some were missed, and the window restarts with this event.
@@ -115,7 +141,9 @@ func (t *topic) offsetOf(sequence uint64) (at uint64, ok bool) {
 }
 
 // invalidate sends every reader back to the store, because the topic may have missed events or hold events that were removed.
+// The caller holds h.mu.
 func (t *topic) invalidate(h *Hub) {
+	t.takeUnread(h)
 	t.mu.Lock()
 	t.reset(h)
 	t.jumps++
