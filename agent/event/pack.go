@@ -2,6 +2,7 @@ package event
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent/internal/field"
@@ -112,6 +113,15 @@ func Get(r storage.Reader, tenantID, runID string, sequence uint64) (envelope []
 // Read looks up single keys, because most journals are short, and a scan has to search every table
 // of the storage engine.
 func Read(r storage.Reader, tenantID, runID string, from, to uint64, visit func(uint64, []byte) bool) error {
+	tail, err := readBackwards(r, tenantID, runID, from, to)
+	if err != nil || tail != nil {
+		for _, one := range slices.Backward(tail) {
+			if !unpack(one.value, from, one.last, visit) {
+				break
+			}
+		}
+		return err
+	}
 	next := from
 	for last := from; next <= to && last-next < MaxPacked && last <= maxSequence; last++ {
 		value, err := r.Get(Key(tenantID, runID, last))
@@ -126,4 +136,31 @@ func Read(r storage.Reader, tenantID, runID string, from, to uint64, visit func(
 		}
 	}
 	return nil
+}
+
+// A record is a stored envelope or pack, with the sequence of its last event.
+type record struct {
+	last  uint64
+	value []byte
+}
+
+// readBackwards returns the records of a few events, newest first. Each says where the one before it
+// ends, so no lookup misses. It returns nil if to isn't the end of a record, or if one is missing.
+func readBackwards(r storage.Reader, tenantID, runID string, from, to uint64) (records []record, err error) {
+	if from == 0 || to <= from || to-from >= MaxPacked || to > maxSequence {
+		return nil, nil
+	}
+	for last := to; last >= from; {
+		value, err := r.Get(Key(tenantID, runID, last))
+		if err != nil || value == nil {
+			return nil, err
+		}
+		records = append(records, record{last, value})
+		events := uint64(1)
+		if in := field.Read(value); in.Uint() == packFormat {
+			events = min(max(in.Uint(), 1), last)
+		}
+		last -= events
+	}
+	return records, nil
 }

@@ -37,10 +37,14 @@ func Scan(b []byte) (View, error) {
 		return v, errors.New("event: envelope isn't on one line")
 	case !utf8.Valid(b):
 		return v, errors.New("event: envelope isn't UTF-8")
-	case !rawjson.Valid(b):
-		return v, errors.New("event: envelope isn't JSON")
 	case rawjson.Deeper(b, 1+maxDepth):
 		return v, errors.New("event: envelope is nested too deeply")
+	}
+	if v, ok := scanCanonical(b); ok {
+		return v, v.complete()
+	}
+	if !rawjson.Valid(b) {
+		return v, errors.New("event: envelope isn't JSON")
 	}
 	inner, err := unwrap(b)
 	if err != nil {
@@ -54,6 +58,9 @@ func Scan(b []byte) (View, error) {
 
 // ScanOwn is Scan for bytes that AppendEnvelope wrote: it trusts them to be valid JSON.
 func ScanOwn(b []byte) (View, error) {
+	if v, ok := scanCanonical(b); ok {
+		return v, nil
+	}
 	var v View
 	err := v.scan(bytes.TrimPrefix(b, []byte(`{"event":`)))
 	return v, err

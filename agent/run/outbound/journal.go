@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
@@ -41,8 +42,14 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 		case a.After != st.Sequence:
 			return fault.New(fault.Conflict, "The journal has gone on; read it, and ask from there.").With("last_sequence", st.Sequence)
 		}
+		packed := feature.PackedJournals.Enabled(tx)
+		if packed { // an error below discards them
+			for last, value := range event.Repack(a.Events, a.After) {
+				tx.Set(event.Key(st.TenantID, st.RunID, last), value)
+			}
+		}
 		for _, raw := range a.Events {
-			if err := copyEvent(tx, st, f, raw); err != nil {
+			if err := copyEvent(tx, st, f, raw, packed); err != nil {
 				return err
 			}
 		}
@@ -73,8 +80,8 @@ func CompletedLate(deadline, ended, came time.Time) bool {
 	return came.After(last) && ended.After(last)
 }
 
-// copyEvent adds an envelope to the journal unchanged.
-func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte) error {
+// copyEvent adds an envelope to the journal unchanged, unless it is stored already, and applies it to the run.
+func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, stored bool) error {
 	v, err := event.ScanOwn(raw)
 	if err != nil {
 		return fault.Invalid("events", "An event can't be read.").Because(err)
@@ -90,7 +97,9 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte) er
 	if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())
 	}
-	tx.Set(event.Key(st.TenantID, st.RunID, st.Sequence), raw)
+	if !stored {
+		tx.Set(event.Key(st.TenantID, st.RunID, st.Sequence), raw)
+	}
 	if st.Status.Final() {
 		followTotalUsage(st, v.Payload)
 	}
@@ -267,7 +276,7 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 	case p.Misfit:
 		return Verdict{Reason: event.TypeNotAllowed}, nil
 	}
-	if err := copyEvent(in.tx, st, r.fwd, kept); err != nil {
+	if err := copyEvent(in.tx, st, r.fwd, kept, false); err != nil {
 		return Verdict{Reason: event.TypeNotAllowed}, nil //nolint:nilerr // the verdict is the answer
 	}
 	r.touched, r.fwd.Phase, r.fwd.Pushed = true, run.Accepted, v.Sequence
