@@ -161,12 +161,16 @@ func (c *call) acceptRun() error {
 		}
 	}
 	c.handed = true
-	done, replayed, index, err := c.s.o.Executor.Accept(c.ctx(), c.sender(), req, agentID, create, meta)
+	sender := c.sender()
+	sender.Stream = func(runID string, index uint64) bool {
+		return c.streamAccepted(runID, uint64(len(req.Origin.Journal)), index)
+	}
+	done, replayed, index, err := c.s.o.Executor.Accept(c.ctx(), sender, req, agentID, create, meta)
 	if err != nil {
 		c.handed = !forward.NotTaken(err)
 		return withinRun(err)
 	}
-	if !replayed && c.streamAccepted(done.RunID, uint64(len(req.Origin.Journal)), index) {
+	if done == nil {
 		return nil
 	}
 	return c.result(index, nil, c.replayed(replayed), member{"forwarded", done})

@@ -98,6 +98,9 @@ func late(it *outbound.Forward, c *inbound.Concluded) *run.LateResult {
 	return &run.LateResult{Status: *c.Status, CompletedAt: c.CompletedAt.UTC(), RemoteRunID: it.RunID}
 }
 
+// reportPause lets one call, with its signature and its commit, carry many reports.
+const reportPause = 100 * time.Millisecond
+
 // endReport is the pending report of a run's end, and its answer.
 type endReport struct {
 	it    *outbound.Forward
@@ -111,8 +114,8 @@ type endReport struct {
 var errUnanswered = errors.New("forward: the answer leaves the run out")
 
 // report tells a node how a run has ended here, and returns the run's state there. For all runs whose calls carry the same rights,
-// there is one call at a time. Reports that come up in the meantime are sent together in the next call, so none is delayed just
-// to collect more.
+// there is one call at a time, and then a pause of reportPause. Reports that come up in the meantime are sent together in the
+// next call.
 func (f *Forwarder) report(ctx context.Context, peer *registry.Peer, it *outbound.Forward) (*inbound.Concluded, error) {
 	w := &endReport{it: it, peer: peer, done: make(chan struct{})}
 	line := fmt.Sprintf("%s %s %+v", peer.PeeringID, peer.StackID, f.claims(it))
@@ -145,6 +148,9 @@ func (f *Forwarder) sendReports(line string) {
 			return
 		}
 		f.reportTogether(f.ctx, all[:n])
+		if n < MaxFinals {
+			retry.Wait(f.ctx, nil, reportPause)
+		}
 	}
 }
 

@@ -112,6 +112,7 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 		return end
 	}
 	r.f.ended(it, g.final)
+	r.finished = it.Origin == "" && it.Target().FinalAck
 	if end == nil {
 		drain(r.ctx, frames)
 	}

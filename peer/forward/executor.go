@@ -23,6 +23,9 @@ import (
 
 // Caller is a node of another organisation that acts on behalf of a tenant, authenticated by its certificate and its token.
 type Caller struct {
+	// Stream, if set, is called when a new run has been accepted. If it reports that it has answered with
+	// the run's events, Accept doesn't read the run, and returns nil.
+	Stream  func(runID string, index uint64) bool
 	Peering registry.Peering
 	StackID string
 	// TenantID is the tenant at the peer for which it calls; "" if that isn't known.
@@ -101,6 +104,9 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 	if no := taken.Refused; no != nil {
 		f := &fault.Error{Code: fault.Code(no.Error.Code), Message: no.Error.Message, Details: no.Error.Details}
 		return nil, false, index, e.o.Queries.ErrorForPeer(f).With("refused_attempt", no.Attempt).Because(errors.Unwrap(why))
+	}
+	if !taken.Replayed && by.Stream != nil && by.Stream(taken.RunID, index) {
+		return nil, false, index, nil
 	}
 	now, at, err := e.o.Queries.GetForPeer(ctx, storage.Read{MinIndex: index}, by.Auth.TenantID, taken.RunID)
 	if err != nil {

@@ -42,6 +42,8 @@ type relay struct {
 	absent    time.Time
 	recorded  bool
 	canceling bool // a cancel is being sent to the executor
+	// finished says that this relay has appended the final event, and has all that the report of it needs.
+	finished bool
 	// waits is set while the run waits for calls at its executor. The relay lets go of it at letGoAt, by Options.Now.
 	waits   bool
 	letGoAt time.Time
@@ -104,7 +106,11 @@ func (r *relay) advance() error {
 			err = r.follow()
 		}
 	}
-	if errors.Is(err, errDone) && r.it != nil {
+	if r.finished {
+		ended := *r.it // other goroutines may still read that
+		ended.Ended, ended.CompletedAt = true, time.Now()
+		r.it, r.finished, err = &ended, false, nil
+	} else if errors.Is(err, errDone) && r.it != nil {
 		if err = r.valid(); err == nil { // the run has ended, and its executor may have to be told
 			err = r.load()
 		}
