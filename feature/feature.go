@@ -96,6 +96,8 @@ const (
 	OutsideAgents Feature = 12 // their contexts in partners' conversations, and results that go with their run
 
 	FileBucket Feature = 13
+
+	MergedResponses Feature = 14 // several messages in a chunk, whose key has its time
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -6,9 +6,9 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"sort"
 	"unicode/utf8"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
@@ -19,6 +19,8 @@ const (
 	chunkBytes = 256 << 10
 	// overheadBytes is what a chunk or a record counts towards the quota besides its text.
 	overheadBytes = 256
+	// sharedBytes is the size from which a new history is kept apart from its last message.
+	sharedBytes = 16 << 10
 	// idBytes is the length of a chunk's hash.
 	idBytes = 20
 )
@@ -35,6 +37,16 @@ type link struct {
 	Bytes  int64  `json:"bytes"`
 	// References counts the chunks that follow this one, and the responses whose texts end with it.
 	References int `json:"references"`
+	// WrittenMS begins the key of the text, unless it is 0. Texts in the order of their hashes would be
+	// rewritten by every compaction.
+	WrittenMS int64 `json:"written_ms,omitempty"`
+}
+
+func (l *link) textKey(tenantID, chunkID string) string {
+	if l.WrittenMS == 0 {
+		return textKey(tenantID, chunkID)
+	}
+	return textKey(tenantID, fmt.Sprintf("t%d-%s", l.WrittenMS, chunkID))
 }
 
 func textKey(tenantID, chunkID string) string {
@@ -65,16 +77,39 @@ func split(segments ...[]byte) (chain []chunk) {
 	return chain
 }
 
-// storedPrefix returns how many chunks of a chain are stored. No chunk outlasts its parent.
-func storedPrefix(r storage.Reader, tenantID string, chain []chunk) (n int, err error) {
-	n = sort.Search(len(chain), func(i int) bool {
-		raw, failed := r.Get(linkKey(tenantID, chain[i].ID))
-		if failed != nil {
-			err = failed
+// merged returns s with neighbouring chunks joined, under the id of the last. It keeps the boundaries at
+// which conversations commonly diverge: after the first message, and before the last of a long history.
+func (s suffix) merged() suffix {
+	out := suffix{Parent: s.Parent}
+	var texts [][]byte
+	size := 0
+	for i, c := range s.Chunks {
+		texts, size = append(texts, c.Text), size+len(c.Text)
+		rest := s.Chunks[i+1:]
+		boundary := i == 0 && s.Parent == "" || len(rest) == 1 && size >= sharedBytes
+		if boundary || len(rest) == 0 || size+len(rest[0].Text) > chunkBytes {
+			if len(texts) > 1 {
+				c.Text = bytes.Join(texts, nil)
+			}
+			out.Chunks, texts, size = append(out.Chunks, c), texts[:0], 0
 		}
-		return raw == nil
-	})
-	return n, err
+	}
+	return out
+}
+
+// missing returns the part of s that follows its last stored chunk.
+func (s suffix) missing(r storage.Reader, tenantID string) (suffix, error) {
+	if s.Parent == "" && len(s.Chunks) > 1 { // the first chunk is never merged, and outlasts the others
+		if known, err := r.Get(linkKey(tenantID, s.Chunks[0].ID)); known == nil {
+			return s, err
+		}
+	}
+	for i, c := range slices.Backward(s.Chunks) {
+		if known, err := r.Get(linkKey(tenantID, c.ID)); err != nil || known != nil {
+			return suffix{Parent: c.ID, Chunks: s.Chunks[i+1:]}, err
+		}
+	}
+	return s, nil
 }
 
 func readLink(r storage.Reader, tenantID, chunkID string) (*link, error) {
@@ -97,7 +132,7 @@ func readChain(r storage.Reader, tenantID, head string, reserve func(n int64) er
 		if err := reserve(l.Bytes); err != nil {
 			return nil, err
 		}
-		text, err := r.Get(textKey(tenantID, head))
+		text, err := r.Get(l.textKey(tenantID, head))
 		if err != nil {
 			return nil, err
 		}
@@ -120,27 +155,27 @@ func addReferences(tx storage.Tx, tenantID, chunkID string, n int) error {
 	return jsonkv.Set(tx, linkKey(tenantID, chunkID), l)
 }
 
-// extend stores the chunks that follow parent, and returns the last one's id and the bytes added.
-func extend(tx storage.Tx, tenantID, parent string, chunks []chunk) (head string, added int64, err error) {
-	for _, c := range chunks {
-		known, err := tx.Get(linkKey(tenantID, c.ID))
-		if err != nil {
+// extend stores the missing chunks of s, and returns the last one's id and the bytes added.
+func extend(tx storage.Tx, tenantID string, s suffix) (head string, added int64, err error) {
+	if s, err = s.missing(tx, tenantID); err != nil {
+		return "", 0, err
+	}
+	head = s.Parent
+	for _, c := range s.Chunks {
+		if err := addReferences(tx, tenantID, head, 1); err != nil {
 			return "", 0, err
 		}
-		if known == nil {
-			if err := addReferences(tx, tenantID, parent, 1); err != nil {
-				return "", 0, err
-			}
-			size := int64(len(c.Text))
-			if err := jsonkv.Set(tx, linkKey(tenantID, c.ID), link{Parent: parent, Bytes: size}); err != nil {
-				return "", 0, err
-			}
-			tx.Set(textKey(tenantID, c.ID), c.Text)
-			added += size + overheadBytes
+		l := link{Parent: head, Bytes: int64(len(c.Text))}
+		if feature.MergedResponses.Enabled(tx) {
+			l.WrittenMS = tx.Now().UnixMilli()
 		}
-		parent = c.ID
+		if err := jsonkv.Set(tx, linkKey(tenantID, c.ID), l); err != nil {
+			return "", 0, err
+		}
+		tx.Set(l.textKey(tenantID, c.ID), c.Text)
+		head, added = c.ID, added+l.Bytes+overheadBytes
 	}
-	return parent, added, nil
+	return head, added, nil
 }
 
 // release gives up a reference to head, and deletes the chunks that become unused. It stops when
@@ -155,7 +190,7 @@ func release(tx storage.Tx, tenantID, head string, budget *int) (rest string, fr
 			return "", freed, addReferences(tx, tenantID, head, -1)
 		}
 		tx.Delete(linkKey(tenantID, head))
-		tx.Delete(textKey(tenantID, head))
+		tx.Delete(l.textKey(tenantID, head))
 		head, freed = l.Parent, freed+l.Bytes+overheadBytes
 	}
 	return head, freed, nil

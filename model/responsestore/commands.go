@@ -2,6 +2,8 @@ package responsestore
 
 import (
 	"encoding/json"
+	"math"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
@@ -87,7 +89,8 @@ func exportResponse(e tenancy.Entry) (any, error) {
 }
 
 func exportChunk(e tenancy.Entry) (any, error) {
-	l, err := readLink(e.Reader, e.TenantID, e.Parts[0])
+	chunkID := e.Parts[0][strings.IndexByte(e.Parts[0], '-')+1:] // see link.textKey
+	l, err := readLink(e.Reader, e.TenantID, chunkID)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +98,7 @@ func exportChunk(e tenancy.Entry) (any, error) {
 		ID     string `json:"content_id"`
 		Parent string `json:"previous_content_id,omitempty"`
 		Text   string `json:"text"`
-	}{e.Parts[0], l.Parent, string(e.Value)}, nil
+	}{chunkID, l.Parent, string(e.Value)}, nil
 }
 
 // find returns a record in any state, or nil.
@@ -181,15 +184,20 @@ func (r *record) advance(tx storage.Tx, text int, s suffix) (int64, error) {
 			return 0, fault.New(fault.Conflict, "A part of the conversation was deleted while the response was stored.")
 		}
 	}
-	head, added, err := extend(tx, r.TenantID, s.Parent, s.Chunks)
+	head, added, err := extend(tx, r.TenantID, s)
 	if err != nil || head == r.Heads[text] {
 		return added, err
 	}
-	if err := addReferences(tx, r.TenantID, r.Heads[text], -1); err != nil { // its successor keeps it
+	if err := addReferences(tx, r.TenantID, head, 1); err != nil {
 		return 0, err
 	}
-	r.Heads[text] = head
-	return added, addReferences(tx, r.TenantID, head, 1)
+	// The former head's successor keeps it, unless another response has stored the same text in other
+	// chunks meanwhile.
+	_, freed, err := release(tx, r.TenantID, r.Heads[text], new(math.MaxInt))
+	if r.Heads[text] = head; err == nil && freed > 0 {
+		err = quota.ReturnResponseBytes(tx, r.TenantID, freed)
+	}
+	return added, err
 }
 
 type removeArgs struct {

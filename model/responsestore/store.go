@@ -52,20 +52,21 @@ func (s *Store) Put(ctx context.Context, auth *tenancy.Auth, r *Response) error 
 	}
 	chains := [textCount][]chunk{split(r.Input...), split(r.Settings), split(r.Output)}
 	var missing [textCount]suffix
-	err := s.store.View(ctx, storage.Read{}, func(snapshot storage.Snapshot) error {
+	var merge bool
+	err := s.store.View(ctx, storage.Read{}, func(snapshot storage.Snapshot) (err error) {
 		for i, chain := range chains {
-			n, err := storedPrefix(snapshot, auth.TenantID, chain)
-			if err != nil {
+			if missing[i], err = (suffix{Chunks: chain}).missing(snapshot, auth.TenantID); err != nil {
 				return err
 			}
-			if missing[i].Chunks = chain[n:]; n > 0 {
-				missing[i].Parent = chain[n-1].ID
-			}
 		}
+		merge = feature.MergedResponses.Enabled(snapshot)
 		return feature.StoredResponses.Require(snapshot)
 	})
 	if err != nil {
 		return err
+	}
+	if merge {
+		missing[inputText] = missing[inputText].merged()
 	}
 	if err = s.write(ctx, args, missing); !fault.Is(err, fault.Conflict) {
 		return err

@@ -3,7 +3,9 @@ package responsestore_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,6 +144,77 @@ func TestBeforeUpgrade(t *testing.T) {
 		if _, err := w.input("a"); !fault.Is(err, fault.NotFound) || !strings.Contains(err.Error(), "cluster finalize") {
 			w.Errorf("continuing: %v", err)
 		}
+		w.wantEmpty()
+	})
+}
+
+// chunks returns the number of stored chunks, and the size of their texts.
+func (w *world) chunks() (n, size int) {
+	w.must(w.store.View(w.Context(), storage.Read{}, func(s storage.Snapshot) error {
+		return s.Scan(storage.Prefix("tenant/tnt_a/response-chunks/"), func(_ string, text []byte) bool {
+			n, size = n+1, size+len(text)
+			return true
+		})
+	}))
+	return n, size
+}
+
+func messages(n, size int) (list [][]byte) {
+	for i := range n {
+		list = append(list, fmt.Appendf(nil, "%*d\n", size-1, i))
+	}
+	return list
+}
+
+// A response's new messages are one chunk, and histories are shared, also with those of earlier releases.
+func TestChunks(t *testing.T) {
+	inWorld(t, tenancy.TenantCreate{}, func(w *world) {
+		talk, other := messages(60, 1000), [][]byte{[]byte("other\n")}
+		for _, step := range []struct {
+			name, version    string
+			input            [][]byte
+			chunks, kilobyte int // that it adds, without its output
+		}{
+			{"unmerged", "12", talk[:10], 10 + 1, 10}, // with the settings
+			{"continued", "13", talk[:20], 1, 10},
+			{"long", "13", talk, 2, 40},
+			{"repeated", "13", talk, 0, 0},
+			{"last-message-edited", "13", slices.Concat(talk[:59], other), 1, 0},
+			{"new", "13", talk[50:], 2, 10},
+			{"same-first-message", "13", slices.Concat(talk[50:51], other), 1, 0},
+		} {
+			_, _, err := w.set.Do(w.Context(), w.store, "", [2]string{feature.VersionKey, step.version})
+			w.must(err)
+			before, had := w.chunks()
+			w.must(w.put(step.name, step.input...))
+			if n, size := w.chunks(); n-before-1 != step.chunks || (size-had)/1000 != step.kilobyte {
+				w.Errorf("%s added %d chunks with %d bytes", step.name, n-before-1, size-had)
+			}
+			if got, err := w.input(step.name); err != nil || !bytes.Equal(got, bytes.Join(step.input, nil)) {
+				w.Errorf("%s has %d bytes: %v", step.name, len(got), err)
+			}
+		}
+		w.pass(responsestore.Kept + time.Hour)
+		w.wantEmpty()
+	})
+}
+
+// Concurrent responses divide one conversation into different chunks. Each reads back, and none is left behind.
+func TestChunks_Concurrent(t *testing.T) {
+	inWorld(t, tenancy.TenantCreate{}, func(w *world) {
+		talk := messages(40, 60<<10)
+		var wg sync.WaitGroup
+		for i := range talk {
+			wg.Go(func() {
+				id, input := fmt.Sprint("resp_", i), talk[:1+i*7%len(talk)]
+				err := w.put(id, input...)
+				if got, _ := w.input(id); err != nil || !bytes.Equal(got, bytes.Join(input, nil)) {
+					w.Errorf("%s has %d bytes: %v", id, len(got), err)
+				}
+			})
+		}
+		wg.Wait()
+		w.pass(responsestore.Kept + time.Hour)
 		w.wantEmpty()
 	})
 }
