@@ -73,8 +73,12 @@ func (t *topic) makeRoom(h *Hub, n int) {
 // keep holds a record for a later reader, in place of the older ones if there is no room. The caller
 // holds h.mu.
 func (t *topic) keep(h *Hub, r record) {
-	n := len(r.value)
-	if t.unreadBytes+n > min(h.window, recentWindow) || h.held.Load()+int64(n) > h.memory {
+	n, window := len(r.value), min(h.window, recentWindow)
+	if n > window { // the reader gets it from the store
+		t.invalidate(h)
+		return
+	}
+	if t.unreadBytes+n > window || h.held.Load()+int64(n) > h.memory {
 		t.takeUnread(h)
 	}
 	t.unread, t.unreadBytes = append(t.unread, record{r.last, bytes.Clone(r.value)}), t.unreadBytes+n
