@@ -19,8 +19,6 @@ const (
 	chunkBytes = 256 << 10
 	// overheadBytes is what a chunk or a record counts towards the quota besides its text.
 	overheadBytes = 256
-	// sharedBytes is the size from which a new history is kept apart from its last message.
-	sharedBytes = 16 << 10
 	// idBytes is the length of a chunk's hash.
 	idBytes = 20
 )
@@ -37,6 +35,8 @@ type link struct {
 	Bytes  int64  `json:"bytes"`
 	// References counts the chunks that follow this one, and the responses whose texts end with it.
 	References int `json:"references"`
+	// Continued says that a chunk has followed this one.
+	Continued bool `json:"continued,omitempty"`
 	// WrittenMS begins the key of the text, unless it is 0. Texts in the order of their hashes would be
 	// rewritten by every compaction.
 	WrittenMS int64 `json:"written_ms,omitempty"`
@@ -77,24 +77,29 @@ func split(segments ...[]byte) (chain []chunk) {
 	return chain
 }
 
-// merged returns s with neighbouring chunks joined, under the id of the last. It keeps the boundaries at
-// which conversations commonly diverge: after the first message, and before the last of a long history.
-func (s suffix) merged() suffix {
+// merged returns s with neighbouring chunks joined, under the id of the last. A conversation's first
+// message stays apart. So do all messages where conversations diverge: they may have some in common
+// with a joined chunk, and later ones then share these.
+func (s suffix) merged(r storage.Reader, tenantID string) (suffix, error) {
+	if s.Parent != "" {
+		if l, err := readLink(r, tenantID, s.Parent); err != nil || l.Continued {
+			return s, err
+		}
+	}
 	out := suffix{Parent: s.Parent}
 	var texts [][]byte
 	size := 0
 	for i, c := range s.Chunks {
 		texts, size = append(texts, c.Text), size+len(c.Text)
 		rest := s.Chunks[i+1:]
-		boundary := i == 0 && s.Parent == "" || len(rest) == 1 && size >= sharedBytes
-		if boundary || len(rest) == 0 || size+len(rest[0].Text) > chunkBytes {
+		if i == 0 && s.Parent == "" || len(rest) == 0 || size+len(rest[0].Text) > chunkBytes {
 			if len(texts) > 1 {
 				c.Text = bytes.Join(texts, nil)
 			}
 			out.Chunks, texts, size = append(out.Chunks, c), texts[:0], 0
 		}
 	}
-	return out
+	return out, nil
 }
 
 // missing returns the part of s that follows its last stored chunk.
@@ -136,14 +141,17 @@ func readChain(r storage.Reader, tenantID, head string, reserve func(n int64) er
 		if err != nil {
 			return nil, err
 		}
+		if int64(len(text)) != l.Bytes {
+			return nil, fmt.Errorf("responsestore: chunk %s has %d of %d bytes", head, len(text), l.Bytes)
+		}
 		texts, head = append(texts, bytes.Clone(text)), l.Parent
 	}
 	slices.Reverse(texts)
 	return bytes.Join(texts, nil), nil
 }
 
-// addReferences changes the reference count of a chunk, unless chunkID is "".
-func addReferences(tx storage.Tx, tenantID, chunkID string, n int) error {
+// updateLink changes the record of a chunk, unless chunkID is "".
+func updateLink(tx storage.Tx, tenantID, chunkID string, change func(*link)) error {
 	if chunkID == "" {
 		return nil
 	}
@@ -151,7 +159,7 @@ func addReferences(tx storage.Tx, tenantID, chunkID string, n int) error {
 	if err != nil {
 		return err
 	}
-	l.References += n
+	change(l)
 	return jsonkv.Set(tx, linkKey(tenantID, chunkID), l)
 }
 
@@ -162,7 +170,7 @@ func extend(tx storage.Tx, tenantID string, s suffix) (head string, added int64,
 	}
 	head = s.Parent
 	for _, c := range s.Chunks {
-		if err := addReferences(tx, tenantID, head, 1); err != nil {
+		if err := updateLink(tx, tenantID, head, func(l *link) { l.References, l.Continued = l.References+1, true }); err != nil {
 			return "", 0, err
 		}
 		l := link{Parent: head, Bytes: int64(len(c.Text))}
@@ -187,7 +195,7 @@ func release(tx storage.Tx, tenantID, head string, budget *int) (rest string, fr
 			return "", 0, err
 		}
 		if l.References > 1 {
-			return "", freed, addReferences(tx, tenantID, head, -1)
+			return "", freed, updateLink(tx, tenantID, head, func(l *link) { l.References-- })
 		}
 		tx.Delete(linkKey(tenantID, head))
 		tx.Delete(l.textKey(tenantID, head))

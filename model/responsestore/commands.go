@@ -188,7 +188,7 @@ func (r *record) advance(tx storage.Tx, text int, s suffix) (int64, error) {
 	if err != nil || head == r.Heads[text] {
 		return added, err
 	}
-	if err := addReferences(tx, r.TenantID, head, 1); err != nil {
+	if err := updateLink(tx, r.TenantID, head, func(l *link) { l.References++ }); err != nil {
 		return 0, err
 	}
 	// The former head's successor keeps it, unless another response has stored the same text in other

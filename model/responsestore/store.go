@@ -52,21 +52,20 @@ func (s *Store) Put(ctx context.Context, auth *tenancy.Auth, r *Response) error 
 	}
 	chains := [textCount][]chunk{split(r.Input...), split(r.Settings), split(r.Output)}
 	var missing [textCount]suffix
-	var merge bool
 	err := s.store.View(ctx, storage.Read{}, func(snapshot storage.Snapshot) (err error) {
 		for i, chain := range chains {
 			if missing[i], err = (suffix{Chunks: chain}).missing(snapshot, auth.TenantID); err != nil {
 				return err
 			}
 		}
-		merge = feature.MergedResponses.Enabled(snapshot)
+		if feature.MergedResponses.Enabled(snapshot) {
+			missing[inputText], err = missing[inputText].merged(snapshot, auth.TenantID)
+			return err
+		}
 		return feature.StoredResponses.Require(snapshot)
 	})
 	if err != nil {
 		return err
-	}
-	if merge {
-		missing[inputText] = missing[inputText].merged()
 	}
 	if err = s.write(ctx, args, missing); !fault.Is(err, fault.Conflict) {
 		return err

@@ -176,12 +176,13 @@ func TestChunks(t *testing.T) {
 			chunks, kilobyte int // that it adds, without its output
 		}{
 			{"unmerged", "12", talk[:10], 10 + 1, 10}, // with the settings
-			{"continued", "13", talk[:20], 1, 10},
-			{"long", "13", talk, 2, 40},
-			{"repeated", "13", talk, 0, 0},
-			{"last-message-edited", "13", slices.Concat(talk[:59], other), 1, 0},
-			{"new", "13", talk[50:], 2, 10},
-			{"same-first-message", "13", slices.Concat(talk[50:51], other), 1, 0},
+			{"continued", "14", talk[:20], 1, 10},
+			{"long", "14", talk, 1, 40},
+			{"repeated", "14", talk, 0, 0},
+			{"diverged", "14", slices.Concat(talk[:59], other), 40, 39},
+			{"diverged-again", "14", slices.Concat(talk[:58], other), 1, 0},
+			{"new", "14", talk[50:], 2, 10},
+			{"same-first-message", "14", slices.Concat(talk[50:51], other), 1, 0},
 		} {
 			_, _, err := w.set.Do(w.Context(), w.store, "", [2]string{feature.VersionKey, step.version})
 			w.must(err)
