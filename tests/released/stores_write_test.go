@@ -49,7 +49,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
-		w.version10, w.version11, w.version12, w.version13,
+		w.version10, w.version11, w.version12, w.version13, w.version14,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -423,4 +423,11 @@ func (w *fixtureWriter) version13() {
 	file := "/v1/files/" + w.send(w.tenant, "POST", "/v1/files?name=far.txt", "In the bucket.").Str("file.file_id")
 	w.expect(w.tenant, file, file+"/content")
 	w.Objects = w.server.bucket.Objects()
+}
+
+// version14 has a stored response whose messages share a chunk.
+func (w *fixtureWriter) version14() {
+	joined := w.send(w.tenant, "POST", "/v1/responses", harness.JSON(`{"model":"tier:fast","input":[
+		{"role":"user","content":"one"},{"role":"assistant","content":"two"},{"role":"user","content":"three"}]}`))
+	w.expect(w.tenant, "/v1/responses/"+joined.Str("id"))
 }
