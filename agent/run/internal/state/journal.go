@@ -97,9 +97,11 @@ func (k Keys) ReadTurns(r storage.Reader) (turns []run.Turn, err error) {
 	return turns, err
 }
 
-// forgetTurns deletes the turns of a run that has ended. A run that was completed by its first answer never had any.
+// forgetTurns deletes the turns of a run that has ended. A run that a peer has executed, or that was
+// completed by its first answer, never had any.
 func (st *State) forgetTurns(tx storage.Tx) error {
-	if calls := st.Summary.ModelCalls; st.KeepTurns || calls == 0 || calls == 1 && st.Status == run.Completed {
+	calls := st.Summary.ModelCalls
+	if st.KeepTurns || st.Remote.ToPeer() || calls == 0 || calls == 1 && st.Status == run.Completed {
 		return nil
 	}
 	turns, err := st.ReadTurns(tx)
