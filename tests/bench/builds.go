@@ -38,40 +38,41 @@ func (b *bench) resultRuns() {
 	})
 }
 
-// routedRuns measures forwarded runs with their receipts, alternating between builds. The first round
-// opens the connections, and is discarded.
 func (b *bench) routedRuns() {
+	b.routed("events followed", ".followed.", func(o order) order { return o })
+	b.routed("result only", ".waited.", forResult)
+}
+
+// routed measures forwarded runs with their receipts, alternating between builds with new stores. The
+// first round opens the connections, and is discarded.
+func (b *bench) routed(name, profile string, shape func(order) order) {
 	var pairs []*two
 	for _, build := range b.builds() {
 		t := b.startTwoOf(b.binaryOf(build), nil, nil)
+		defer t.acme.Nodes[0].Kill(b.stage)
+		defer t.globex.Nodes[0].Kill(b.stage)
 		t.pair(b, "")
-		t.withLines(b, t.routed(b))
+		t.withLines(b, shape(t.routed(b)))
 		pairs = append(pairs, t)
 	}
-	for _, how := range []string{"events followed", "result only"} {
-		var rates, cpu series
-		for round := range b.rounds {
-			for turn := range pairs {
-				i := (turn + round) % len(pairs) // neither always follows the other
-				o := pairs[i].routed(b)
-				if how == "result only" {
-					o = forResult(o)
-				}
-				perSecond, cost := pairs[i].withLines(b, o)
-				rates[i], cpu[i] = append(rates[i], perSecond), append(cpu[i], cost)
-			}
+	var rates, cpu series
+	for round := range b.rounds {
+		for turn := range pairs {
+			i := (turn + round) % len(pairs) // neither always follows the other
+			perSecond, cost := pairs[i].withLines(b, shape(pairs[i].routed(b)))
+			rates[i], cpu[i] = append(rates[i], perSecond), append(cpu[i], cost)
 		}
-		b.addSeries("forwarded, "+how+", c=64: runs", "1/s", rates)
-		b.addSeries("forwarded, "+how+", c=64: CPU per run, both nodes", "ms", cpu)
 	}
+	b.addSeries("forwarded, "+name+", c=64: runs", "1/s", rates)
+	b.addSeries("forwarded, "+name+", c=64: CPU per run, both nodes", "ms", cpu)
 	if t := pairs[0]; b.profile != "" {
 		for _, c := range []*harness.Cluster{t.acme, t.globex} {
-			b.writeProfile(".routed."+c.Organization, c.Nodes[0].AdminURL(), t.routed(b))
+			b.writeProfile(profile+c.Organization, c.Nodes[0].AdminURL(), shape(t.routed(b)))
 		}
 	}
 }
 
-// storedResponses measures stored responses of 93 KB, alternating between builds.
+// storedResponses measures stored responses of 93 KB, alternating between builds with new stores.
 func (b *bench) storedResponses() {
 	calls := func(s *subject) order {
 		o := b.chatOrder(s.tenant.Addr(), s.tenant.Key, "fake/"+chatModel, 93)
@@ -80,15 +81,21 @@ func (b *bench) storedResponses() {
 		o.Path, o.Body = "/v1/responses", request.asStoredResponses()
 		return o
 	}
+	var subjects []*subject
+	for _, build := range b.builds() {
+		s := b.newSubject(build, 1)
+		defer s.Nodes[0].Kill(b.stage)
+		subjects = append(subjects, s)
+	}
 	var cpu series
 	for range b.rounds {
-		for i, s := range b.subjects(1) {
+		for i, s := range subjects {
 			_, each := b.costing(calls(s), s.pids()...)
 			cpu[i] = append(cpu[i], each)
 		}
 	}
 	b.addSeries("stored response of 93 KB, c=16: CPU", "ms", cpu)
-	if s := b.subjects(1)[0]; b.profile != "" {
+	if s := subjects[0]; b.profile != "" {
 		b.writeProfile(".stored", s.Nodes[0].AdminURL(), calls(s))
 	}
 }
