@@ -42,7 +42,7 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		for again := true; again; again = !t.spent() && (c.shorter(&m, err) || m.dropToolImages(err)) {
 			t, err = c.attempt(ctx, callCtx, &m, sink, len(rest) > 0)
 		}
-		if err == nil || callCtx.Err() != nil || t.out.delivered {
+		if err == nil || callCtx.Err() != nil || t.out.delivered || t.filesUnavailable {
 			rest = nil
 		}
 		if rest = c.fallbacks(rest, &m, err); err == nil || t.spent() && len(rest) == 0 {
@@ -86,6 +86,8 @@ type try struct {
 	// abandoned is how long the backend had worked on an answer when nobody waited for it any longer; 0 if it was not left at work. It
 	// counts only if nothing of the answer has arrived.
 	abandoned time.Duration
+	// filesUnavailable says that the storage of files has failed, as it would for any other model.
+	filesUnavailable bool
 }
 
 func (t *try) spent() bool { return t.begun || t.resp != nil }
@@ -107,6 +109,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 	if !e.inProcess {
 		loaded, release, err := c.g.loadFiles(callCtx, c.caller.Tenant.ID, toolImagesAsUser(req))
 		if err != nil {
+			t.filesUnavailable = fault.Is(err, fault.Unavailable)
 			return t, err
 		}
 		defer release()

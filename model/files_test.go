@@ -78,3 +78,26 @@ func TestGateway_Files(t *testing.T) {
 		t.Errorf("%d files: %v", model.MaxFiles+1, err)
 	}
 }
+
+// brokenShelf counts its loads, which fail.
+type brokenShelf struct {
+	shelf
+	loads int
+}
+
+func (s *brokenShelf) Load(context.Context, string, string) ([]byte, error) {
+	s.loads++
+	return nil, fault.New(fault.Unavailable, "The storage of files is unavailable.")
+}
+
+// A call doesn't wait for the storage of files once for each model.
+func TestGateway_FilesUnavailable(t *testing.T) {
+	t.Parallel()
+	files := &brokenShelf{shelf: shelf{"photo": {MediaType: "image/png", Bytes: 1}}}
+	g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{says("a", "a"), says("b", "b")}, Files: files})
+	req := modeltest.Say("x")
+	req.Messages[0].Files = []model.File{{ID: "photo"}}
+	if _, err := g.Chat(t.Context(), modeltest.Caller(), req, nil); !fault.Is(err, fault.Unavailable) || files.loads != 1 {
+		t.Errorf("%v after %d loads", err, files.loads)
+	}
+}
