@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
@@ -30,6 +31,9 @@ const filesMissing = "files_missing"
 
 // pieceTime limits the call that sends one piece of a file.
 const pieceTime = 30 * time.Second
+
+// maxFailedPieces is how many pieces in a row may fail before the run goes to its next target.
+const maxFailedPieces = 3
 
 // errFilesMissing says that a run would be accepted with its files, and how many bytes of each are there.
 func errFilesMissing(received []int64) error {
@@ -68,7 +72,7 @@ func (r *relay) describeFiles() (list []file.Description) {
 // errInterrupted says that the run needs the relay's attention before more of its files are sent.
 var errInterrupted = errors.New("forward: the upload was interrupted")
 
-// sendFiles sends what a peer lacks of the run's files. Whether that succeeds or not, the run is
+// sendFiles sends what a peer lacks of the run's files. Unless that keeps failing, the run is
 // forwarded again afterwards, and the answer says how to go on.
 func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 	switch err := r.sendPieces(peer, received); {
@@ -79,6 +83,11 @@ func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 			_, _ = r.f.call(r.ctx, r.it, peer, http.MethodPost, runPath+r.it.RunID+":cancel", nil)
 		}
 		return err
+	case bucket.Unavailable(err):
+		return r.awaitBucket()
+	case err != nil && r.failedPieces >= maxFailedPieces && r.outstanding == 0:
+		r.failedPieces = 0
+		return r.withdraw(peer.StackID, fault.Unavailable, "It could not store the run's files.", false)
 	case err != nil:
 		r.log().Info("the files of a run could not be sent yet", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
 	case r.uploadedFor != r.it.Attempt:
@@ -126,6 +135,10 @@ func (r *relay) sendPiece(peer *registry.Peer, f *outbound.OutgoingFile, offset 
 	}
 	c := r.f.to(r.it, peer, http.MethodPut, fmt.Sprintf("%s%s/files/%s?offset=%d", runPath, r.it.RunID, f.ID, offset), piece)
 	c.Header = http.Header{"Content-Type": {"application/octet-stream"}}
-	_, err = r.f.exchangeWithin(r.ctx, c, pieceTime)
-	return err
+	if _, err = r.f.exchangeWithin(r.ctx, c, pieceTime); err != nil {
+		r.failedPieces++
+		return err
+	}
+	r.failedPieces = 0
+	return nil
 }

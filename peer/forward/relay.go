@@ -50,6 +50,8 @@ type relay struct {
 	// files go with the run. uploadedFor is the latest attempt in which all of them were sent.
 	files       []outbound.OutgoingFile
 	uploadedFor uint64
+	// failedPieces counts the pieces in a row that a peer has not taken.
+	failedPieces int
 	// input is the digest of the latest request's input, until it has been stored with the first events.
 	input *run.InputDigest
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
