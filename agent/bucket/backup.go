@@ -1,10 +1,14 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"iter"
 	"slices"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -132,39 +136,85 @@ func (s *Service) patches(ctx context.Context, r storage.Reader, key PieceKey) (
 		}
 		return true
 	})
-	if err == nil && len(blobs) > 0 { // an outage is reported before the stream begins
-		_, err = s.readForBackup(ctx, pieceOf{blobs[0], 0})
+	read := func(p pieceOf) ([]byte, error) { return s.readForBackup(ctx, p) }
+	if err == nil && len(blobs) > 0 {
+		err = s.checkBeforeBackup(r, blobs[0], read)
 	}
-	patches := []replica.Patch{s.patch(ctx, nil, key)}
+	// The stream goes on after a lost piece, so that one attempt finds them all, and fails before its
+	// last piece. If it succeeded without those files, it would displace the backups that have them.
+	var lost lostPieces
+	patch := func(some []*Blob) replica.Patch {
+		return replica.Patch{Keys: keysOf(some, key), Values: func(emit func([]byte) error) error {
+			return lost.collect(piecesOf(some), read, func(p pieceOf, piece []byte) error {
+				if len(lost) > 0 && p.Blob == blobs[len(blobs)-1] && p.n == p.pieces()-1 {
+					return s.reportLost(lost)
+				}
+				return emit(piece)
+			})
+		}}
+	}
+	patches := []replica.Patch{patch(nil)}
 	patches[0].Drop = allKeys
 	for some := range slices.Chunk(blobs, blobsPerPatch) {
-		patches = append(patches, s.patch(ctx, some, key))
+		patches = append(patches, patch(some))
 	}
 	return patches, err
 }
 
-func (s *Service) patch(ctx context.Context, blobs []*Blob, key PieceKey) replica.Patch {
-	keys := func(yield func(string, int) bool) {
+func keysOf(blobs []*Blob, key PieceKey) iter.Seq2[string, int] {
+	return func(yield func(string, int) bool) {
 		for _, p := range piecesOf(blobs) {
-			if !yield(key(p.TenantID, p.FileID, p.n), min(int(p.Bytes)-p.n*PieceBytes, PieceBytes)) {
+			if !yield(key(p.TenantID, p.FileID, p.n), p.size()) {
 				return
 			}
 		}
 	}
-	values := func(emit func([]byte) error) error {
-		return readAhead(blobs, func(p pieceOf) ([]byte, error) { return s.readForBackup(ctx, p) }, emit)
-	}
-	return replica.Patch{Keys: keys, Values: values}
 }
 
-// readForBackup is like Read, with an error for the operator.
+// checkBeforeBackup reports an outage, and files that are still lost since the last backup. Once a
+// stream has begun, it can't tell a client why it breaks off.
+func (s *Service) checkBeforeBackup(r storage.Reader, sample *Blob, read func(pieceOf) ([]byte, error)) error {
+	if _, err := read(pieceOf{sample, 0}); err != nil && !isLost(err) {
+		return err
+	}
+	var suspects []pieceOf
+	for _, p := range *cmp.Or(s.lost.Load(), new(lostPieces)) {
+		if b, err := Find(r, p.TenantID, p.FileID); err != nil {
+			return err
+		} else if b != nil && b.ID == p.ID && len(suspects) < maxNamed {
+			suspects = append(suspects, p)
+		}
+	}
+	lost, err := findLost(suspects, read)
+	if len(lost) > 0 {
+		return errLost(lost)
+	}
+	return err
+}
+
+// reportLost logs and remembers the files that a backup lacks, and returns its error.
+func (s *Service) reportLost(lost lostPieces) error {
+	s.lost.Store(&lost)
+	for some := range slices.Chunk(lost, maxNamed) {
+		s.o.Logger.Error("a backup failed because the file bucket has lost files",
+			zap.Int("files", len(lost)), zap.String("remedy", describeLost(some)))
+	}
+	return errLost(lost)
+}
+
+func errLost(lost lostPieces) error {
+	return fault.New(fault.Unavailable, "The file bucket has lost files; this node's log names them all. %s", describeLost(lost)).
+		With("service", serviceName)
+}
+
+// readForBackup is like Read, with an error for the operator or for isLost.
 func (s *Service) readForBackup(ctx context.Context, p pieceOf) ([]byte, error) {
 	piece, err := s.read(ctx, p.Blob, p.n)
 	if err != nil { // one broken connection must not undo hours of work
 		piece, err = s.read(ctx, p.Blob, p.n)
 	}
-	if s.forTenant(ctx, p.Blob, err) == nil { // for the log, since a stream can't say why it breaks off
-		return piece, nil
+	if s.forTenant(ctx, p.Blob, err) == nil || isLost(err) { // for the log, since a stream can't say why it breaks off
+		return piece, err
 	}
 	return nil, fault.New(fault.Unavailable, "The file %s of %s can't be read from the file bucket: %v", p.FileID, p.TenantID, err).
 		With("service", serviceName)

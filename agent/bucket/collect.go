@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -53,8 +56,17 @@ func (s *Service) collect(ctx context.Context) (wait time.Duration, err error) {
 			return len(due) < batch
 		})
 	})
-	for _, g := range due { // each success wakes the task
-		if !s.task.Try(g.ID, func() error { return s.deleteObjects(ctx, g) }) {
+	for some := range slices.Chunk(due, atOnce) { // each success wakes the task
+		var wg sync.WaitGroup
+		var failed atomic.Bool
+		for _, g := range some {
+			wg.Go(func() {
+				if !s.task.Try(g.ID, func() error { return s.deleteObjects(ctx, g) }) {
+					failed.Store(true)
+				}
+			})
+		}
+		if wg.Wait(); failed.Load() {
 			return time.Second, err
 		}
 	}

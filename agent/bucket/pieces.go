@@ -14,6 +14,8 @@ type pieceOf struct {
 	n int
 }
 
+func (p pieceOf) size() int { return min(int(p.Bytes)-p.n*PieceBytes, PieceBytes) }
+
 func piecesOf(blobs []*Blob) (all []pieceOf) {
 	for _, b := range blobs {
 		for n := range b.pieces() {
@@ -34,13 +36,13 @@ func concurrently(n int, do func(i int) error) error {
 	return cmp.Or(errs...)
 }
 
-// readAhead visits the pieces of the blobs in order, and reads atOnce of them at a time.
-func readAhead(blobs []*Blob, read func(pieceOf) ([]byte, error), visit func([]byte) error) error {
-	for some := range slices.Chunk(piecesOf(blobs), atOnce) {
+// readAhead visits pieces in order, and reads atOnce of them at a time.
+func readAhead(all []pieceOf, read func(pieceOf) ([]byte, error), visit func(pieceOf, []byte) error) error {
+	for some := range slices.Chunk(all, atOnce) {
 		pieces := make([][]byte, len(some))
 		err := concurrently(len(some), func(i int) (err error) { pieces[i], err = read(some[i]); return err })
 		for i := 0; i < len(pieces) && err == nil; i++ {
-			err = visit(pieces[i])
+			err = visit(some[i], pieces[i])
 		}
 		if err != nil {
 			return err

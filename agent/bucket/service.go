@@ -78,6 +78,10 @@ type Service struct {
 	task     *leader.Task
 	client   atomic.Pointer[client]
 	failures *zaplog.Limiter
+	// hanging guards Read and Write. TryWrite also has its own breaker, so that a server that is only
+	// slow still serves the others. Backups and deletions can wait, and pass neither.
+	hanging, slow breaker
+	lost          atomic.Pointer[lostPieces] // as found by this node's last backup
 }
 
 // New returns a Service, which must be closed. The store must not have been started.
@@ -101,6 +105,28 @@ func (s *Service) Close() {
 
 // Write stores the piece of b with the number n, counted from 0.
 func (s *Service) Write(ctx context.Context, b *Blob, n int, piece []byte) error {
+	return s.write(ctx, b, n, func() error { return s.put(ctx, b.object(n), piece) })
+}
+
+// TryWrite is Write for a caller that can fall back to the store. It gives up early, and leaves time
+// for that before the deadline of ctx.
+func (s *Service) TryWrite(ctx context.Context, b *Blob, n int, piece []byte) error {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < tryTime+fallbackTime {
+		return fault.New(fault.Unavailable, "There is no time left for the file bucket.").With("service", serviceName)
+	}
+	return s.write(ctx, b, n, func() error {
+		return s.slow.do(ctx, tryTime, func(ctx context.Context) error { return s.put(ctx, b.object(n), piece) })
+	})
+}
+
+func (s *Service) put(ctx context.Context, name string, piece []byte) error {
+	return s.hanging.do(ctx, requestTime, func(ctx context.Context) error {
+		return s.request(ctx, func(ctx context.Context, c *client) error { return c.write(ctx, name, piece) })
+	})
+}
+
+// write calls put if b still takes the piece with the number n.
+func (s *Service) write(ctx context.Context, b *Blob, n int, put func() error) error {
 	if n >= b.pieces() { // it would never be deleted
 		return fault.Invalid("body", "The file is longer than announced.")
 	}
@@ -112,13 +138,16 @@ func (s *Service) Write(ctx context.Context, b *Blob, n int, piece []byte) error
 	case now.Complete: // by another node
 		return nil
 	}
-	err := s.request(ctx, func(ctx context.Context, c *client) error { return c.write(ctx, b.object(n), piece) })
-	return s.forTenant(ctx, b, err)
+	return s.forTenant(ctx, b, put())
 }
 
 // Read returns the piece of b with the number n, or fault.NotFound if b has been released.
 func (s *Service) Read(ctx context.Context, b *Blob, n int) ([]byte, error) {
-	piece, err := s.read(ctx, b, n)
+	var piece []byte
+	err := s.hanging.do(ctx, requestTime, func(ctx context.Context) (err error) {
+		piece, err = s.read(ctx, b, n)
+		return err
+	})
 	if errors.Is(err, fs.ErrNotExist) {
 		if now, err := s.current(ctx, storage.Read{Consistency: storage.Linearizable}, b); err == nil && now == nil {
 			return nil, fault.New(fault.NotFound, "The file has been deleted.")
@@ -130,7 +159,7 @@ func (s *Service) Read(ctx context.Context, b *Blob, n int) ([]byte, error) {
 // ReadAll is like Read for all pieces of b, in order. It reads several at a time.
 func (s *Service) ReadAll(ctx context.Context, b *Blob, visit func(piece []byte)) error {
 	read := func(p pieceOf) ([]byte, error) { return s.Read(ctx, b, p.n) }
-	return readAhead([]*Blob{b}, read, func(piece []byte) error { visit(piece); return nil })
+	return readAhead(piecesOf([]*Blob{b}), read, func(_ pieceOf, piece []byte) error { visit(piece); return nil })
 }
 
 func (s *Service) read(ctx context.Context, b *Blob, n int) (piece []byte, err error) {
@@ -168,7 +197,7 @@ func (s *Service) forTenant(ctx context.Context, b *Blob, err error) error {
 		return ctx.Err()
 	}
 	message := "The storage of files is unavailable; try again later."
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) {
+	if isLost(err) {
 		message = "The file's content is missing or damaged in its storage; upload it again, or ask the operator."
 	}
 	if left, ok := s.failures.Allow(message); ok {
@@ -181,6 +210,8 @@ func (s *Service) forTenant(ctx context.Context, b *Blob, err error) error {
 const (
 	// requestTime limits one request with its retries. The library alone would wait for a server that hangs.
 	requestTime = 20 * time.Second
+	// tryTime limits a request of TryWrite, and fallbackTime is what that leaves to its caller.
+	tryTime, fallbackTime = 2 * time.Second, 3 * time.Second
 	// clientLife is how long a client is used, and so how soon renewed credentials are read.
 	clientLife = time.Minute
 )

@@ -63,6 +63,8 @@ type putArgs struct {
 	Settings Settings   `json:"settings"`
 	// HasFiles says that one of the cluster's files was read with these settings.
 	HasFiles bool `json:"has_files,omitempty"`
+	// Checked has the ids of the blobs that were read.
+	Checked []string `json:"checked,omitempty"`
 }
 
 // Put sets the bucket, after it has written, read and deleted an object there.
@@ -74,12 +76,12 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, s3 backup.S3) (isNe
 		return false, 0, fault.Invalid(field+".secret_access_key", "The access key needs its secret_access_key.")
 	}
 	a := putArgs{By: by.ForPlatform(), Settings: Settings{S3: s3, Folder: "files-" + s.o.ClusterID + "/"}}
-	var sample *Blob
+	var old *Settings
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
 		if a.Settings.Epoch, err = s.o.Epoch(r); err != nil {
 			return err
 		}
-		sample, err = first(r, blobKeys, func(b *Blob) bool { return b.Complete })
+		old, err = readSettings(r)
 		return cmp.Or(err, feature.FileBucket.Require(r))
 	})
 	if err != nil {
@@ -92,31 +94,37 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, s3 backup.S3) (isNe
 	if err = cmp.Or(err, a.Settings.S3.Seal(s.o.Seal, purpose)); err != nil {
 		return false, 0, err
 	}
-	if a.HasFiles, err = s.probe(ctx, &a.Settings, sample); err != nil {
+	if err := s.probe(ctx, &a.Settings, requestTime); err != nil {
 		return false, 0, fault.Invalid(field, "This node can't write, read and delete an object in the bucket: %v", err)
+	}
+	if old != nil && old.sameFolder(&a.Settings) && old.S3.Endpoint != s3.Endpoint {
+		if a.Checked, err = s.checkEndpoint(ctx, old, &a.Settings); err != nil {
+			return false, 0, err
+		}
+		a.HasFiles = len(a.Checked) > 0
 	}
 	return s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), a)
 }
 
-// probe tries the settings, and reports whether sample can be read with them.
-func (s *Service) probe(ctx context.Context, v *Settings, sample *Blob) (hasSample bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+func (v *Settings) sameFolder(other *Settings) bool {
+	return v.S3.Bucket == other.S3.Bucket && v.S3.Prefix == other.S3.Prefix && v.Folder == other.Folder
+}
+
+// probe writes, reads and deletes an object with the settings.
+func (s *Service) probe(ctx context.Context, v *Settings, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	c, err := s.connect(ctx, v)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer c.Close()
-	if sample != nil {
-		_, err := c.read(ctx, sample.object(0))
-		hasSample = err == nil
-	}
 	name := id.New("probe-")
 	if err := c.write(ctx, name, nil); err != nil {
-		return false, err
+		return err
 	}
 	_, err = c.read(ctx, name)
-	return hasSample, cmp.Or(err, c.Delete(ctx, name))
+	return cmp.Or(err, c.Delete(ctx, name))
 }
 
 func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
@@ -127,10 +135,10 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	s3 := &a.Settings.S3
 	switch {
 	case old == nil:
-	case old.S3.Bucket != s3.Bucket || old.S3.Prefix != s3.Prefix || old.Folder != a.Settings.Folder:
-		err = requireUnused(tx, "its name and prefix can't change", blobKeys, garbageKeys)
-	case old.S3.Endpoint != s3.Endpoint && !a.HasFiles:
-		err = requireUnused(tx, "a new endpoint has to serve them too", blobKeys)
+	case !old.sameFolder(&a.Settings):
+		err = requireUnused(tx, "its name and prefix can't change")
+	case old.S3.Endpoint != s3.Endpoint:
+		err = changeEndpoint(tx, &a)
 	}
 	if err != nil {
 		return false, err
@@ -138,8 +146,8 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	return c.table.Put(tx, a.By, &a.Settings, map[string]any{"place": s3.Endpoint + "/" + s3.Bucket + "/" + s3.Prefix})
 }
 
-func requireUnused(r storage.Reader, consequence string, prefixes ...string) error {
-	for _, prefix := range prefixes {
+func requireUnused(r storage.Reader, consequence string) error {
+	for _, prefix := range []string{blobKeys, garbageKeys} {
 		if b, err := first(r, prefix, owned); err != nil {
 			return err
 		} else if b != nil {
@@ -159,7 +167,7 @@ func (s *Service) Delete(ctx context.Context, by tenancy.Actor) (index uint64, e
 }
 
 func (c *Commands) evalRemove(tx storage.Tx, by tenancy.By) (none struct{}, err error) {
-	if err := requireUnused(tx, "it can't be removed", blobKeys, garbageKeys); err != nil {
+	if err := requireUnused(tx, "it can't be removed"); err != nil {
 		return none, err
 	}
 	tx.DeleteRange(storage.Prefix(garbageKeys))

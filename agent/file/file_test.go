@@ -23,7 +23,6 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 	"github.com/nexixai/agentos/tenancy/sweep"
-	"github.com/nexixai/agentos/tests/s3server"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,7 +33,7 @@ type world struct {
 	*file.Service
 	store   *mem.Store
 	bucket  *bucket.Service
-	objects s3server.Bucket
+	objects slowBucket
 	seal    sealKey
 	do      storage.Call[func(storage.Tx) error, struct{}]
 }

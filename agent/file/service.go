@@ -72,6 +72,7 @@ type Upload struct {
 	Keep time.Duration
 
 	paid     bool         // see Result.Paid
+	fallback bool         // the bytes go to the store if the bucket fails
 	embedded bool         // the bytes go to the store even if there is a bucket
 	blob     *bucket.Blob // where they went otherwise
 }
@@ -124,9 +125,11 @@ func (s *Service) begin(ctx context.Context, key string) (known bool, err error)
 // write stores the bytes of f, and completes f with what they are. written reports whether something may have been stored. If the file is known,
 // the bytes are only read: a repetition must not need space of its own.
 func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (written bool, err error) {
-	written, err = s.writePieces(ctx, f, u, known)
 	// What a run has produced can't be sent again, and may have been paid for.
-	if body, ok := u.Body.(io.Seeker); ok && (f.Result || u.OfRun) && bucket.Unavailable(err) {
+	body, seekable := u.Body.(io.Seeker)
+	u.fallback = seekable && (f.Result || u.OfRun)
+	written, err = s.writePieces(ctx, f, u, known)
+	if u.fallback && u.blob != nil && (bucket.Unavailable(err) || fault.Is(err, fault.Timeout)) {
 		f.Bytes, u.embedded, u.blob = 0, true, nil
 		if _, err = body.Seek(0, io.SeekStart); err == nil {
 			_, err = s.writePieces(ctx, f, u, known)
@@ -202,7 +205,9 @@ func (s *Service) send(ctx context.Context, u *Upload, piece writeArgs) error {
 			return err
 		}
 	}
-	if u.blob != nil {
+	if u.blob != nil && u.fallback {
+		return s.bucket.TryWrite(ctx, u.blob, piece.Piece, piece.Data)
+	} else if u.blob != nil {
 		return s.bucket.Write(ctx, u.blob, piece.Piece, piece.Data)
 	}
 	return s.inTurn(ctx, func() error {

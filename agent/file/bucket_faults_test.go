@@ -1,0 +1,231 @@
+package file_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/s3server"
+)
+
+// slowBucket delays its requests.
+type slowBucket struct {
+	s3server.Bucket
+	delay atomic.Int64
+}
+
+func (b *slowBucket) setDelay(d time.Duration) { b.delay.Store(int64(d)) }
+
+func (b *slowBucket) wait(ctx context.Context) error {
+	select {
+	case <-time.After(time.Duration(b.delay.Load())):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func (b *slowBucket) Put(ctx context.Context, name string, content []byte) error {
+	if err := b.wait(ctx); err != nil {
+		return err
+	}
+	return b.Bucket.Put(ctx, name, content)
+}
+
+func (b *slowBucket) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	if err := b.wait(ctx); err != nil {
+		return nil, err
+	}
+	return b.Bucket.Get(ctx, name, limit)
+}
+
+func (b *slowBucket) Delete(ctx context.Context, name string) error {
+	return cmp.Or(b.wait(ctx), b.Bucket.Delete(ctx, name))
+}
+
+// uploadAndLose uploads a file, and removes its last object until restore is called.
+func (w *world) uploadAndLose() (fileID string, restore func()) {
+	before := w.objects.Objects()
+	fileID = w.uploadThree()
+	added := w.objects.Objects()
+	maps.DeleteFunc(added, func(name string, _ []byte) bool { return before[name] != nil })
+	last := slices.Max(slices.Collect(maps.Keys(added)))
+	w.must(w.objects.Delete(w.Context(), last))
+	return fileID, func() { w.must(w.objects.Put(w.Context(), last, added[last])) }
+}
+
+func (w *world) wantNamed(code fault.Code, err error, fileIDs ...string) {
+	w.Helper()
+	w.wantCode(code, err)
+	for _, fileID := range fileIDs {
+		if text := fmt.Sprint(err); strings.Count(text, fileID) != 1 || strings.Count(text, "tnt_b") != len(fileIDs) {
+			w.Errorf("got %v, want it to name %q", err, fileIDs)
+		}
+	}
+}
+
+// A slow bucket doesn't use up the time of a call that has files to store, and still serves readers.
+func TestBucket_SlowResults(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{time.Second: 0, 10 * time.Second: 2 * time.Second} {
+		withBucket(t, func(w *world) {
+			fileID, began := w.uploadThree(), time.Now()
+			w.objects.setDelay(15 * time.Second)
+			ctx, cancel := context.WithTimeout(w.Context(), timeout)
+			defer cancel()
+			for i := range 3 {
+				result, err := w.SaveResult(ctx, file.Result{TenantID: "tnt_b", RunID: fmt.Sprint("run_", i), Content: threePieces})
+				w.must(err)
+				w.wantContent(result.ID)
+				u := file.Upload{Name: "a", Size: -1, Body: bytes.NewReader(threePieces), OfRun: true}
+				image, _, _, err := w.Create(ctx, actor("tnt_b", ""), u)
+				w.must(err)
+				w.wantContent(image.ID)
+			}
+			if took := time.Since(began); took != want {
+				w.Errorf("took %v of %v, want %v", took, timeout, want)
+			}
+			w.wantContent(fileID)
+		})
+	}
+}
+
+// After a timeout of the bucket, and after nothing else, requests don't pile up there.
+func TestBucket_FailsFast(t *testing.T) {
+	withBucket(t, func(w *world) {
+		failsAfter := func(want, patience time.Duration, fileID string) {
+			w.Helper()
+			ctx, cancel := context.WithTimeout(w.Context(), patience)
+			defer cancel()
+			began := time.Now()
+			if _, err := w.Load(ctx, "tnt_b", fileID); err == nil || time.Since(began) != want {
+				w.Errorf("%v after %v, want an error after %v", err, time.Since(began), want)
+			}
+		}
+		fileID := w.uploadThree()
+		lost, _ := w.uploadAndLose()
+		failsAfter(0, time.Hour, lost)
+		w.objects.setDelay(time.Hour)
+		failsAfter(time.Second, time.Second, fileID)
+		failsAfter(20*time.Second, time.Hour, fileID)
+		failsAfter(0, time.Hour, fileID)
+		<-time.After(5 * time.Second)
+		failsAfter(time.Second, time.Second, fileID)
+		go failsAfter(20*time.Second, time.Hour, fileID)
+		synctest.Wait()
+		failsAfter(0, time.Hour, fileID)
+		w.objects.setDelay(0)
+		<-time.After(25 * time.Second)
+		w.wantContent(fileID)
+	})
+}
+
+// An endpoint is refused that lacks a new file, even one that arrives during the check.
+func TestBucket_PartialCopy(t *testing.T) {
+	withBucket(t, func(w *world) {
+		for range 40 {
+			_, _, err := w.upload("tnt_b", "", "a.txt", []byte("old"))
+			w.must(err)
+			<-time.After(time.Second)
+		}
+		fileID, restore := w.uploadAndLose()
+		w.wantNamed(fault.Conflict, w.putBucket("https://b.invalid", "files"), fileID)
+		restore()
+		w.must(w.putBucket("https://b.invalid", "files"))
+
+		w.objects.setDelay(time.Second)
+		put := make(chan error)
+		go func() { put <- w.putBucket("https://c.invalid", "files") }()
+		<-time.After(3500 * time.Millisecond) // the probe has three requests
+		w.objects.setDelay(0)
+		w.uploadThree()
+		w.wantCode(fault.Conflict, <-put)
+	})
+}
+
+// An upload holds up a change of the endpoint only while the old one works, and never spans both.
+func TestBucket_EndpointDuringUpload(t *testing.T) {
+	withBucket(t, func(w *world) {
+		body, sender := io.Pipe()
+		failed := make(chan error)
+		go func() {
+			_, _, _, err := w.Create(w.Context(), actor("tnt_b", ""), file.Upload{Name: "a", Size: -1, Body: body})
+			failed <- err
+		}()
+		_, _ = sender.Write(threePieces)
+		w.wantCode(fault.Conflict, w.putBucket("https://b.invalid", "files"))
+		w.objects.setDelay(6 * time.Second) // too slow only for the old endpoint
+		w.must(w.putBucket("https://b.invalid", "files"))
+		w.must(sender.Close())
+		w.wantCode(fault.Timeout, <-failed)
+		w.wantObjects(time.Hour, 0)
+	})
+}
+
+// backUp reads the patches of a backup, and counts their pieces.
+func (w *world) backUp() (pieces int, err error) {
+	b, err := w.Backup(w.Context(), func(patcher replica.Patcher) (*replica.Backup, error) {
+		var patches []replica.Patch
+		err := w.store.View(w.Context(), storage.Read{}, func(r storage.Snapshot) (err error) {
+			patches, err = patcher(r)
+			return err
+		})
+		for i := 0; i < len(patches) && err == nil; i++ {
+			err = patches[i].Values(func([]byte) error { pieces++; return nil })
+		}
+		return &replica.Backup{ReadCloser: io.NopCloser(nil)}, err
+	})
+	if err == nil {
+		err = b.Close()
+	}
+	return pieces, err
+}
+
+// One backup names all lost files, and never ends as if it had them. The next says so before it begins.
+func TestBucket_BackupNamesLostFiles(t *testing.T) {
+	withBucket(t, func(w *world) {
+		damaged := w.uploadThree()
+		for name := range w.objects.Objects() {
+			w.must(w.objects.Put(w.Context(), name, []byte("damaged")))
+		}
+		w.uploadThree()
+		missing, restore := w.uploadAndLose()
+		for _, want := range []int{8, 0} {
+			pieces, err := w.backUp()
+			if w.wantNamed(fault.Unavailable, err, damaged, missing); pieces != want {
+				w.Errorf("failed after %d pieces, want %d", pieces, want)
+			}
+		}
+		restore()
+		_, err := w.Delete(w.Context(), actor("tnt_b", ""), damaged)
+		w.must(err)
+		if pieces, err := w.backUp(); pieces != 6 || err != nil {
+			w.Errorf("%d pieces: %v", pieces, err)
+		}
+	})
+}
+
+// The deletion of many files doesn't take a round trip for each.
+func TestBucket_DeletesConcurrently(t *testing.T) {
+	withBucket(t, func(w *world) {
+		for range 32 {
+			_, _, err := w.upload("tnt_b", "", "a.txt", []byte("small"))
+			w.must(err)
+		}
+		w.objects.setDelay(time.Second)
+		_, err := w.bucket.Purge(w.Context(), "tnt_b")
+		w.must(err)
+		w.wantObjects(5*time.Second, 0)
+	})
+}
