@@ -139,7 +139,10 @@ func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*wiring.Opti
 		return none, nil
 	})
 	w.store = mem.New(mem.Options{Registry: w.reg, Now: func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) }})
-	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands})
+	exporters := map[string]tenancy.Exporter{
+		file.ExportedContent: file.New(file.Options{Store: w.store, Commands: w.files}).ExportContent,
+	}
+	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands, Exporters: exporters})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands})
 	w.hub = event.New(event.Options{Store: w.store})
 	o := wiring.Options{
