@@ -98,6 +98,7 @@ func TestWorkbench(t *testing.T) {
 			c.press(kb.Enter, chromedp.ModifierShift)
 			c.press("/say The refund of **$49** is recorded." + kb.Enter)
 			c.keys("#chat .reason", "agreed")
+			eval[bool](c.tab, `innerWidth < 800 || !scrollTo(0, 0)`) // for the picture
 			c.inspect("workbench", look, true)
 			c.keys("#chat button[value=approve]", kb.Enter)
 			c.awaitCount(completedTurns, 2)
@@ -130,6 +131,11 @@ func TestWorkbench(t *testing.T) {
 			if got := stored(); got != "3 "+first {
 				t.Errorf("reverted to %s", got)
 			}
+			c.open("runs")
+			c.keys("a.row", kb.Enter)
+			c.keys("a[href$=comparison]", kb.Enter)
+			c.has(".comparisons", "/call", "Answers")
+			c.inspect("comparison", look, false)
 			c.check(c.base)
 		})
 	}
