@@ -1,6 +1,10 @@
 package node
 
 import (
+	"time"
+
+	"go.uber.org/zap"
+
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/peer/registry"
@@ -13,6 +17,11 @@ func (n *Node) openFiles() {
 	o := bucket.Options{
 		Store: w.store, Commands: w.commands.bucket, ClusterID: n.dir.id.ClusterID, CheckSeal: n.checkSealed,
 		Outbound: w.outbound, Objects: w.objects, Epoch: n.epochReader(), Logger: log,
+	}
+	var err error
+	if o.CopiedAt, err = n.dir.CopiedAt(); err != nil {
+		log.Warn("can't record the location of the data directory, so it counts as a copy", zap.Error(err))
+		o.CopiedAt = time.Now()
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal

@@ -39,7 +39,7 @@ func (s *Service) collect(ctx context.Context) (wait time.Duration, err error) {
 	wait = leader.Idle
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		held, err := oldestHold(r)
-		if err = cmp.Or(err, s.checkEpoch(r)); err != nil {
+		if err = cmp.Or(err, s.checkOwner(r)); err != nil {
 			return err
 		}
 		return scan(r, garbageKeys, func(g *garbage) bool {
@@ -73,16 +73,16 @@ func (s *Service) collect(ctx context.Context) (wait time.Duration, err error) {
 	return wait, err
 }
 
-// checkEpoch fails in a recovered cluster, which may be a drill whose original still needs the objects.
-func (s *Service) checkEpoch(r storage.Reader) error {
+// checkOwner fails in a recovered or copied cluster, whose original may still need the objects.
+func (s *Service) checkOwner(r storage.Reader) error {
 	v, err := readSettings(r)
 	if err != nil || v == nil {
 		return err
 	}
-	if epoch, err := s.o.Epoch(r); err != nil || epoch == v.Epoch {
+	if epoch, err := s.o.Epoch(r); err != nil || epoch == v.Epoch && !v.UpdatedAt.Before(s.o.CopiedAt) {
 		return err
 	}
-	return errors.New("no objects are deleted since the cluster was recovered; " +
+	return errors.New("no objects are deleted since the cluster was recovered, or this data directory was copied; " +
 		"unless this is a copy, resume with 'agentos cluster file-bucket put'")
 }
 

@@ -62,6 +62,8 @@ type Options struct {
 	ClusterID string
 	// Epoch, if set, returns a value that changes when a cluster is recovered from one member's data.
 	Epoch func(storage.Reader) (string, error)
+	// CopiedAt is when this node's data was found to be a copy. It deletes no object until a later put.
+	CopiedAt time.Time
 	// Seal encrypts objects and access keys; without it, this node can't use a bucket. CheckSeal, if
 	// set, returns an error unless it has the cluster's key.
 	Seal      backup.Sealer

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -230,6 +231,21 @@ func TestFileBucket_Operation(t *testing.T) {
 
 // A recovered cluster may be a copy of one that still runs, so it deletes nothing until it is told to.
 func TestFileBucket_Recovered(t *testing.T) {
+	keepsObjectsAfter(t, func(dir string) { agentos(t, "cluster", "recover", "--data-dir", dir, "--yes-really") })
+}
+
+func TestFileBucket_Copied(t *testing.T) {
+	keepsObjectsAfter(t, func(dir string) {
+		script := `cp -a "$0" "$0.copy" && rm -r "$0" && mv "$0.copy" "$0"`
+		if out, err := exec.Command("sh", "-c", script, dir).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	})
+}
+
+// keepsObjectsAfter checks that a change of the data directory suspends deletions until the next put,
+// and that a restart neither resumes nor suspends them.
+func keepsObjectsAfter(t *testing.T, change func(dir string)) {
 	t.Parallel()
 	var objects s3server.Bucket
 	server := httptest.NewServer(&objects)
@@ -239,9 +255,15 @@ func TestFileBucket_Recovered(t *testing.T) {
 	tn.Root.Want(t, 201, "PUT", fileBucketPath, s3server.Settings(server.URL))
 	path := "/v1/files/" + tn.Want(t, 201, "POST", "/v1/files?name=a.txt", "text").Str("file.file_id")
 	at.Kill(t)
-	agentos(t, "cluster", "recover", "--data-dir", at.DataDir, "--yes-really")
+	change(at.DataDir)
 	at.Launch(t)
 	at.AwaitReady(t)
+	restart := func() {
+		at.Kill(t)
+		at.Launch(t)
+		at.AwaitReady(t)
+	}
+	restart()
 	at.Client(tn.Key).Want(t, 200, "GET", path+"/content", nil)
 	at.Client(tn.Key).Want(t, 204, "DELETE", path, nil)
 	deleted := func() bool { return len(objects.Objects()) == 0 }
@@ -251,5 +273,11 @@ func TestFileBucket_Recovered(t *testing.T) {
 	c.Admin(t, 0).Want(t, 200, "PUT", fileBucketPath, s3server.Settings(server.URL))
 	if !harness.Poll(bound, 20*time.Millisecond, deleted) {
 		t.Error("the object stays")
+	}
+	restart()
+	path = "/v1/files/" + at.Client(tn.Key).Want(t, 201, "POST", "/v1/files?name=b.txt", "more").Str("file.file_id")
+	at.Client(tn.Key).Want(t, 204, "DELETE", path, nil)
+	if !harness.Poll(bound, 20*time.Millisecond, deleted) {
+		t.Error("the object stays after a restart")
 	}
 }
