@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/secret"
@@ -28,6 +29,18 @@ func (s *s3Secrets) flags(flags *pflag.FlagSet, credentials *string) {
 	flags.StringVar(&s.keyFile, "s3-secret-file", "", "file that holds the secret of the access key")
 	flags.StringVar(&s.tokenFile, "s3-session-token-file", "", "file that holds the session token of a temporary access key")
 	flags.StringVar(credentials, "s3-credentials", "", "environment or web_identity, in place of an access key")
+}
+
+// bucketFlags adds all flags that describe a bucket to which nodes write.
+func (s *s3Secrets) bucketFlags(flags *pflag.FlagSet, s3 *client.BackupS3) {
+	flags.StringVar(&s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT]")
+	flags.StringVar(&s3.Region, "s3-region", "", "region of the bucket; taken from the endpoint or the server when left out")
+	flags.StringVar(&s3.Bucket, "s3-bucket", "", "bucket, which has to exist")
+	flags.StringVar(&s3.Prefix, "s3-prefix", "", "prefix of the objects' names, such as acme/")
+	flags.StringVar(&s3.AccessKeyID, "s3-access-key", "", "ID of the access key")
+	s.flags(flags, &s3.Credentials)
+	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption: AES256 or aws:kms; the bucket's default when left out")
+	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
 }
 
 // read returns the secret key and the session token; nil for one that has no file.

@@ -60,15 +60,7 @@ object there. Every member needs the seal key, and must be able to reach the buc
 			return err
 		},
 	}
-	flags := cmd.Flags()
-	flags.StringVar(&s3.Endpoint, "s3-endpoint", "", "address of the S3 server, https://HOST[:PORT]")
-	flags.StringVar(&s3.Region, "s3-region", "", "region of the bucket; taken from the endpoint or the server when left out")
-	flags.StringVar(&s3.Bucket, "s3-bucket", "", "bucket, which has to exist")
-	flags.StringVar(&s3.Prefix, "s3-prefix", "", "prefix of the objects' names, such as acme/")
-	flags.StringVar(&s3.AccessKeyID, "s3-access-key", "", "ID of the access key")
-	secrets.flags(flags, &s3.Credentials)
-	flags.StringVar(&s3.Encryption, "s3-encryption", "", "server-side encryption on top of the seal key's: AES256 or aws:kms")
-	flags.StringVar(&s3.KMSKeyID, "s3-kms-key", "", "key for the encryption aws:kms")
+	secrets.bucketFlags(cmd.Flags(), &s3)
 	return fileBucketCall(a, cmd, func(c *client.Client, ctx context.Context) (*client.FileBucket, error) {
 		return c.PutFileBucket(ctx, s3)
 	})

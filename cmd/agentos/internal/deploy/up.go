@@ -34,8 +34,10 @@ directory (.agentos.env), which the first up writes and later ones keep.
 With --mode prod it prepares a cluster of several machines instead, from a cluster file (--answers), and starts nothing.
 On a terminal it prompts for missing values. Run it again once the nodes are running, to create the cluster.
 On the first node's machine, --tenant then also creates that tenant, its administrator's key and a context.
---organization and --host write the cluster file for a single node on this machine, and imply --tenant tnt_main.`, fleet.DefaultBasePort, fleet.PortStep),
-		Example: "  agentos up\n  agentos up --orgs 1 --nodes 1\n  agentos up --state-dir /var/tmp/second --base-port 9420 --output json\n  agentos up --mode prod --answers acme.yaml\n" +
+--organization and --host write the cluster file for a single node on this machine, and imply --tenant tnt_main.`,
+			fleet.DefaultBasePort, fleet.PortStep),
+		Example: "  agentos up\n  agentos up --orgs 1 --nodes 1\n" +
+			"  agentos up --state-dir /var/tmp/second --base-port 9420 --output json\n  agentos up --mode prod --answers acme.yaml\n" +
 			"  agentos up --mode prod --organization acme --host agents.acme.example",
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -78,9 +80,11 @@ On the first node's machine, --tenant then also creates that tenant, its adminis
 	}
 	d.flags(cmd)
 	cmd.Flags().StringVar(&mode, "mode", "", "demo or dev (AGENTOS_MODE), demo when left out; or prod")
-	cmd.Flags().StringVar(&prod.file, "answers", "", "with --mode prod: the cluster file, which lists the nodes; generated files are written next to it")
+	cmd.Flags().StringVar(&prod.file, "answers", "",
+		"with --mode prod: the cluster file, which lists the nodes; generated files are written next to it")
 	cmd.Flags().StringVar(&prod.organization, "organization", "", "with --host: the organisation's name, which can't be changed later")
-	cmd.Flags().StringVar(&prod.host, "host", "", "with --mode prod, for a single node: this machine's host name, or HOST:PORT with the first of six ports")
+	cmd.Flags().StringVar(&prod.host, "host", "",
+		"with --mode prod, for a single node: this machine's host name, or HOST:PORT with the first of six ports")
 	cmd.Flags().BoolVarP(&d.verbose, "verbose", "v", false, "print every step, as the report has them")
 	cmd.Flags().IntVar(&basePort, "base-port", 0, fmt.Sprintf("first port (AGENTOS_BASE_PORT); %d when left out", fleet.DefaultBasePort))
 	cmd.Flags().IntVar(&nodes, "nodes", 0, "nodes of the first organisation, acme, 1 to 9; 3 when left out")
