@@ -71,7 +71,11 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, f *Description, token string, d t
 	if err != nil {
 		return 0, err
 	}
-	if u != nil && u.Size == f.Bytes && u.SHA256 == f.SHA256 {
+	blob, err := bucket.Find(tx, t.ID, f.ID)
+	if err != nil {
+		return 0, err
+	}
+	if u != nil && u.Size == f.Bytes && u.SHA256 == f.SHA256 && u.intact(blob) {
 		return u.Bytes, nil
 	}
 	if err := Discard(tx, t.ID, f.ID); err != nil {
@@ -137,10 +141,14 @@ func (s *Service) appendToBlob(ctx context.Context, a *appendArgs) error {
 // reserved returns the upload and its blob, if any. It fails unless the piece is the next or a repetition.
 func (a *appendArgs) reserved(r storage.Reader) (*upload, *bucket.Blob, error) {
 	u, err := readUpload(r, a.TenantID, a.FileID)
+	if err != nil {
+		return nil, nil, err
+	}
+	blob, err := bucket.Find(r, a.TenantID, a.FileID)
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case u == nil || u.Token == "":
+	case u == nil || u.Token == "" || !u.intact(blob):
 		return nil, nil, fault.New(fault.NotFound, "No such file is expected; forward its run again.")
 	case a.Offset > u.Bytes:
 		return nil, nil, fault.Invalid("offset", "The next piece begins at byte %d.", u.Bytes)
@@ -148,9 +156,11 @@ func (a *appendArgs) reserved(r storage.Reader) (*upload, *bucket.Blob, error) {
 	if want := u.nextPiece(); a.Offset == u.Bytes && a.Blob == "" && (int64(len(a.Data)) != want || want == 0) {
 		return nil, nil, fault.Invalid("body", "The piece has %d bytes; that at byte %d of this file has %d.", len(a.Data), a.Offset, want)
 	}
-	blob, err := bucket.Find(r, a.TenantID, a.FileID)
-	return u, blob, err
+	return u, blob, nil
 }
+
+// intact reports whether the upload's blob still has its pieces. A new endpoint or a restore loses them.
+func (u *upload) intact(blob *bucket.Blob) bool { return u.Blob == "" || u.Blob == idOf(blob) }
 
 // nextPiece returns the size of the piece that a reserved upload expects.
 func (u *upload) nextPiece() int64 { return min(u.Size-u.Bytes, pieceBytes) }
@@ -167,7 +177,7 @@ func evalAppend(tx storage.Tx, a appendArgs) (received int64, err error) {
 	case blob == nil:
 		tx.Set(pieceKey(a.TenantID, a.FileID, u.Pieces), a.Data)
 	}
-	u.Pieces, u.Bytes = u.Pieces+1, u.Bytes+u.nextPiece()
+	u.Pieces, u.Bytes, u.Blob = u.Pieces+1, u.Bytes+u.nextPiece(), a.Blob
 	return u.Bytes, jsonkv.Set(tx, uploadKey(a.TenantID, a.FileID), u)
 }
 
@@ -190,15 +200,14 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 		if u, err = readUpload(r, tenantID, f.ID); err != nil || u == nil {
 			return err
 		}
-		if complete = u.Bytes == f.Bytes && u.Size == f.Bytes && u.SHA256 == f.SHA256; !complete {
-			return nil
-		}
-		if blob, err = bucket.Find(r, tenantID, f.ID); err != nil || blob != nil {
+		blob, err = bucket.Find(r, tenantID, f.ID)
+		complete = u.Bytes == f.Bytes && u.Size == f.Bytes && u.SHA256 == f.SHA256 && u.intact(blob)
+		if err != nil || !complete || blob != nil {
 			return err
 		}
 		return r.Scan(piecesOf(tenantID, f.ID), func(_ string, piece []byte) bool { add(piece); return true })
 	})
-	if err == nil && blob != nil {
+	if err == nil && complete && blob != nil {
 		if err = s.bucket.ReadAll(ctx, blob, add); fault.Is(err, fault.NotFound) { // it has expired meanwhile
 			return nil, nil
 		}
@@ -224,16 +233,16 @@ func Adopt(tx storage.Tx, by tenancy.By, in *Incoming) (adopted bool, err error)
 	if err != nil || u == nil || in.Verified == "" || u.Token != in.Verified {
 		return false, err
 	}
+	blob, err := bucket.Find(tx, by.TenantID, in.ID)
+	if err != nil || !u.intact(blob) {
+		return false, err
+	}
 	tx.Delete(uploadKey(by.TenantID, in.ID))
 	tx.Delete(tenancy.DueKey(tenancy.DueFile, u.Due, by.TenantID, in.ID))
 	f := &stored{Received: true, File: File{
 		ID: in.ID, TenantID: by.TenantID, Name: in.Name, MediaType: in.MediaType, Bytes: in.Bytes, SHA256: in.SHA256,
 	}}
-	blob, err := bucket.Find(tx, by.TenantID, in.ID)
-	if err == nil {
-		err = keepOnly(tx, &f.File, idOf(blob))
-	}
-	if err != nil {
+	if err := keepOnly(tx, &f.File, idOf(blob)); err != nil {
 		return false, err
 	}
 	f.expire(tx, tx.Now().Add(Kept))

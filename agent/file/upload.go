@@ -19,11 +19,13 @@ type upload struct {
 	Pieces  int   `json:"pieces"`
 	Bytes   int64 `json:"bytes"`
 	Charged int64 `json:"charged"` // towards the tenant's quota
-	// The other fields are set only by Reserve. Token tells the upload from an earlier one of the same file.
+	// The other fields are set only if it was reserved. Token tells the upload from an earlier one of the same file.
 	Size   int64     `json:"size,omitempty"`
 	SHA256 string    `json:"sha256,omitempty"`
 	Token  string    `json:"token,omitempty"`
 	Due    time.Time `json:"due,omitzero"`
+	// Blob is the id of the blob to which Append has written the pieces.
+	Blob string `json:"blob,omitempty"`
 }
 
 func readUpload(r storage.Reader, tenantID, fileID string) (*upload, error) {

@@ -86,7 +86,6 @@ func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 	case bucket.Unavailable(err):
 		return r.awaitBucket()
 	case err != nil && r.failedPieces >= maxFailedPieces && r.outstanding == 0:
-		r.failedPieces = 0
 		return r.withdraw(peer.StackID, fault.Unavailable, "It could not store the run's files.", false)
 	case err != nil:
 		r.log().Info("the files of a run could not be sent yet", zap.String("peer_stack_id", peer.StackID), zap.Error(err))

@@ -236,7 +236,7 @@ func (r *relay) offer() error {
 	if err != nil {
 		return err
 	}
-	r.outstanding, r.lastSeen = 0, r.f.o.Now()
+	r.outstanding, r.failedPieces, r.lastSeen = 0, 0, r.f.o.Now()
 	return r.load()
 }
 
