@@ -105,7 +105,7 @@ var (
 		// The results of calls that were in progress, which would otherwise be overcharged, repeated or lost.
 		"model.settle", "model.block", "run.settle", "webhook.record", "tool.tokens.swap",
 		// Moving files to a bucket, backing them up, and deleting them there.
-		"bucket.put", "file.move", "bucket.hold", "bucket.collected", "bucket.purge",
+		"bucket.put", "file.move", "bucket.hold", "bucket.collected", "bucket.purge", "bucket.heartbeat",
 		// The operator's access.
 		"tenancy.admin.recover", "console.session.create", "console.session.swap", "peering.state",
 	}

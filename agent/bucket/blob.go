@@ -18,6 +18,7 @@ const (
 	blobKeys     = allKeys + "blobs/"
 	garbageKeys  = allKeys + "garbage/"
 	holdKeys     = allKeys + "holds/"
+	heartbeatKey = allKeys + "heartbeat"
 )
 
 const (

@@ -3,7 +3,6 @@ package bucket
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -33,13 +32,33 @@ func (g *garbage) key() string {
 	return fmt.Sprintf("%s%015d/%s", garbageKeys, g.Due.UnixMilli(), g.ID)
 }
 
+// pass is the leader's task: it keeps the heartbeat, and collects garbage if that is safe.
+func (s *Service) pass(ctx context.Context) (wait time.Duration, err error) {
+	var v *Settings
+	var epoch string
+	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		if v, err = readSettings(r); v != nil {
+			epoch, err = s.o.Epoch(r)
+		}
+		return err
+	})
+	if wait = leader.Idle; err != nil || v == nil {
+		return wait, err
+	}
+	mayDelete, ownerErr := s.checkOwner(ctx, v, epoch)
+	if mayDelete {
+		wait, err = s.collect(ctx)
+	}
+	return min(wait, time.Until(s.heartbeats.next)), cmp.Or(ownerErr, err)
+}
+
 // collect deletes the objects of garbage that is due, unless a backup in progress may need them.
 func (s *Service) collect(ctx context.Context) (wait time.Duration, err error) {
 	var due []*garbage
 	wait = leader.Idle
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		held, err := oldestHold(r)
-		if err = cmp.Or(err, s.checkOwner(r)); err != nil {
+		if err != nil {
 			return err
 		}
 		return scan(r, garbageKeys, func(g *garbage) bool {
@@ -66,24 +85,11 @@ func (s *Service) collect(ctx context.Context) (wait time.Duration, err error) {
 				}
 			})
 		}
-		if wg.Wait(); failed.Load() {
+		if wg.Wait(); failed.Load() || s.heartbeats.due() {
 			return time.Second, err
 		}
 	}
 	return wait, err
-}
-
-// checkOwner fails in a recovered or copied cluster, whose original may still need the objects.
-func (s *Service) checkOwner(r storage.Reader) error {
-	v, err := readSettings(r)
-	if err != nil || v == nil {
-		return err
-	}
-	if epoch, err := s.o.Epoch(r); err != nil || epoch == v.Epoch && !v.UpdatedAt.Before(s.o.CopiedAt) {
-		return err
-	}
-	return errors.New("no objects are deleted since the cluster was recovered, or this data directory was copied; " +
-		"unless this is a copy, resume with 'agentos cluster file-bucket put'")
 }
 
 func (s *Service) deleteObjects(ctx context.Context, g *garbage) error {

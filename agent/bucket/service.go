@@ -28,6 +28,7 @@ type Commands struct {
 	hold      storage.Call[holdArgs, struct{}]
 	collected storage.Call[garbage, struct{}]
 	purge     storage.Call[string, struct{}]
+	heartbeat storage.Call[time.Time, time.Time]
 }
 
 // Define registers the commands with reg.
@@ -42,7 +43,8 @@ func Define(reg *storage.Registry) *Commands {
 	c.hold = storage.Define(reg, "bucket.hold", evalHold)
 	c.collected = storage.Define(reg, "bucket.collected", evalCollected)
 	c.purge = storage.Define(reg, "bucket.purge", evalPurge)
-	tenancy.Platform.Declare(reg, settingsKeys+"{id}", holdKeys+"{id}")
+	c.heartbeat = storage.Define(reg, "bucket.heartbeat", evalHeartbeat)
+	tenancy.Platform.Declare(reg, settingsKeys+"{id}", holdKeys+"{id}", heartbeatKey)
 	tenancy.Transient.Declare(reg, blobKeys+"{tenant}/{file}", garbageKeys+"{due}/{blob}")
 	return c
 }
@@ -84,6 +86,8 @@ type Service struct {
 	// slow still serves the others. Backups and deletions can wait, and pass neither.
 	hanging, slow breaker
 	lost          atomic.Pointer[lostPieces] // as found by this node's last backup
+	started       time.Time
+	heartbeats    heartbeats
 }
 
 // New returns a Service, which must be closed. The store must not have been started.
@@ -92,9 +96,10 @@ func New(o Options) *Service {
 	if o.Epoch == nil {
 		o.Epoch = func(storage.Reader) (string, error) { return "", nil }
 	}
-	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute)}
+	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute), started: time.Now()}
 	s.task = leader.Start(leader.Options{
-		Store: o.Store, Name: "file_bucket", Pass: s.collect, Watch: []string{garbageKeys, holdKeys}, Logger: o.Logger,
+		Store: o.Store, Name: "file_bucket", Pass: s.pass, Watch: []string{settingsKeys, garbageKeys, holdKeys},
+		MaxBackoff: heartbeatInterval, Logger: o.Logger,
 	})
 	return s
 }

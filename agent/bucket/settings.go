@@ -103,7 +103,10 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, s3 backup.S3) (isNe
 		}
 		a.HasFiles = len(a.Checked) > 0
 	}
-	return s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), a)
+	if isNew, index, err = s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), a); err == nil {
+		_ = s.resetHeartbeat(ctx) // the settings are in force; the leader's task reports what still fails
+	}
+	return isNew, index, err
 }
 
 func (v *Settings) sameFolder(other *Settings) bool {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/s3server"
 )
 
@@ -25,6 +27,7 @@ import (
 type slowBucket struct {
 	s3server.Bucket
 	delay atomic.Int64
+	full  atomic.Bool
 }
 
 func (b *slowBucket) setDelay(d time.Duration) { b.delay.Store(int64(d)) }
@@ -40,6 +43,9 @@ func (b *slowBucket) wait(ctx context.Context) error {
 func (b *slowBucket) Put(ctx context.Context, name string, content []byte) error {
 	if err := b.wait(ctx); err != nil {
 		return err
+	}
+	if b.full.Load() {
+		return io.ErrShortWrite
 	}
 	return b.Bucket.Put(ctx, name, content)
 }
@@ -170,6 +176,56 @@ func TestBucket_EndpointDuringUpload(t *testing.T) {
 		w.must(sender.Close())
 		w.wantCode(fault.Timeout, <-failed)
 		w.wantObjects(time.Hour, 0)
+	})
+}
+
+// A partner's file begins again after a change of the endpoint, even if it was verified before.
+func TestBucket_EndpointDuringTransfer(t *testing.T) {
+	withBucket(t, func(w *world) {
+		in := &file.Incoming{Description: file.Description{
+			ID: "file_a", Name: "a.txt", MediaType: "text/plain", Bytes: int64(len(threePieces)),
+			SHA256: fmt.Sprintf("%x", sha256.Sum256(threePieces)),
+		}}
+		for _, changed := range []bool{true, false} {
+			var received int64
+			_, _, err := w.do.Do(w.Context(), w.store, "", func(tx storage.Tx) error {
+				tenant, err := tenancy.GetTenant(tx, "tnt_b")
+				if err == nil {
+					received, err = file.Reserve(tx, tenant, &in.Description, fmt.Sprint(changed), time.Hour)
+				}
+				return err
+			})
+			w.must(err)
+			for piece := range slices.Chunk(threePieces[received:], file.PieceBytes) {
+				received, _, err = w.Append(w.Context(), "tnt_b", in.ID, received, piece)
+				w.must(err)
+			}
+			_, err = w.Verify(w.Context(), "tnt_b", in)
+			if w.must(err); changed {
+				w.objects.setDelay(6 * time.Second)
+				w.must(w.putBucket("https://b.invalid", "files"))
+			}
+			_, _, err = w.do.Do(w.Context(), w.store, "", func(tx storage.Tx) error {
+				adopted, err := file.Adopt(tx, tenancy.By{TenantID: "tnt_b", Principal: tenancy.NodePrincipal}, in)
+				if adopted == changed {
+					w.Errorf("adopted: %v", adopted)
+				}
+				return err
+			})
+			w.must(err)
+		}
+		w.wantContent(in.ID)
+	})
+}
+
+// A bucket that takes no writes, not even heartbeats, can still be emptied.
+func TestBucket_Full(t *testing.T) {
+	withBucket(t, func(w *world) {
+		fileID := w.uploadThree()
+		w.objects.full.Store(true)
+		<-time.After(time.Minute)
+		w.deleteFile(fileID)
+		w.wantObjects(time.Minute, 0)
 	})
 }
 

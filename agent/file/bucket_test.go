@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,10 +24,10 @@ import (
 var threePieces = bytes.Repeat([]byte("confidential. "), 40_000)
 
 // sealKey stands in for the node's.
-type sealKey [32]byte
+type sealKey struct{ changes atomic.Int32 }
 
 func (k *sealKey) aead() cipher.AEAD {
-	block, _ := aes.NewCipher(k[:])
+	block, _ := aes.NewCipher([]byte{31: byte(k.changes.Load())})
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
 	return aead
 }
@@ -100,11 +101,16 @@ func TestBucket_Sealed(t *testing.T) {
 			_, err := w.Load(w.Context(), "tnt_b", fileID)
 			w.wantCode(fault.Unavailable, err)
 		}
-		w.wantObjects(file.Kept+time.Minute, 0)
+		w.deleteFile(fileID)
+		brief := file.Upload{Name: "a", Size: -1, Body: bytes.NewReader(threePieces), Keep: time.Hour}
+		_, _, _, err := w.Create(w.Context(), actor("tnt_b", ""), brief)
+		w.must(err)
+		w.wantObjects(0, 3)
+		w.wantObjects(time.Hour+time.Minute, 0)
 
-		w.seal[0]++ // a node with another key must not write
+		w.seal.changes.Add(1) // a node with another key must not write
 		<-time.After(time.Minute)
-		_, _, err := w.upload("tnt_b", "", "a.txt", threePieces)
+		_, _, err = w.upload("tnt_b", "", "a.txt", threePieces)
 		w.wantCode(fault.Unavailable, err)
 	})
 }

@@ -33,21 +33,23 @@ type world struct {
 	*file.Service
 	store   *mem.Store
 	bucket  *bucket.Service
-	objects slowBucket
+	objects *slowBucket
 	seal    sealKey
 	do      storage.Call[func(storage.Tx) error, struct{}]
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T) *world { return newWorldWith(t, new(slowBucket)) }
+
+func newWorldWith(t *testing.T, objects *slowBucket) *world {
 	reg := storage.NewRegistry()
-	w, commands := &world{T: t}, file.Define(reg)
+	w, commands := &world{T: t, objects: objects}, file.Define(reg)
 	tenants, sweeps := tenancy.Define(reg), sweep.Define(reg, commands.Expire)
 	w.do = storage.Define(reg, "test.do", func(tx storage.Tx, f func(storage.Tx) error) (none struct{}, err error) { return none, f(tx) })
 	blobs := bucket.Define(reg)
 	w.store = mem.New(mem.Options{Registry: reg})
 	directory := tenancy.New(tenancy.Options{Store: w.store, Commands: tenants})
 	sweeper := sweep.New(sweep.Options{Store: w.store, Commands: sweeps})
-	w.bucket = bucket.New(bucket.Options{Store: w.store, Commands: blobs, ClusterID: "clu_a", Seal: &w.seal, Objects: &w.objects})
+	w.bucket = bucket.New(bucket.Options{Store: w.store, Commands: blobs, ClusterID: "clu_a", Seal: &w.seal, Objects: w.objects})
 	w.Service = file.New(file.Options{Store: w.store, Commands: commands, Bucket: w.bucket})
 	w.store.Start()
 	t.Cleanup(func() {

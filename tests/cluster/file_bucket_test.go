@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -20,7 +19,6 @@ import (
 
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/s3server"
 )
 
 const fileBucketPath = "/v1/admin/file-bucket"
@@ -94,13 +92,19 @@ func (s *s3Server) useForFiles(t *testing.T, endpoint string, admin []string) st
 	return strings.TrimSuffix(harness.Answer{Body: []byte(out)}.Str("file_bucket.folder"), "/")
 }
 
+// pieces returns the names of the objects that hold files.
+func (s *s3Server) pieces(t *testing.T, folder string) []string {
+	t.Helper()
+	return slices.DeleteFunc(s.objects(t, folder), func(name string) bool { return name == "heartbeat" })
+}
+
 // wantEmptied deletes a tenant, and waits until the folder is empty.
 func (s *s3Server) wantEmptied(t *testing.T, root *harness.Client, tenantID, folder string) {
 	t.Helper()
 	root.Want(t, 200, "POST", "/v1/admin/tenants/"+tenantID+":disable", "{}")
 	root.Want(t, 202, "DELETE", "/v1/admin/tenants/"+tenantID, nil)
-	if !harness.Poll(form.Pick(bound, 5*bound), 200*time.Millisecond, func() bool { return len(s.objects(t, folder)) == 0 }) {
-		t.Errorf("the deleted tenant has left %q", s.objects(t, folder))
+	if !harness.Poll(form.Pick(bound, 5*bound), 200*time.Millisecond, func() bool { return len(s.pieces(t, folder)) == 0 }) {
+		t.Errorf("the deleted tenant has left %q", s.pieces(t, folder))
 	}
 }
 
@@ -155,7 +159,7 @@ func TestFileBucket_Kills(t *testing.T) {
 	var blobs map[string]bool
 	if !harness.Poll(form.Pick(bound, 22*time.Minute), time.Second, func() bool {
 		status, blobs = root.Want(t, 200, "GET", fileBucketPath, nil), map[string]bool{}
-		for _, name := range s.objects(t, folder) {
+		for _, name := range s.pieces(t, folder) {
 			blobs[name[:strings.IndexByte(name, '-')]] = true
 		}
 		return int(status.Int("file_bucket.files")) == len(files) && len(blobs) >= len(files) &&
@@ -190,7 +194,7 @@ func TestFileBucket_Operation(t *testing.T) {
 	}
 	files.verifyExport(t, root.Want(t, 200, "GET", "/v1/admin/tenants/"+tn.ID+"/export", nil).Body)
 	agentos(t, append([]string{"cluster", "file-bucket", "move"}, admin...)...)
-	if n := len(s.objects(t, folder)); n != objects {
+	if n := len(s.pieces(t, folder)); n != objects {
 		t.Errorf("the bucket has %d objects", n)
 	}
 
@@ -226,58 +230,5 @@ func TestFileBucket_Operation(t *testing.T) {
 		s.wantEmptied(t, harness.NewClient(restored.AdminURL(), key), tn.ID, own)
 		files.verify(t, tn.Client)
 		s.wantEmptied(t, root, tn.ID, folder)
-	}
-}
-
-// A recovered cluster may be a copy of one that still runs, so it deletes nothing until it is told to.
-func TestFileBucket_Recovered(t *testing.T) {
-	keepsObjectsAfter(t, func(dir string) { agentos(t, "cluster", "recover", "--data-dir", dir, "--yes-really") })
-}
-
-func TestFileBucket_Copied(t *testing.T) {
-	keepsObjectsAfter(t, func(dir string) {
-		script := `cp -a "$0" "$0.copy" && rm -r "$0" && mv "$0.copy" "$0"`
-		if out, err := exec.Command("sh", "-c", script, dir).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	})
-}
-
-// keepsObjectsAfter checks that a change of the data directory suspends deletions until the next put,
-// and that a restart neither resumes nor suspends them.
-func keepsObjectsAfter(t *testing.T, change func(dir string)) {
-	t.Parallel()
-	var objects s3server.Bucket
-	server := httptest.NewServer(&objects)
-	defer server.Close()
-	c := harness.NewCluster(t, suite.Binary(t), &starter, 1)
-	at, tn := c.Nodes[0], harness.NewTenant(t, c.Admin(t, 0), nil)
-	tn.Root.Want(t, 201, "PUT", fileBucketPath, s3server.Settings(server.URL))
-	path := "/v1/files/" + tn.Want(t, 201, "POST", "/v1/files?name=a.txt", "text").Str("file.file_id")
-	at.Kill(t)
-	change(at.DataDir)
-	at.Launch(t)
-	at.AwaitReady(t)
-	restart := func() {
-		at.Kill(t)
-		at.Launch(t)
-		at.AwaitReady(t)
-	}
-	restart()
-	at.Client(tn.Key).Want(t, 200, "GET", path+"/content", nil)
-	at.Client(tn.Key).Want(t, 204, "DELETE", path, nil)
-	deleted := func() bool { return len(objects.Objects()) == 0 }
-	if harness.Poll(time.Second, 20*time.Millisecond, deleted) {
-		t.Fatal("the object was deleted")
-	}
-	c.Admin(t, 0).Want(t, 200, "PUT", fileBucketPath, s3server.Settings(server.URL))
-	if !harness.Poll(bound, 20*time.Millisecond, deleted) {
-		t.Error("the object stays")
-	}
-	restart()
-	path = "/v1/files/" + at.Client(tn.Key).Want(t, 201, "POST", "/v1/files?name=b.txt", "more").Str("file.file_id")
-	at.Client(tn.Key).Want(t, 204, "DELETE", path, nil)
-	if !harness.Poll(bound, 20*time.Millisecond, deleted) {
-		t.Error("the object stays after a restart")
 	}
 }

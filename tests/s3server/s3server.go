@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/http/httputil"
+	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,11 +58,13 @@ func (b *Bucket) Delete(_ context.Context, name string) error {
 // Close does nothing, as there is no connection.
 func (*Bucket) Close() {}
 
-// Objects returns a copy of all objects.
+// Objects returns a copy of all objects but the heartbeat of a file bucket.
 func (b *Bucket) Objects() map[string][]byte {
 	all := map[string][]byte{}
 	for name, content := range b.objects.Range {
-		all[name.(string)] = []byte(content.(string))
+		if path.Base(name.(string)) != "heartbeat" {
+			all[name.(string)] = []byte(content.(string))
+		}
 	}
 	return all
 }

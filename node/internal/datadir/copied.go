@@ -40,7 +40,8 @@ func (d *Dir) CopiedAt() (time.Time, error) {
 	case errors.Is(err, os.ErrNotExist):
 	case err != nil:
 		return time.Time{}, err
-	case json.Unmarshal(raw, &last) == nil && last.Inode == here.Inode && last.Machine == here.Machine:
+	case json.Unmarshal(raw, &last) == nil && last.Inode == here.Inode && last.Machine == here.Machine &&
+		!last.CopiedAt.After(time.Now()): // a time from a clock that was ahead would outlast every put
 		return last.CopiedAt, nil
 	default:
 		here.CopiedAt = time.Now().UTC()
