@@ -121,11 +121,12 @@ func recordWork(w *world, r *modelRun, e *journalEvent) {
 }
 
 // trades reports whether an organisation and the one before it can still sign all their lines.
+// A deleted tenant's runs may never be concluded, so their lines take 7 days.
 func (w *world) trades(seller *org) bool {
 	buyer := w.orgs[seller.index-1]
 	for _, o := range []*org{buyer, seller} {
 		p, err := o.operator.GetPeering(w.ctx(), peeringOf(seller.index))
-		if err != nil || p.State != "active" || p.ClusterID == "clu_restored" {
+		if err != nil || p.State != "active" || p.ClusterID == "clu_restored" || o.deleting {
 			return false
 		}
 	}

@@ -28,6 +28,9 @@ func deleteTenant(d *draw) step {
 	return newStep(func(w *world) {
 		o := w.orgs[org]
 		o.deleting = true
+		if _, err := o.operator.DisableTenant(w.ctx(), busyTenantID); !w.accepted(err) {
+			return
+		}
 		if _, err := o.operator.DeleteTenant(w.ctx(), busyTenantID); w.accepted(err) && o.deletion.tick == 0 {
 			o.deletion = w.now()
 			w.tally["deleted tenants"]++

@@ -77,6 +77,9 @@ func pairOrgs(d *draw) step {
 
 func (w *world) grant(org int, g *client.Grant) {
 	exports := []client.Grant{}
+	if w.orgs[org].deleting { // a grant needs its tenant
+		g = nil
+	}
 	if g != nil {
 		exports = append(exports, *g)
 	}
