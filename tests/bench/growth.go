@@ -17,9 +17,7 @@ func (b *bench) growth() {
 	partner := harness.NewOrganization(b.stage, b.build.Binary(b.stage), &harness.Starter{}, "partner")
 	partner.AddNode(b.stage, "stk_partner")
 	both := pair{b.grow(copier, "small", partner, 100), b.grow(copier, "large", partner, 1)}
-	for _, g := range both {
-		g.settle()
-	}
+	both[1].settle(both[0])
 	b.timePage("full store: the overview of a tenant's administrator", both[1].tenant.Client, "/console/")
 	b.timePage("full store: the overview of an operator", both[1].admin, "/console/")
 	b.table.flush(os.Stdout)
@@ -55,9 +53,11 @@ func (b *bench) compare(name string, both pair, cost func(*grown) float64) {
 }
 
 // settle waits until the node has tried all its peers once, and otherwise done what follows a start.
-func (g *grown) settle() {
+// An idle node's CPU time depends on the machine, so the smaller node is the measure.
+func (g *grown) settle(small *grown) {
 	for begun := time.Now(); time.Since(begun) < 10*time.Minute; {
-		if g.idle(5*time.Second) < 80*time.Millisecond {
+		before := small.cpu()
+		if used := g.idle(5 * time.Second); used < (small.cpu()-before)*3/2 {
 			return
 		}
 	}
