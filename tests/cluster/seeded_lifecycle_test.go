@@ -62,7 +62,7 @@ var lifecycleBugs = []struct {
 		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
 	}},
 	{"a lost run stays in the buyer's usage", "usage, sales and the statement", "", []edit{
-		{"agent/run/internal/state/slice.go", "case f.Target().Settlement:", "case f.Target().Settlement && !f.Lost:"},
+		{"agent/run/internal/state/slice.go", "case f.Target().Settlement:", `case f.Target().Settlement && f.Ending != "void":`},
 	}},
 	{"a run that its buyer ends is disputed", "never dispute", "", []edit{
 		{"agent/run/outbound/journal.go", "f.Ending = run.EndedByBuyer", `f.Ending = ""`},
