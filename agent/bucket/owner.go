@@ -24,11 +24,14 @@ const (
 	probation = 4
 )
 
+const howToResume = "stop all other copies for good, and repeat 'agentos cluster file-bucket put' with its flags " +
+	"at the cluster that stays in service"
+
 var (
 	errCopied = errors.New("no objects are deleted since the cluster was recovered, or this data directory was " +
-		"copied; unless this is a copy, resume with 'agentos cluster file-bucket put'")
-	errShared = errors.New("no objects are deleted since a copy of this cluster has used the bucket; stop the " +
-		"copy, and resume at the original with 'agentos cluster file-bucket put'")
+		"copied or moved; to resume, " + howToResume)
+	errShared = errors.New("no objects are deleted since a copy of this cluster has used the bucket; to resume, " +
+		howToResume)
 )
 
 // heartbeats are those that this process has written. Only passes of the leader's task use them.

@@ -203,15 +203,16 @@ func (s *Service) forTenant(ctx context.Context, b *Blob, err error) error {
 	} else if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	message := "The storage of files is unavailable; try again later."
+	e := fault.New(fault.Unavailable, "The storage of files is unavailable; try again later.").After(time.Second)
 	if isLost(err) {
-		message = "The file's content is missing or damaged in its storage; upload it again, or ask the operator."
+		e = fault.New(fault.Unavailable,
+			"The file's content is missing or damaged in its storage; upload it again, or ask the operator.")
 	}
-	if left, ok := s.failures.Allow(message); ok {
+	if left, ok := s.failures.Allow(e.Message); ok {
 		s.o.Logger.Warn("a request to the file bucket failed", zap.String("tenant_id", b.TenantID),
 			zap.String("file_id", b.FileID), zap.Int("left_out", left), zap.Error(err))
 	}
-	return fault.New(fault.Unavailable, "%s", message).With("service", serviceName).After(time.Second)
+	return e.With("service", serviceName)
 }
 
 const (

@@ -55,7 +55,8 @@ func Get(r storage.Reader) (*Settings, error) {
 }
 
 func errNoBucket() error {
-	return fault.New(fault.NotFound, "This cluster has no file bucket; its members store all files.")
+	return fault.New(fault.NotFound,
+		"This cluster has no file bucket, so its members store all files; 'agentos cluster file-bucket put' sets one.")
 }
 
 type putArgs struct {

@@ -53,7 +53,10 @@ func fileBucketPutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put", Short: "Set the bucket for new files, or replace its credentials",
 		Long: `Set the bucket for new files, or replace its credentials. The node first writes, reads and deletes an
-object there. Every member needs the seal key, and must be able to reach the bucket.`,
+object there. Every member needs the seal key, and must be able to reach the bucket.
+
+It also resumes suspended deletions. Never run it on a copy of a cluster whose original you still need:
+the copy would delete the original's files.`,
 		Example: "  agentos cluster file-bucket put --s3-endpoint https://s3.example.com --s3-bucket files --s3-credentials environment",
 		PreRunE: func(*cobra.Command, []string) (err error) {
 			s3.SecretKey, s3.SessionToken, err = secrets.read()

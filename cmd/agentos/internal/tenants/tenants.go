@@ -228,6 +228,9 @@ func tenantsDeletionsCommand(a *cli.App) *cobra.Command {
 			for _, runs := range v.WaitsFor {
 				waits = append(waits, runs.String())
 			}
+			if v.Status == "removing" {
+				waits = append(waits, "the removal of index entries, and of objects in a file bucket")
+			}
 			if until := v.WaitsForAuditUntil; until != nil {
 				waits = append(waits, "the copy of its audit log in PostgreSQL, until "+until.Format(time.RFC3339))
 			}
