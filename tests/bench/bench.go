@@ -57,7 +57,7 @@ func (b *bench) measures() []measure {
 		{"run", b.complete, true},
 		{"runs", b.completeMany, true},
 		{"fan", b.fanOut, true},
-		{"idle", b.idleStreams, true},
+		{"idle", b.idleStreams, false},
 		{"restart", b.restart, true},
 		{"console", b.console, true},
 		{"conversation", b.conversation, false},

@@ -94,18 +94,21 @@ func (b *bench) fanOut() {
 	b.table.add(fmt.Sprintf("a live run: frames to %d watchers", b.watchers), "1/s", ours, bare, "bare hub")
 }
 
-// idleStreams measures the node's memory per watcher of an idle run.
+// idleStreams measures the node's memory per watcher of an idle run. Each round has new processes:
+// a used heap hides the growth, and abandoned streams count towards the tenant's limit for a while.
 func (b *bench) idleStreams() {
-	id := b.tenant.Create(b.stage, "/wait 30m", nil)
-	hub := harness.NewClient("http://"+b.bare, "")
-	hub.Want(b.stage, 204, "POST", "/hub?reset=1", []byte("{}"))
 	var bare, ours []float64
 	for range min(b.rounds, 3) {
-		y := b.hold(b.barePID, order{Do: "idle", Addr: b.bare, Path: "/hub", Connections: b.idle})
-		o := b.hold(b.node.Pid(), order{Do: "idle", Addr: b.tenant.Addr(), Path: "/v1/runs/" + id + "/events", Key: b.tenant.Key, Connections: b.idle})
-		bare, ours = append(bare, y), append(ours, o)
+		addr, pid := b.serve("baseline")
+		harness.NewClient("http://"+addr, "").Want(b.stage, 204, "POST", "/hub?reset=1", []byte("{}"))
+		bare = append(bare, b.hold(pid, order{Do: "idle", Addr: addr, Path: "/hub", Connections: b.idle}))
+
+		s := b.newSubject("", 1)
+		events := "/v1/runs/" + s.tenant.Create(b.stage, "/wait 30m", nil) + "/events"
+		streams := order{Do: "idle", Addr: s.tenant.Addr(), Path: events, Key: s.tenant.Key, Connections: b.idle}
+		ours = append(ours, b.hold(s.Nodes[0].Pid(), streams))
+		s.Nodes[0].Kill(b.stage)
 	}
-	b.tenant.Want(b.stage, 200, "POST", "/v1/runs/"+id+":cancel", nil)
 	b.table.add("bare hub: memory of an idle stream", "KiB", bare, nil, "")
 	b.table.add("memory of an idle stream", "KiB", ours, bare, "bare hub")
 }
