@@ -52,6 +52,7 @@ type measure struct {
 
 func (b *bench) measures() []measure {
 	return []measure{
+		{"growth", b.growth, false}, // first, while few other nodes run
 		{"create", b.create, true},
 		{"creates", b.createMany, true},
 		{"run", b.complete, true},
@@ -80,7 +81,6 @@ func (b *bench) measures() []measure {
 		{"watch2", b.watchTwo, false},
 		{"raft", b.raft, false},
 		{"gossip", b.gossip, false},
-		{"growth", b.growth, false},
 		{"redaction", b.redaction, false},
 	}
 }

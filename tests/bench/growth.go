@@ -17,6 +17,9 @@ func (b *bench) growth() {
 	partner := harness.NewOrganization(b.stage, b.build.Binary(b.stage), &harness.Starter{}, "partner")
 	partner.AddNode(b.stage, "stk_partner")
 	both := pair{b.grow(copier, "small", partner, 100), b.grow(copier, "large", partner, 1)}
+	for _, c := range []*harness.Cluster{partner, both[0].Cluster, both[1].Cluster} {
+		defer c.Nodes[0].Kill(b.stage)
+	}
 	both[1].settle(both[0])
 	b.timePage("full store: the overview of a tenant's administrator", both[1].tenant.Client, "/console/")
 	b.timePage("full store: the overview of an operator", both[1].admin, "/console/")
