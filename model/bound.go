@@ -88,10 +88,13 @@ func (c *chatCall) approximate(b *candidate) bool {
 }
 
 // crowded reports whether the input leaves less room than the answer needs: in the context, or in
-// the tenant's limit per request.
+// the tenant's limit per request. The context only matters for an answer with a bound (see tells).
 func (c *chatCall) crowded(b *candidate) bool {
 	needed := cmp.Or(deref(c.req.MaxOutputTokens), usualOutput)
-	most := lowest(b.ContextWindowTokens, deref(c.caller.Tenant.Quotas.Models.MaxTokensPerRequest))
+	most := deref(c.caller.Tenant.Quotas.Models.MaxTokensPerRequest)
+	if b.bound > 0 {
+		most = lowest(most, b.ContextWindowTokens)
+	}
 	return needed < most && b.input >= most-needed
 }
 

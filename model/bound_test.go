@@ -177,12 +177,17 @@ func deref(n *int64) any {
 // counting is a meter that notes how often it has counted a request.
 type counting struct {
 	*meter.Meter
-	counted int
+	counted, approximated int
 }
 
 func (c *counting) CountRequest(backend, name string, req *model.ChatRequest) (int64, bool) {
 	c.counted++
 	return c.Meter.CountRequest(backend, name, req)
+}
+
+func (c *counting) ApproximateRequest(backend, name string, req *model.ChatRequest) int64 {
+	c.approximated++
+	return c.Meter.ApproximateRequest(backend, name, req)
 }
 
 // Counting a long input takes longer than everything else that the gateway does, so it's only done if a limit depends on the result.
@@ -213,6 +218,26 @@ func TestGateway_CountsOnlyForLimits(t *testing.T) {
 		req.ModelRef, req.Requirements.MaxCostUSD = "far/m", c.require
 		if _, err := g.Prepare(t.Context(), h.caller(), req); err != nil || (counts.counted > 0) != c.counts {
 			t.Errorf("%s: counted %d times, %v", name, counts.counted, err)
+		}
+	}
+}
+
+// Each turn of a long conversation nearly fills the context. Tokenizing it again is only worthwhile
+// if the result decides whether the backend is told a bound.
+func TestGateway_FullContextIsTokenizedOnlyForABound(t *testing.T) {
+	t.Parallel()
+	for _, bound := range []*int64{nil, limit(4096)} {
+		m, err := meter.New(meter.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		counts, h := &counting{Meter: m}, newWorld(t, tenancy.ModelQuotas{})
+		small := sized{says("far", "x"), 8000, 16_000}
+		g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{small}, Meter: counts, Budget: h.ledger})
+		req := modeltest.Say(strings.Repeat("talk ", 9000))
+		req.ModelRef, req.MaxOutputTokens = "far/m", bound
+		if _, err := g.Prepare(t.Context(), h.caller(), req); err != nil || (counts.approximated > 0) != (bound != nil) {
+			t.Errorf("bound %v: tokenized %d times, %v", deref(bound), counts.approximated, err)
 		}
 	}
 }
