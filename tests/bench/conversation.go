@@ -14,32 +14,42 @@ const turnSpan = 56
 // conversation compares the node's CPU time for turn 500 of a conversation with that for turn 100.
 // Each turn has 1,000 bytes and the model takes 16,000 tokens, so the context is full at both.
 func (b *bench) conversation() {
-	s := b.subjects(1)[0]
-	s.tenant.Want(b.stage, 201, "PUT", "/v1/agents/agt_talk", harness.JSON(`{"agent":{"model_ref":"fake/%s"}}`, smallModel))
-	var early, late []float64
-	for round := range b.rounds {
-		turn := 0
-		// until takes turns up to last, and returns the CPU time of one in ms.
-		until := func(last int) float64 {
-			first := turn
-			before, err := harness.CPU(s.Nodes[0].Pid())
-			b.check(err)
-			for ; turn < last; turn++ {
-				text := fmt.Sprint("Turn ", turn, strings.Repeat(" talk", 198))
-				runID := s.tenant.Ask(b.stage, "agt_talk", text, fmt.Sprintf(`"conversation":{"id":"cnv_%d"}`, round))
-				if events := s.tenant.Journal(b.stage, runID); events[len(events)-1].Str("status") != "completed" {
-					b.stage.Fatalf("turn %d ended with %s", turn, events[len(events)-1].Raw)
-				}
-			}
-			after, err := harness.CPU(s.Nodes[0].Pid())
-			b.check(err)
-			return ms(after-before) / float64(last-first)
-		}
-		until(100 - turnSpan/2)
-		early = append(early, until(100+turnSpan/2))
-		until(500 - turnSpan/2)
-		late = append(late, until(500+turnSpan/2))
+	agent := harness.JSON(`{"agent":{"model_ref":"fake/%s"}}`, smallModel)
+	for _, s := range b.subjects(1) {
+		s.tenant.Want(b.stage, 201, "PUT", "/v1/agents/agt_talk", agent)
 	}
-	b.table.add("conversation: CPU of turn 100", "ms", early, nil, "")
-	b.table.add("conversation: CPU of turn 500", "ms", late, early, "turn 100")
+	var early, late series
+	for round := range b.rounds {
+		for i, s := range b.subjects(1) {
+			at100, at500 := b.converse(s, fmt.Sprint("cnv_", round))
+			early[i], late[i] = append(early[i], at100), append(late[i], at500)
+		}
+	}
+	b.addSeries("conversation: CPU of turn 100", "ms", early)
+	b.table.add("conversation: CPU of turn 500", "ms", late[0], early[0], "turn 100")
+}
+
+// converse holds one conversation, and returns the CPU time of two of its turns in ms.
+func (b *bench) converse(s *subject, conversationID string) (at100, at500 float64) {
+	turn := 0
+	// until takes turns up to last, and returns the CPU time of one.
+	until := func(last int) float64 {
+		first := turn
+		before, err := harness.CPU(s.Nodes[0].Pid())
+		b.check(err)
+		for ; turn < last; turn++ {
+			text := fmt.Sprint("Turn ", turn, strings.Repeat(" talk", 198))
+			runID := s.tenant.Ask(b.stage, "agt_talk", text, fmt.Sprintf(`"conversation":{"id":%q}`, conversationID))
+			if events := s.tenant.Journal(b.stage, runID); events[len(events)-1].Str("status") != "completed" {
+				b.stage.Fatalf("turn %d ended with %s", turn, events[len(events)-1].Raw)
+			}
+		}
+		after, err := harness.CPU(s.Nodes[0].Pid())
+		b.check(err)
+		return ms(after-before) / float64(last-first)
+	}
+	until(100 - turnSpan/2)
+	at100 = until(100 + turnSpan/2)
+	until(500 - turnSpan/2)
+	return at100, until(500 + turnSpan/2)
 }

@@ -53,6 +53,12 @@ func (b *bench) grow(copier, name string, partner *harness.Cluster, part int) *g
 	partner.Admin(b.stage, 0).Want(b.stage, 201, "POST", peerings, map[string]any{
 		"token": invited.Str("token"), "expect_fingerprint": invited.Str("peering.fingerprints.ours"),
 	})
+	if !harness.Poll(time.Minute, 50*time.Millisecond, func() bool { // or the copied peerings would have no nodes
+		peers := g.admin.Want(b.stage, 200, "GET", "/v1/federation/peers", nil)
+		return peers.At("peers.1") != nil // besides the node itself
+	}) {
+		b.stage.Fatalf("%s doesn't know its partner's node", name)
+	}
 	g.ended = g.tenant.Want(b.stage, 201, "POST", "/v1/agents/"+g.tenant.Agent+"/runs", lasting()).Str("run.run_id")
 	_, err = g.tenant.TryJournal(g.ended, 30*time.Second)
 	b.check(err)
