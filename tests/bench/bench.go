@@ -27,15 +27,14 @@ type bench struct {
 	// operations, if set, replaces the duration of every load by a count for each connection.
 	operations int
 
-	stage   *harness.Stage
-	build   harness.Build
-	node    *harness.Deployment
-	tenant  *harness.Tenant
-	three   *three // created on first use
-	two     *two   // created on first use
-	bare    string // address of the baseline server
-	barePID int
-	table   table
+	stage  *harness.Stage
+	build  harness.Build
+	node   *harness.Deployment
+	tenant *harness.Tenant
+	three  *three // created on first use
+	two    *two   // created on first use
+	bare   string // address of the baseline server
+	table  table
 
 	// These are created on first use.
 	models     string // address of the fake model server
@@ -136,7 +135,7 @@ func (b *bench) startNode() {
 	var err error
 	b.tenant, err = harness.MakeTenant(b.node.Admin(b.stage), nil)
 	b.check(err)
-	b.bare, b.barePID = b.serve("baseline")
+	b.bare, _ = b.serve("baseline")
 }
 
 // runsOrder returns an order that creates runs on the single node.
