@@ -26,6 +26,10 @@ func storm() time.Duration {
 // maxGrowth is the maximum by which a node's memory use may grow during an attack, in bytes, including what its other work takes.
 const maxGrowth = 256 << 20
 
+// stormRunInterval is how often a run is created at each node during an attack. Unpaced runs fill
+// the store's caches, which at the default gc-percent take nearly all of maxGrowth by themselves.
+const stormRunInterval = 500 * time.Millisecond
+
 // pelted runs several attackers against each node of a new cluster while runs are created at all nodes. It then checks
 // that the cluster is unaffected.
 func pelted(t *testing.T, prepare func(c *harness.Cluster) []func(rnd *rand.Rand, n *harness.Node)) *harness.Cluster {
@@ -51,8 +55,14 @@ func pelted(t *testing.T, prepare func(c *harness.Cluster) []func(rnd *rand.Rand
 	defer cancel()
 	began := time.Now()
 	var wg sync.WaitGroup
-	wg.Go(func() { l.run(ctx, t, 3) })
-	for _, n := range c.Nodes {
+	for worker, n := range c.Nodes {
+		wg.Go(func() {
+			pace := time.Tick(stormRunInterval)
+			for i := 0; ctx.Err() == nil; i++ {
+				l.create(t, worker, i)
+				<-pace
+			}
+		})
 		for _, throw := range throwers {
 			own := rand.New(rand.NewPCG(rnd.Uint64(), rnd.Uint64()))
 			wg.Go(func() {
