@@ -114,8 +114,8 @@ A node in prod that lacks one of these does not start, and says which by name.
 
 The garbage collector runs when the heap has grown to five times its live data (` + "`gc-percent`" + ` 400). That saves CPU time,
 and uses more memory while the node is busy: when 64 clients create one-step runs for 45 s, a single node peaks at 360 MiB
-resident, or 177 MiB with ` + "`gc-percent`" + ` 100. Near ` + "`memory-limit`" + ` the collector runs more often, so that the kernel doesn't
-kill the node. [Performance](performance.md) has the memory use of other workloads.
+resident, or 177 MiB with ` + "`gc-percent`" + ` 100. Near ` + "`memory-limit`" + ` the collector runs more often,
+so that the kernel doesn't kill the node. [Performance](performance.md) has the memory use of other workloads.
 `)
 	return b.String()
 }
