@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,25 +15,27 @@ import (
 )
 
 // lagging is the API of a node that learns of a run's question only through a linearizable read.
-type lagging struct{ caughtUp, answered bool }
+type lagging struct{ caughtUp, answered atomic.Bool }
 
 func (n *lagging) RoundTrip(r *http.Request) (*http.Response, error) {
 	const (
 		run  = `{"run":{"run_id":"run_1","agent_id":"agt_1","status":%q%s}}`
 		call = `{"run_id":"run_1","tool_call_id":"tcall_1","needs":"answer","input":{"question":"Which?"}}`
 	)
-	n.caughtUp = n.caughtUp || r.URL.Query().Get("consistency") == "linearizable"
+	if r.URL.Query().Get("consistency") == "linearizable" {
+		n.caughtUp.Store(true)
+	}
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
 	switch {
 	case strings.HasSuffix(r.URL.Path, "/tcall_1:resolve"):
-		n.answered = true
+		n.answered.Store(true)
 		fmt.Fprintf(w, `{"call":%s}`, call)
-	case n.answered:
+	case n.answered.Load():
 		w.WriteHeader(http.StatusForbidden) // ends the wait for the run
 	case r.URL.Path == "/v1/calls":
 		fmt.Fprintf(w, `{"calls":[%s]}`, call)
-	case n.caughtUp:
+	case n.caughtUp.Load():
 		fmt.Fprintf(w, run, "running", `,"waiting":{"for":"call","calls":[`+call+`]}`)
 	default:
 		fmt.Fprintf(w, run, "running", "")
@@ -57,7 +60,7 @@ func TestCatchUp(t *testing.T) {
 		},
 	} {
 		w, n := httptest.NewRecorder(), new(lagging)
-		if answer(w, httptest.NewRequest("POST", "/", nil), n); !n.answered {
+		if answer(w, httptest.NewRequest("POST", "/", nil), n); !n.answered.Load() {
 			t.Errorf("%s: the question wasn't answered: %s", name, w.Body)
 		}
 	}
