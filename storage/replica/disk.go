@@ -22,7 +22,7 @@ type disk struct {
 	vfs.FS
 	dir          string
 	floor, lower uint64
-	fail         func(error)
+	halt         func(error) // does not return
 	log          *zap.Logger
 
 	reserve reserve
@@ -36,10 +36,10 @@ type disk struct {
 // checkEvery is the number of written bytes that triggers a check of the free space, in addition to the check every second.
 const checkEvery = 4 << 20
 
-func newDisk(o Options, fail func(error)) *disk {
+func newDisk(o Options, halt func(error)) *disk {
 	return &disk{
 		FS: o.FS, dir: o.Dir, floor: uint64(o.DiskFloorBytes), lower: uint64(o.LogFloorBytes),
-		fail: fail, log: o.Logger, recheck: make(chan struct{}, 1), reserve: reserve{bytes: uint64(o.ReserveBytes)},
+		halt: halt, log: o.Logger, recheck: make(chan struct{}, 1), reserve: reserve{bytes: uint64(o.ReserveBytes)},
 	}
 }
 
@@ -116,7 +116,7 @@ func (d *disk) guard(name string, f vfs.File, err error) (vfs.File, error) {
 
 func (d *disk) failed(err error) {
 	if err != nil {
-		d.fail(err)
+		d.halt(err)
 	}
 }
 

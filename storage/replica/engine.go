@@ -79,6 +79,5 @@ func (l engineLog) Errorf(format string, args ...any) {
 
 // Fatalf implements pebble.Logger. The engine relies on it not returning.
 func (l engineLog) Fatalf(format string, args ...any) {
-	l.s.terminate(fmt.Errorf("storage: the %s engine can't go on: %s", l.what, fmt.Sprintf(format, args...)))
-	select {}
+	l.s.halt(fmt.Errorf("storage: the %s engine can't go on: %s", l.what, fmt.Sprintf(format, args...)))
 }

@@ -206,7 +206,7 @@ func (s *Store) replay() error {
 	if err != nil {
 		return err
 	}
-	for next := s.fsm.m.index + 1; next <= min(committed, s.logs.last) && s.openFailure.Load() == nil; {
+	for next := s.fsm.m.index + 1; next <= min(committed, s.logs.last) && s.failure.Load() == nil; {
 		batch, size := make([]*raft.Log, 0, replayEntries), 0
 		for ; next <= min(committed, s.logs.last) && len(batch) < replayEntries && size < commitBytes; next++ {
 			entry := new(raft.Log)

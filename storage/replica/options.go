@@ -107,6 +107,7 @@ type Options struct {
 	Logger *zap.Logger
 	// Fatal terminates the process after a write or sync has failed, or when the disk returned other data than was written:
 	// nothing may be acknowledged after that. It must not return. Default: os.Exit(1).
+	// Before Start, such failures are returned as errors instead.
 	Fatal func(error)
 	// FS is the file system that both engines use; nil means the real one.
 	FS vfs.FS

@@ -71,27 +71,33 @@ func Restore(o Options, backup io.Reader) (index uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if exists, err := Exists(s.disk, s.o.Dir); err != nil {
+	if err := s.unlessHalted(func() error { return s.restoreBackup(backup) }); err != nil {
 		return 0, err
+	}
+	return s.fsm.m.index, nil
+}
+
+func (s *Store) restoreBackup(backup io.Reader) error {
+	if exists, err := Exists(s.disk, s.o.Dir); err != nil {
+		return err
 	} else if exists {
-		return 0, ErrExists
+		return ErrExists
 	}
 	if err := s.dir.begin(); err != nil {
-		return 0, err
+		return err
 	}
 	path := s.dir.path("st", firstState)
 	if err := unpack(s.disk, path, backup); err != nil {
-		return 0, unusable(err)
+		return unusable(err)
 	}
 	if err := s.adoptBackup(path); err != nil {
 		s.discard()
-		return 0, fmt.Errorf("storage: restoring: %w", unusable(err))
+		return fmt.Errorf("storage: restoring: %w", unusable(err))
 	}
-	index = s.fsm.m.index
 	if err := s.closeFiles(); err != nil {
-		return 0, err
+		return err
 	}
-	return index, s.dir.finish()
+	return s.dir.finish()
 }
 
 // adoptBackup adapts an unpacked state to this replica: it assigns the new cluster ID and creates a log that continues after the
@@ -130,14 +136,16 @@ func Recover(o Options) error {
 	if err != nil {
 		return err
 	}
-	term, err := s.logs.GetUint64(currentTermKey)
-	if err == nil {
-		err = s.soleVoterFrom(max(s.logs.last, s.fsm.m.index)+1, term)
-	}
-	if err == nil {
-		err = s.forgetDivergence()
-	}
-	return errors.Join(err, s.closeFiles())
+	return s.unlessHalted(func() error {
+		term, err := s.logs.GetUint64(currentTermKey)
+		if err == nil {
+			err = s.soleVoterFrom(max(s.logs.last, s.fsm.m.index)+1, term)
+		}
+		if err == nil {
+			err = s.forgetDivergence()
+		}
+		return errors.Join(err, s.closeFiles())
+	})
 }
 
 // soleVoterFrom appends a configuration with this server as the only member to the log.

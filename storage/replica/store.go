@@ -73,7 +73,8 @@ type Store struct {
 	failed         atomic.Bool   // no more acknowledgements
 	diverged       chan struct{} // closed once the state is known to differ from the cluster's
 	divergeOnce    sync.Once
-	openFailure    atomic.Pointer[error]
+	failure        atomic.Pointer[error] // the first one
+	halted         chan struct{}         // closed if halt is called before Start
 	stop           chan struct{}
 	stopOnce       sync.Once
 	closed         chan struct{}
@@ -89,12 +90,14 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = s.open()
-	if sick := s.openFailure.Load(); sick != nil { // sick names the cause; err may only be a consequence
-		err = errors.Join(*sick, err)
-	}
+	err = s.unlessHalted(func() error {
+		err := s.withCause(s.open())
+		if err != nil {
+			s.discard()
+		}
+		return err
+	})
 	if err != nil {
-		s.discard()
 		return nil, fmt.Errorf("storage: opening %s: %w", s.o.Dir, err)
 	}
 	s.disk.check()
@@ -111,10 +114,11 @@ func prepare(o Options) (*Store, error) {
 		o: o, log: o.Logger.Named("storage"), stop: make(chan struct{}), closed: make(chan struct{}),
 		leadershipDone: make(chan struct{}),
 		diverged:       make(chan struct{}),
+		halted:         make(chan struct{}),
 		cache:          newCache(&o),
 	}
 	s.queue.wake = make(chan struct{}, 1)
-	s.disk = newDisk(o, s.fail)
+	s.disk = newDisk(o, s.halt)
 	s.dir = directory{fs: s.disk, root: o.Dir}
 	s.fsm = &fsm{s: s}
 	return s, nil
@@ -145,13 +149,13 @@ func (s *Store) publish(m meta, entries []applied) {
 
 // Start joins the cluster. A server without other members becomes leader within milliseconds.
 func (s *Store) Start(ctx context.Context) error {
-	if sick := s.openFailure.Load(); sick != nil {
-		return *sick
-	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	s.armed.Store(true)
+	if cause := s.failure.Load(); cause != nil {
+		return *cause
+	}
 	if err := s.startRaft(); err != nil {
 		return fmt.Errorf("storage: starting raft: %w", err)
 	}
@@ -183,7 +187,7 @@ func (s *Store) Close() error {
 	}
 	defer close(s.closed)
 	if s.failed.Load() {
-		return storage.ErrClosed // the engines are in an unknown state, and the process is about to end
+		return s.withCause(storage.ErrClosed) // the engines are in an unknown state
 	}
 	s.leaderChanged.broadcast()
 	var err error
@@ -196,7 +200,7 @@ func (s *Store) Close() error {
 		err = s.stopRaft()
 		s.background.Wait()
 	}
-	return errors.Join(err, s.closeFiles())
+	return errors.Join(err, s.unlessHalted(s.closeFiles))
 }
 
 // closeFiles flushes the state, so that the next start has nothing to replay, and closes both engines.
@@ -235,24 +239,6 @@ func (s *Store) stopped() bool {
 	default:
 		return false
 	}
-}
-
-// die terminates the process: a failed operation may be half done, and retrying it could report a success that is not true.
-// Before Start, die only records the error, so that Open and Start fail.
-func (s *Store) fail(err error) {
-	if s.armed.Load() {
-		s.terminate(err)
-		return
-	}
-	s.openFailure.CompareAndSwap(nil, &err)
-}
-
-func (s *Store) terminate(err error) {
-	if s.failed.Swap(true) {
-		return
-	}
-	s.log.Error("the store has failed, the process ends", zap.Error(err))
-	s.o.Fatal(err)
 }
 
 // Lead implements storage.Store.

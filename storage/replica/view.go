@@ -10,6 +10,9 @@ import (
 
 // View implements storage.Store.
 func (s *Store) View(ctx context.Context, r storage.Read, read func(storage.Snapshot) error) error {
+	if s.failed.Load() && !s.armed.Load() {
+		return s.withCause(nil)
+	}
 	if s.stopped() || s.failed.Load() {
 		return storage.Closed()
 	}

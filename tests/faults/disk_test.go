@@ -58,6 +58,7 @@ func TestDisk_SyncFails(t *testing.T) {
 		strace := []string{
 			"strace", "-f", "-y", "-ttt", "-o", trace, "-e", "trace=fsync,fdatasync,sync_file_range", "-e", "signal=none",
 			"-e", fmt.Sprintf("inject=fsync,fdatasync:error=EIO:when=%d", f.n),
+			"-e", "status=failed", // one line per call, even if the calls of two threads overlap
 		}
 		moment := make(chan struct{})
 		threshold := 20 + chance.IntN(400)
@@ -97,6 +98,9 @@ func TestDisk_SyncFails(t *testing.T) {
 		t.Logf("%s, n=%d: %s failed, %d acknowledged before", f.where, f.n, what, l.acks-late)
 		if !strings.Contains(p.Output()+d.Log(), filepath.Base(what)) {
 			t.Errorf("the node ended and did not name %s:\n%s", what, p.Output())
+		}
+		if strings.Contains(p.Output(), "panic: ") {
+			t.Errorf("the node panicked:\n%s", p.Output())
 		}
 		d.Up(t)
 		tn.Client = d.Client(tn.Key)
