@@ -1,9 +1,14 @@
 package browser_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -107,6 +112,38 @@ func TestConsole_Unsaved(t *testing.T) {
 		t.Error("it doesn't ask after a save that was refused")
 	}
 	eval[bool](c.tab, `delete document.querySelector("[data-edits]").dataset.edits`) // so that the test can close the page
+}
+
+// A page that is still loading already warns of unsaved edits and asks before a deletion.
+func TestConsole_GuardsWhileLoading(t *testing.T) {
+	const useOnFirstSight = `new MutationObserver((_, observer) => {
+		const button = document.querySelector("button[value=delete]"), text = document.querySelector("#text");
+		if (!button || !text) return;
+		observer.disconnect();
+		text.value = "{";
+		window.warned = !dispatchEvent(new Event("beforeunload", {cancelable: true}));
+		text.value = text.defaultValue;
+		window.confirm = () => { window.asked = true; return false; };
+		addEventListener("submit", e => e.preventDefault()); // keeps the page if it doesn't ask
+		button.click();
+	}).observe(document, {childList: true, subtree: true})`
+	c := openConsole(t)
+	_, err := chromedp.Run(c.ctx, func(ctx context.Context, target *chromedp.Target) (any, error) {
+		return cdp.Call(ctx, target, page.AddScriptToEvaluateOnNewDocument,
+			page.AddScriptToEvaluateOnNewDocumentParams{Source: useOnFirstSight})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.open("agents/" + c.Agent + "?editor=json")
+	c.await(`window.warned !== undefined`)
+	if !eval[bool](c.tab, `window.warned`) {
+		t.Error("edits could be lost without a warning")
+	}
+	if !eval[bool](c.tab, `window.asked === true`) {
+		t.Error("the agent could be deleted without confirmation")
+	}
+	c.check(c.base)
 }
 
 // TestConsole_Approval approves a call that waits, in the list of all that wait.

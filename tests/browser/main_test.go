@@ -115,13 +115,14 @@ func eval[T any](b *tab, expression string) T {
 	return value
 }
 
-// await waits until an expression is true in the page, even across a navigation.
+// await waits until an expression is true in the page, even across a navigation. Only a fully
+// loaded page counts, so that the test's next step doesn't see half of it.
 func (b *tab) await(expression string) {
 	b.t.Helper()
 	var last error
 	if !harness.Poll(soon, 50*time.Millisecond, func() bool {
 		var ok bool
-		ok, last = chromedp.Run(b.ctx, chromedp.Evaluate[bool](expression))
+		ok, last = chromedp.Run(b.ctx, chromedp.Evaluate[bool](`document.readyState === "complete" && (`+expression+`)`))
 		return ok
 	}) {
 		b.t.Fatalf("%s is not true within %v: %v; the page reports %q", expression, soon, last, b.reported())

@@ -29,7 +29,7 @@ func (c *console) open(path string) { c.goTo(c.base + "/console/" + path) }
 // text returns the text of the first element that matches.
 func (b *tab) text(selector string) string {
 	b.t.Helper()
-	b.await(fmt.Sprintf(`document.readyState === "complete" && document.querySelector(%q) !== null`, selector))
+	b.await(fmt.Sprintf(`document.querySelector(%q) !== null`, selector))
 	return eval[string](b, fmt.Sprintf(`document.querySelector(%q).innerText`, selector))
 }
 

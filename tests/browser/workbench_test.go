@@ -175,7 +175,7 @@ func TestWorkbench_Mishaps(t *testing.T) {
 	c.awaitCount(".outcome [data-status=canceled]", 1)
 
 	c.click("button[value=json]")
-	c.await(`document.querySelector("#text")?.value.includes("My draft") && document.readyState === "complete"`)
+	c.await(`document.querySelector("#text")?.value.includes("My draft")`)
 	c.fill("#text", `{"instructions":"From JSON","temperature":0.5}`)
 	c.click("button[value=form]")
 	c.shows("shown in the JSON: temperature")

@@ -298,13 +298,18 @@
     }
   });
 
-  if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // the answer to a form
-  document.querySelector(".side [aria-current]")?.scrollIntoView({block: "nearest", inline: "center"}); // on phones the menu is one line
-  settle(document);
-  refresh();
-  poll();
-  count();
-  setInterval(count, 1000);
-  document.querySelectorAll("[data-follow]").forEach(follow);
+  // This script runs before the body is parsed. If it were deferred, a loading page could be used
+  // without the confirmations and warnings above.
+  document.addEventListener("DOMContentLoaded", () => {
+    if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // a form's answer
+    // On phones the menu is one line.
+    document.querySelector(".side [aria-current]")?.scrollIntoView({block: "nearest", inline: "center"});
+    settle(document);
+    refresh();
+    poll();
+    count();
+    setInterval(count, 1000);
+    document.querySelectorAll("[data-follow]").forEach(follow);
+  });
   addEventListener("pageshow", e => e.persisted && location.reload()); // a page from the browser's memory may be of a session that has ended
 })();
