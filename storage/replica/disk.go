@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -221,6 +222,15 @@ func (g *guarded) SyncTo(n int64) (bool, error) {
 	full, err := g.File.SyncTo(n)
 	g.failed("sync", err)
 	return full, err
+}
+
+// Close implements vfs.File. Some file systems report a failed write only here.
+func (g *guarded) Close() error {
+	err := g.File.Close()
+	if !errors.Is(err, fs.ErrClosed) {
+		g.failed("close", err)
+	}
+	return err
 }
 
 // Preallocate implements vfs.File. The engines use it only for their write-ahead logs, and would reserve the blocks without

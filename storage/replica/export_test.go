@@ -147,3 +147,6 @@ func (s *Store) SpoilHash() {
 	s.fsm.m.hash++
 	s.setPosition(s.fsm.m)
 }
+
+// Fail reports an error as an engine's background job does.
+func (s *Store) Fail(err error) { s.fail(err) }

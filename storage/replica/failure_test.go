@@ -17,8 +17,8 @@ import (
 	"github.com/nexixai/agentos/storage/replica"
 )
 
-// TestStore_EIOBeforeStart fails each write and sync of the operations on a store that isn't
-// started. They must return an error that names the file, and lose nothing.
+// TestStore_EIOBeforeStart fails each write, sync and close of the operations on a store that
+// isn't started. They must return an error that names the file, and lose nothing.
 //
 // Requirements: Q3.
 func TestStore_EIOBeforeStart(t *testing.T) {
@@ -82,7 +82,7 @@ func TestStore_EIOBeforeStart(t *testing.T) {
 					disk := c.disk.CrashClone(vfs.CrashCloneCfg{})
 					if !failCall(t, options(disk), n, permanent, c.operation) {
 						if n < 10 {
-							t.Errorf("only %d writes and syncs", n-1)
+							t.Errorf("only %d calls", n-1)
 						}
 						return
 					}
@@ -101,14 +101,34 @@ func TestStore_EIOBeforeStart(t *testing.T) {
 	}
 }
 
-// failCall fails the n-th write or sync of operation, and all later ones if permanent is set. It
-// checks the result, and reports whether the operation made that many calls.
+// A background failure before Start is returned by Start and Close, and never ends the process.
+func TestStore_BackgroundFailureBeforeStart(t *testing.T) {
+	t.Parallel()
+	s, err := replica.Open(replica.Options{
+		Dir: "node", ServerID: "one", ClusterID: "test", Registry: storage.NewRegistry(), FS: vfs.NewMem(),
+		Fatal: func(err error) { t.Errorf("the process would end: %v", err) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Fail(replica.ErrDamaged)
+	if err := s.Start(t.Context()); !errors.Is(err, replica.ErrDamaged) {
+		t.Errorf("Start returns %v", err)
+	}
+	s.Fail(replica.ErrDamaged) // the engine retries
+	if err := s.Close(); !errors.Is(err, replica.ErrDamaged) {
+		t.Errorf("Close returns %v", err)
+	}
+}
+
+// failCall fails the n-th write, sync or close of operation, and all later ones if permanent is set.
+// It checks the result, and reports whether the operation made that many calls.
 func failCall(t *testing.T, o replica.Options, n int, permanent bool, operation func(replica.Options) error) bool {
 	t.Helper()
 	var mu sync.Mutex
 	var calls int
 	var failed []string
-	o.FS = &faultFS{FS: o.FS, before: func(_, path string) error {
+	o.FS = &faultFS{FS: o.FS, closes: true, before: func(_, path string) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if calls++; calls < n || calls > n && !permanent {

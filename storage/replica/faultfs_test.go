@@ -12,6 +12,7 @@ type faultFS struct {
 	vfs.FS
 	mu     sync.Mutex
 	before func(op, path string) error
+	closes bool // closing a file calls before too
 }
 
 // set replaces before.
@@ -92,4 +93,11 @@ func (f *faultFile) SyncData() error {
 		return err
 	}
 	return f.File.SyncData()
+}
+
+func (f *faultFile) Close() error {
+	if err := f.File.Close(); err != nil || !f.fs.closes {
+		return err
+	}
+	return f.fs.meet("close", f.path)
 }

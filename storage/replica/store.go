@@ -154,6 +154,7 @@ func (s *Store) Start(ctx context.Context) error {
 	}
 	s.armed.Store(true)
 	if cause := s.failure.Load(); cause != nil {
+		s.armed.Store(false)
 		return *cause
 	}
 	if err := s.startRaft(); err != nil {
@@ -214,7 +215,7 @@ func (s *Store) closeFiles() error {
 	<-st.done
 	err = errors.Join(err, st.err, s.logDB.Close(), s.tail.close())
 	s.cache.Unref()
-	return err
+	return s.withCause(err)
 }
 
 // discard closes whatever a failed Open has opened.
