@@ -101,6 +101,7 @@
 
   // follow lets a timeline grow. The node sends items as it would put them into the page.
   function follow(list) {
+    if (list.stop) return; // swap has followed it while the page was loading
     const address = new URL(list.dataset.follow, location.href);
     const earlier = document.getElementById("earlier");
     const chat = list.closest(".turn") !== null; // its page holds a draft, so it is never scrolled or left
@@ -225,7 +226,7 @@
     post(form, button, old, page => {
       if (!page.getElementById(old.id)) return false;
       const e = document.importNode(page.getElementById(old.id), true), focused = old.contains(document.activeElement);
-      old.querySelectorAll("[data-follow]").forEach(list => list.stop());
+      old.querySelectorAll("[data-follow]").forEach(list => list.stop?.());
       old.replaceWith(e);
       e.querySelectorAll("[data-follow]").forEach(follow);
       const next = e.querySelector("[data-enter]");
