@@ -41,11 +41,13 @@ type tab struct {
 }
 
 // open starts a browser with an empty page. The browser is closed at the end of the test.
+// chromedp removes its profile: t.TempDir would fail while child processes still write to it.
 func open(t *testing.T) *tab {
 	t.Helper()
 	harness.Needs(t, "chromium")
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(1280, 1600),
+		chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WindowSize(1280, 1600),
+		chromedp.WSURLReadTimeout(soon),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), options...)
 	t.Cleanup(cancel)
@@ -121,8 +123,10 @@ func (b *tab) await(expression string) {
 	b.t.Helper()
 	var last error
 	if !harness.Poll(soon, 50*time.Millisecond, func() bool {
+		ctx, cancel := context.WithTimeout(b.ctx, soon)
+		defer cancel()
 		var ok bool
-		ok, last = chromedp.Run(b.ctx, chromedp.Evaluate[bool](`document.readyState === "complete" && (`+expression+`)`))
+		ok, last = chromedp.Run(ctx, chromedp.Evaluate[bool](`document.readyState === "complete" && (`+expression+`)`))
 		return ok
 	}) {
 		b.t.Fatalf("%s is not true within %v: %v; the page reports %q", expression, soon, last, b.reported())

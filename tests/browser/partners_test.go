@@ -160,7 +160,9 @@ func (p *partners) waitingChild(t *testing.T, c *console) {
 	c.has("#head .badge", "waiting")
 	c.has("#children .badge", "waiting")
 	c.has("#waits", "tool.echo", "45", "agt_refund", "acme", "usr_ann")
+	eval[bool](c.tab, `window.stayed = true`)
 	c.click("#waits button[value=approve]")
+	c.await(`window.stayed === undefined`)
 	c.await(`document.querySelector("#head .badge")?.dataset.status === "completed"`)
 }
 
