@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -20,6 +21,8 @@ const (
 	// heartbeatObject is the name of the only lasting object that belongs to no blob.
 	heartbeatObject   = "heartbeat"
 	heartbeatInterval = 10 * time.Second
+	// heartbeatJitter keeps copies that start together from writing equal times.
+	heartbeatJitter = 250 * time.Millisecond
 	// probation is how many heartbeats a process writes before it deletes, so that an original can object.
 	probation = 4
 )
@@ -36,9 +39,10 @@ var (
 
 // heartbeats are those that this process has written. Only passes of the leader's task use them.
 type heartbeats struct {
-	count int
-	next  time.Time
-	err   error // of the last
+	count   int
+	written time.Time // the last that the bucket has accepted
+	next    time.Time
+	err     error // of the last
 }
 
 // due also asks the wall clock, because the monotonic one stands still while a machine is suspended.
@@ -78,10 +82,18 @@ func (s *Service) beat(ctx context.Context, c *client) error {
 		s.heartbeats.count = 0
 		return errors.Join(errShared, c.writeHeartbeat(ctx, found.Add(time.Nanosecond)))
 	}
+	h, pause := &s.heartbeats, heartbeatInterval
 	if err = c.writeHeartbeat(ctx, next); err == nil {
-		s.heartbeats.count++
+		if h.written.IsZero() || found.Equal(h.written) {
+			h.count++
+		} else {
+			// A copy that beats at the same moments may have overwritten the last heartbeat with an
+			// earlier time, without having read it. Repeat the probation, out of step with the copy.
+			h.count, pause = 0, pause/2
+		}
+		h.written = next
 	}
-	s.heartbeats.next = time.Now().Add(heartbeatInterval)
+	h.next = time.Now().Add(pause + rand.N(heartbeatJitter))
 	return err
 }
 

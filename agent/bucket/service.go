@@ -99,7 +99,8 @@ func New(o Options) *Service {
 	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute), started: time.Now()}
 	s.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "file_bucket", Pass: s.pass, Watch: []string{settingsKeys, garbageKeys, holdKeys},
-		MaxBackoff: heartbeatInterval, Logger: o.Logger,
+		// Object to a copy several times between its heartbeats, because each can overwrite one objection.
+		MaxBackoff: heartbeatInterval / 4, Logger: o.Logger,
 	})
 	return s
 }

@@ -38,9 +38,9 @@ type world struct {
 	do      storage.Call[func(storage.Tx) error, struct{}]
 }
 
-func newWorld(t *testing.T) *world { return newWorldWith(t, new(slowBucket)) }
+func newWorld(t *testing.T) *world { return newWorldWith(t, new(slowBucket), latency{}) }
 
-func newWorldWith(t *testing.T, objects *slowBucket) *world {
+func newWorldWith(t *testing.T, objects *slowBucket, l latency) *world {
 	reg := storage.NewRegistry()
 	w, commands := &world{T: t, objects: objects}, file.Define(reg)
 	tenants, sweeps := tenancy.Define(reg), sweep.Define(reg, commands.Expire)
@@ -49,7 +49,9 @@ func newWorldWith(t *testing.T, objects *slowBucket) *world {
 	w.store = mem.New(mem.Options{Registry: reg})
 	directory := tenancy.New(tenancy.Options{Store: w.store, Commands: tenants})
 	sweeper := sweep.New(sweep.Options{Store: w.store, Commands: sweeps})
-	w.bucket = bucket.New(bucket.Options{Store: w.store, Commands: blobs, ClusterID: "clu_a", Seal: &w.seal, Objects: w.objects})
+	w.bucket = bucket.New(bucket.Options{
+		Store: w.store, Commands: blobs, ClusterID: "clu_a", Seal: &w.seal, Objects: link{w.objects, l},
+	})
 	w.Service = file.New(file.Options{Store: w.store, Commands: commands, Bucket: w.bucket})
 	w.store.Start()
 	t.Cleanup(func() {
