@@ -1,5 +1,6 @@
 // Command report runs `go test` with its arguments. It prints a line for each package that has
-// tests, the output of the tests that failed (with -v, of all), and a list of the slowest tests.
+// tests (with -v, also their output), and a list of the slowest tests. It ends with the output of
+// each test or subtest that failed, and the command that repeats it.
 //
 //	go run ./tests/report -shuffle=on ./agent/...
 package main
@@ -13,6 +14,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strings"
 )
@@ -40,7 +42,9 @@ func run(args []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	summarize(events, os.Stdout, slices.Contains(args, "-v"))
+	// Ctrl-C ends go test, and the failures so far are still reported.
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	summarize(events, os.Stdout, optionsOf(args, os.Getenv))
 	return cmd.Wait()
 }
 
@@ -50,25 +54,26 @@ type event struct {
 	Elapsed                       float64
 }
 
-// test is a top-level test with its subtests or, without a name, the rest of a package.
+// test is a test, a subtest or, without a name, the rest of a package.
 type test struct {
 	pkg, name string
 	output    strings.Builder
-	seconds   float64
-	passed    bool // or was skipped
+	seconds   float64 // of a top-level test
+	state     string  // its latest action other than output
 }
 
 type report struct {
 	out      io.Writer
 	verbose  bool
 	packages map[string]map[string]*test // those that haven't ended
-	ended    []*test
-	failed   []string
+	ended    []*test                     // the top-level tests
+	failed   []*test                     // without those that have a failed subtest
+	failures strings.Builder             // the output of all that failed
 }
 
-// summarize reads events to their end, and writes the report.
-func summarize(in io.Reader, out io.Writer, verbose bool) {
-	r := &report{out: out, verbose: verbose, packages: map[string]map[string]*test{}}
+// summarize reads events to their end, and writes the report. Failures come last, where people look.
+func summarize(in io.Reader, out io.Writer, o options) {
+	r := &report{out: out, verbose: o.verbose, packages: map[string]map[string]*test{}}
 	for lines := bufio.NewReader(in); ; {
 		line, err := lines.ReadBytes('\n')
 		var e event
@@ -84,67 +89,86 @@ func summarize(in io.Reader, out io.Writer, verbose bool) {
 		r.endPackage(pkg, false)
 	}
 	r.printSlowest()
-	for _, name := range r.failed {
-		fmt.Fprintln(out, "Failed:", name)
+	fmt.Fprint(out, r.failures.String())
+	for _, t := range r.failed {
+		fmt.Fprintf(out, "Failed: %s\n    %s\n", strings.TrimSpace(t.pkg+" "+t.name), o.repeatCommand(t.pkg, t.name))
 	}
 }
 
 func (r *report) add(e event) {
-	if e.Package == "" { // what the compiler or the go command says
+	if e.Action == "build-output" {
+		r.failures.WriteString(e.Output)
+		return
+	}
+	if e.Package == "" { // what the go command says
 		fmt.Fprint(r.out, e.Output)
 		return
 	}
 	pkg := strings.TrimPrefix(e.Package, module)
-	name, _, isSubtest := strings.Cut(e.Test, "/")
-	if r.packages[pkg] == nil {
-		r.packages[pkg] = map[string]*test{"": {pkg: pkg}}
-	}
-	t := r.packages[pkg][name]
-	if t == nil {
-		t = &test{pkg: pkg, name: name}
-		r.packages[pkg][name] = t
-	}
+	t := r.test(pkg, e.Test)
 	switch e.Action {
 	case "output":
 		if !strings.HasPrefix(e.Output, "=== ") {
 			t.output.WriteString(e.Output)
+			if t.state == "pause" { // go test attributes a crash to the test that it has named last
+				t.state = "cont"
+			}
 		}
+	case "pause", "cont":
+		t.state = e.Action
 	case "pass", "fail", "skip":
-		t.seconds = max(t.seconds, e.Elapsed) // a test's own time lacks that of its parallel subtests
-		if !isSubtest {
-			t.passed = e.Action != "fail"
-		}
-		if e.Test == "" && e.Action == "skip" { // it has no tests
+		t.state = e.Action
+		name, _, _ := strings.Cut(e.Test, "/")
+		top := r.test(pkg, name)
+		top.seconds = max(top.seconds, e.Elapsed) // a test's own time lacks that of its parallel subtests
+		if e.Test == "" && e.Action == "skip" {   // it has no tests
 			delete(r.packages, pkg)
 		} else if e.Test == "" {
-			r.endPackage(pkg, t.passed)
+			r.endPackage(pkg, e.Action == "pass")
 		}
 	}
 }
 
-// endPackage prints a package's result. If it failed, that includes each test that didn't pass: a
-// panic or a timeout leaves tests without a result.
+// test returns the record of a test, which it creates on first use.
+func (r *report) test(pkg, name string) *test {
+	if r.packages[pkg] == nil {
+		r.packages[pkg] = map[string]*test{"": {pkg: pkg}}
+	}
+	if r.packages[pkg][name] == nil {
+		r.packages[pkg][name] = &test{pkg: pkg, name: name}
+	}
+	return r.packages[pkg][name]
+}
+
+// endPackage prints a package's result, and records its failures. Tests that were still running count
+// as failed: a crash or a timeout leaves them without a result.
 func (r *report) endPackage(pkg string, passed bool) {
-	tests, failedBefore := r.packages[pkg], len(r.failed)
+	tests := r.packages[pkg]
 	delete(r.packages, pkg)
+	var failed []*test
 	for _, name := range slices.Sorted(maps.Keys(tests))[1:] {
 		t := tests[name]
-		failed := !passed && !t.passed
-		if failed || r.verbose {
+		if r.verbose {
 			fmt.Fprint(r.out, t.output.String())
 		}
-		if failed {
-			r.failed = append(r.failed, pkg+" "+name)
+		if !passed && !slices.Contains([]string{"pass", "skip", "pause"}, t.state) {
+			failed = slices.DeleteFunc(failed, func(parent *test) bool { return strings.HasPrefix(name, parent.name+"/") })
+			failed = append(failed, t)
+			r.failures.WriteString(t.output.String())
 		}
-		t.output.Reset()
-		r.ended = append(r.ended, t)
+		if t.output.Reset(); !strings.Contains(name, "/") {
+			r.ended = append(r.ended, t)
+		}
 	}
 	own := tests[""].output.String()
-	switch {
-	case passed && !r.verbose: // the last line has the result
+	if !passed {
+		r.failures.WriteString(own)
+		if r.failed = append(r.failed, failed...); len(failed) == 0 {
+			r.failed = append(r.failed, tests[""])
+		}
+	}
+	if !r.verbose { // the last line has the result
 		own = own[strings.LastIndex(strings.TrimSuffix(own, "\n"), "\n")+1:]
-	case !passed && len(r.failed) == failedBefore:
-		r.failed = append(r.failed, pkg)
 	}
 	fmt.Fprint(r.out, own)
 }

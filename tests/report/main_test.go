@@ -15,7 +15,7 @@ func summary(t *testing.T, verbose bool, events ...event) string {
 			t.Fatal(err)
 		}
 	}
-	summarize(strings.NewReader(in.String()), &out, verbose)
+	summarize(strings.NewReader(in.String()), &out, options{verbose: verbose})
 	return out.String()
 }
 
@@ -46,24 +46,53 @@ func TestSummarize_Passed(t *testing.T) {
 	}
 }
 
-// However a package fails, the report says where and why.
+// However a package fails, the report ends with where and why, and has no output of other tests.
 func TestSummarize_Failed(t *testing.T) {
+	reason := func(test string) event { return says("a", test, "the reason") }
+	fails := func(test string) event { return ends("a", test, "fail", 0) }
 	for name, c := range map[string]struct {
 		events []event
-		failed string
+		test   string
 	}{
-		"a subtest": {[]event{
-			says("a", "TestBad/x", "the reason"), ends("a", "TestBad/x", "fail", 0), ends("a", "TestBad", "fail", 0), ends("a", "", "fail", 0),
-		}, "a TestBad"},
-		"a timeout":       {[]event{ends("a", "TestBad/x", "pass", 0), says("a", "TestBad", "the reason"), ends("a", "", "fail", 0)}, "a TestBad"},
-		"after the tests": {[]event{says("a", "", "the reason"), says("a", "", "FAIL a"), ends("a", "", "fail", 0)}, "a"},
-		"the build":       {[]event{{Action: "build-output", Output: "the reason\n"}, ends("a", "", "fail", 0)}, "a"},
-		"an interruption": {[]event{says("a", "TestBad", "the reason")}, "a TestBad"},
+		"a subtest":        {[]event{reason("TestBad/x"), fails("TestBad/x"), fails("TestBad"), fails("")}, "TestBad/x"},
+		"its parent's log": {[]event{reason("TestBad"), fails("TestBad/x"), fails("TestBad"), fails("")}, "TestBad/x"},
+		"a timeout":        {[]event{reason("TestBad"), fails("")}, "TestBad"},
+		"a crash":          {[]event{ends("a", "TestBad", "pause", 0), reason("TestBad"), fails("")}, "TestBad"},
+		"after the tests":  {[]event{reason(""), says("a", "", "FAIL a"), fails("")}, ""},
+		"the build":        {[]event{{Action: "build-output", Output: "the reason\n"}, fails("")}, ""},
+		"an interruption":  {[]event{reason("TestBad")}, "TestBad"},
 	} {
-		good := []event{says("a", "TestGood", "a log line"), ends("a", "TestGood", "pass", 0)}
-		got := summary(t, false, append(good, c.events...)...)
-		if !strings.Contains(got, "the reason") || strings.Contains(got, "a log line") || !strings.HasSuffix(got, "Failed: "+c.failed+"\n") {
-			t.Errorf("%s: the report is\n%s", name, got)
-		}
+		t.Run(name, func(t *testing.T) {
+			others := []event{
+				says("a", "TestGood", "a log line"), ends("a", "TestGood", "pass", 0),
+				says("a", "TestBad/good", "a log line"), ends("a", "TestBad/good", "pass", 0),
+				says("a", "TestWaiting", "a log line"), ends("a", "TestWaiting", "pause", 0),
+			}
+			if c.test == "" {
+				others = append(others, ends("a", "TestBad", "pass", 0))
+			}
+			got := summary(t, false, append(others, c.events...)...)
+			if strings.Contains(got, "a log line") {
+				t.Errorf("the report is\n%s\nwant no output of other tests", got)
+			}
+			_, end, _ := strings.Cut(got, "The slowest tests:")
+			if !strings.Contains(end, "the reason") {
+				t.Errorf("the report is\n%s\nwant the reason after the slowest tests", got)
+			}
+			want := strings.TrimSpace("Failed: a "+c.test) + "\n    " + options{}.repeatCommand("a", c.test) + "\n"
+			if got := end[max(strings.Index(end, "Failed:"), 0):]; got != want {
+				t.Errorf("the report ends with\n%s\nwant\n%s", got, want)
+			}
+		})
+	}
+}
+
+func TestRepeatCommand(t *testing.T) {
+	env := map[string]string{"AGENTOS_FAULTS": "full", "AGENTOS_TEST_SEED": "7"}
+	o := optionsOf([]string{"-race", "./..."}, func(name string) string { return env[name] })
+	got := o.repeatCommand("api", "TestA/the_buyer's_(own)_limit")
+	want := `make repeat PKG=./api RUN='^TestA$/^the_buyer'\''s_\(own\)_limit$' SEED=7 LONG=1 RACE=1`
+	if got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
