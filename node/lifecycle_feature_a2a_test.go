@@ -25,7 +25,11 @@ const (
 // Runs call an outside agent, whose tasks end, ask, or go on for ever. No message is sent twice or
 // against policy, and no task that a run has waited for is left open.
 var _ = register(feature{
-	name: "a2a",
+	name:  "a2a",
+	needs: []string{"forwarding", "conversations"},
+	counters: []string{
+		"messages to outside agents", "continued contexts", "continued contexts of partners", resultsOf + outsideTool,
+	},
 	setup: func(d *draw) step {
 		price, waitMS := oneOf(d, 0, 0.0002), oneOf(d, int64(0), 20_000)
 		config := fmt.Sprintf(`{"url":"https://%s","max_data_classification":"confidential","per_call_usd":%v}`, outsideHost, price)

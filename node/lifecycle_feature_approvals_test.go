@@ -13,7 +13,8 @@ const refundTool = "tool.refund"
 // Calls wait for approvals, which are given, denied or time out, while their tools are redefined.
 // A denied call has no effect, and one that needs an approval has none without it.
 var _ = register(feature{
-	name: "approvals",
+	name:     "approvals",
+	counters: []string{"decisions", resultsOf + refundTool},
 	setup: func(d *draw) step {
 		definition := drawRefundTool(d, true)
 		return newStep(func(w *world) {
@@ -79,7 +80,7 @@ func decide(d *draw) step {
 		if _, err := r.org.admin.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Decision: decision}); w.accepted(err) {
 			stateOf[approvals](w).record(callKey{r.id, callID}, decision)
 		}
-	}, "%s a call", decision)
+	}, decision+" the call of choice %d", choice)
 }
 
 // record keeps a decision. A call is decided again if its tool has changed, but a denial is final.

@@ -18,7 +18,9 @@ const transferTool = "tool.transfer"
 // edit their inputs, while the tool is redefined. No requester approves, and the tool gets the input of
 // the latest edit.
 var _ = register(feature{
-	name: "approvers",
+	name:     "approvers",
+	needs:    []string{"forwarding"},
+	counters: []string{"edits", resultsOf + transferTool},
 	setup: func(d *draw) step {
 		definition := drawTransferTool(d)
 		return newStep(func(w *world) { w.addTool(transferTool, definition) }, "%s is %s", transferTool, toJSON(definition))

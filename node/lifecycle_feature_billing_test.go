@@ -18,7 +18,9 @@ import (
 // It has no guessed tokens, has the fee unless the seller has failed, and exceeds no limit.
 var _ = register(feature{
 	name: "billing", always: true, actions: []action{{5, interruptPurchase}},
-	onEvent: recordWork, windDown: awaitSignatures, atRest: checkBills,
+	needs:    []string{"forwarding", "offers", "questions"},
+	counters: []string{"priced lines with a fee", "priced lines without a fee", "compared books"},
+	onEvent:  recordWork, windDown: awaitSignatures, atRest: checkBills,
 })
 
 // newPurchase draws a request for an offered agent, which does some work first.
@@ -37,7 +39,7 @@ func newPurchase(d *draw, work string) *request {
 // run at the right moment.
 func interruptPurchase(d *draw) step {
 	if !sells(d) {
-		return passTime(d)
+		return instead(passTime(d))
 	}
 	how := oneOf(d, "times out", "is revoked", "loses its worker", "loses its seller", "is canceled while its seller is away")
 	work := "/call tool.echo {}\n/wait 8s\n"
@@ -69,7 +71,7 @@ func interruptPurchase(d *draw) step {
 				w.accepted(err)
 			}
 		}
-	}, "buy %v, which %s", r, how)
+	}, "buy %v, which "+how, r)
 }
 
 // openRunOf returns the first unfinished run of a request at an organisation, or nil.
@@ -178,7 +180,11 @@ func checkBills(w *world) {
 			continue
 		}
 		line, done := &sold.Line, stateOf[workDone](w).byRun[there]
-		w.tally["priced lines: "+string(sold.State)+", fee "+string(line.Fee)]++
+		if line.Fee == receipt.FeeDue {
+			w.tally["priced lines with a fee"]++
+		} else {
+			w.tally["priced lines without a fee"]++
+		}
 		switch {
 		case line.OutputTokens > done.outputTokens:
 			w.violate("only received tokens are billed", "%v has %d output tokens, and the line %+v", r, done.outputTokens, line)
@@ -250,8 +256,8 @@ func (w *world) compareBooks(seller *org, signed bool) (problem string) {
 	consistent := func(o *org, b books) bool {
 		return o.deleting || b.agreed <= b.booked && b.booked <= b.agreed+b.unsettled
 	}
-	if bought.agreed > 0 {
-		w.tally[fmt.Sprint("compared books, all signed: ", signed)]++
+	if bought.agreed > 0 && signed {
+		w.tally["compared books"]++
 	}
 	if !consistent(buyer, bought) || !consistent(seller, sold) || signed && bought.agreed != sold.agreed {
 		ledgers, err := buyer.ledger().Ledgers(w.ctx(), storage.Read{}, peeringOf(seller.index))

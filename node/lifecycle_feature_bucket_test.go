@@ -14,10 +14,11 @@ import (
 // Organisations begin to use a bucket at any time, move their files to it, and lose it for a moment.
 // Every object belongs to a blob, every blob to a file or an upload, and no file lacks an object.
 var _ = register(feature{
-	name:    "bucket",
-	setup:   useBucket,
-	actions: []action{{2, useBucket}, {3, createWithFile}, {1, interruptBucket}},
-	atRest:  checkBuckets,
+	name:     "bucket",
+	counters: []string{"objects in buckets"},
+	setup:    useBucket,
+	actions:  []action{{2, useBucket}, {3, createWithFile}, {1, interruptBucket}},
+	atRest:   checkBuckets,
 })
 
 func useBucket(d *draw) step {
@@ -42,6 +43,7 @@ func interruptBucket(d *draw) step {
 	return newStep(func(w *world) {
 		down := &w.orgs[org].bucket.Down
 		down.Store(true)
+		w.tookEffect()
 		w.disturbed = time.Now()
 		w.after(length, func() { down.Store(false); w.disturbed = time.Now() })
 	}, "the bucket of %s is down for %v", orgNames[org], length)

@@ -12,7 +12,9 @@ const accountTool = "tool.account"
 
 // Runs call a tool that is told its caller, and whose argument "who" is bound, whatever they write there.
 var _ = register(feature{
-	name: "callers",
+	name:     "callers",
+	needs:    []string{"forwarding"},
+	counters: []string{"callers after no hop", "callers after one hop", "callers after two hops"},
 	setup: func(d *draw) step {
 		t := httpTool(0)
 		t.SendCaller, t.Bind, t.Approval = true, map[string]string{"who": "user_id"}, oneOf(d, "never", "always")

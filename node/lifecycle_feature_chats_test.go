@@ -16,9 +16,10 @@ import (
 
 // Clients call agents as models, lose their connections, and retry at another node or don't.
 var _ = register(feature{
-	name:    "chats",
-	actions: []action{{3, callAsModel}},
-	check:   checkChats,
+	name:     "chats",
+	counters: []string{"answered chat calls"},
+	actions:  []action{{3, callAsModel}},
+	check:    checkChats,
 })
 
 // chatCall is a call of a model API, with its retry.
@@ -68,6 +69,7 @@ func (c *chatCall) send(w *world, u *user, retryCount int) (cut func()) {
 	if len(running) == 0 {
 		return func() {}
 	}
+	w.tookEffect()
 	o.turn++
 	p := running[o.turn%len(running)]
 	ctx, cut := context.WithCancel(p.alive)
@@ -102,7 +104,9 @@ func (c *chatCall) ended(w *world, u *user, answer *httptest.ResponseRecorder, r
 		return
 	}
 	w.log("    the call of request %d gets %d %.200s", c.request.number, answer.Code, answer.Body)
-	w.tally["answered chat calls"]++
+	if answer.Code == http.StatusOK {
+		w.tally["answered chat calls"]++
+	}
 	if s := answer.Code; runID != "" && (s == http.StatusConflict || s == http.StatusTooManyRequests || s >= 500) {
 		w.violate("the failure of a run is final for its client", "%s is answered with %d", runID, s)
 	}

@@ -8,7 +8,9 @@ import (
 
 // Agents call agents: their own organisation's, and those that routes lead to.
 var _ = register(feature{
-	name: "children",
+	name:     "children",
+	needs:    []string{"forwarding"},
+	counters: []string{resultsOf + childTool(0), resultsOf + childTool(1)},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			for _, host := range w.orgs {

@@ -9,7 +9,8 @@ import (
 
 // Runs are turns of conversations, get their history, and wait for each other.
 var _ = register(feature{
-	name: "conversations",
+	name:     "conversations",
+	counters: []string{"turns that waited"},
 	actions: []action{{1, func(d *draw) step {
 		name := drawConversation(d)
 		return newStep(func(w *world) { w.accepted(w.orgs[0].admin.DeleteConversation(w.ctx(), name)) }, "forget %s", name)

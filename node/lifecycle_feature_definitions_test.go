@@ -14,6 +14,7 @@ import (
 // revision, and a candidate uses none and stays in its organisation.
 var _ = register(feature{
 	name:     "definitions",
+	counters: []string{"attempts of candidates", "pinned attempts"},
 	actions:  []action{{4, reviseAgent}, {2, tryCandidate}},
 	onStored: recordRevision,
 	onEvent:  checkRevision,

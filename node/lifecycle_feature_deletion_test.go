@@ -10,6 +10,7 @@ import (
 // A busy tenant is deleted in the middle of its work. The deletion ends, and nothing follows it.
 var _ = register(feature{
 	name:     "deletion",
+	counters: []string{"deleted tenants"},
 	actions:  []action{{1, deleteTenant}},
 	windDown: awaitDeletions,
 	onEffect: func(w *world, e effect) {
@@ -22,7 +23,7 @@ var _ = register(feature{
 
 func deleteTenant(d *draw) step {
 	if len(d.plan.steps) < stepsPerCase*2/3 { // little can happen afterwards
-		return passTime(d)
+		return instead(passTime(d))
 	}
 	org := d.org()
 	return newStep(func(w *world) {

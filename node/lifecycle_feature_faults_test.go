@@ -5,6 +5,8 @@ import "time"
 // Leaders change, nodes are killed and start again, and organisations lose their connection.
 var _ = register(feature{
 	name:      "faults",
+	needs:     []string{"forwarding"},
+	counters:  []string{"kills"},
 	configure: func(d *draw) { d.plan.nodes = oneOf(d, 1, 2) },
 	actions:   []action{{1, changeLeader}, {2, killNode}, {1, disconnect}},
 })
@@ -21,6 +23,7 @@ func changeLeader(d *draw) step {
 	return newStep(func(w *world) {
 		o := w.orgs[org]
 		o.store.appoint(nil)
+		w.tookEffect()
 		w.disturbed = time.Now()
 		w.after(outage, func() {
 			o.store.repeat(repeats)
@@ -54,6 +57,7 @@ func (w *world) kill(o *org, index, commands int, down time.Duration) {
 		}
 		w.log("%s is dead", o.stackID(index))
 		w.tally["kills"]++
+		w.tookEffect()
 		if leader, _ := o.store.currentLeader(); leader == nil {
 			o.elect(0)
 		}
@@ -80,6 +84,7 @@ func disconnect(d *draw) step {
 func (w *world) disconnect(o *org, duration time.Duration) {
 	if line := o.uplink.Load(); line.Err() == nil && len(w.orgs) > 1 {
 		line.cut()
+		w.tookEffect()
 		w.disturbed = time.Now()
 		w.after(duration, o.connect)
 	}

@@ -15,8 +15,10 @@ import (
 // request's marker, so the invariants of classes and regions hold for its bytes too. A received
 // file is stored once, goes with its run, and leaves no quota taken.
 var _ = register(feature{
-	name:    "files",
-	actions: []action{{4, createWithFile}},
+	name:     "files",
+	needs:    []string{"forwarding"},
+	counters: []string{"records of received files"},
+	actions:  []action{{4, createWithFile}},
 	onStored: func(w *world, c change) {
 		if strings.Contains(c.key, "/files/") && bytes.Contains(c.value, []byte(`"received":true`)) {
 			w.tally["records of received files"]++

@@ -11,7 +11,8 @@ import (
 // later ones to it. Grants change, and peerings are suspended.
 // No more runs work under a grant than it allows.
 var _ = register(feature{
-	name: "forwarding",
+	name:     "forwarding",
+	counters: []string{"forwarded runs"},
 	configure: func(d *draw) {
 		for range oneOf(d, 1, 1, 2) {
 			d.plan.regions = append(d.plan.regions, oneOf(d, "us", "eu"))

@@ -5,7 +5,9 @@ import "github.com/nexixai/agentos/agent/event"
 // Requests limit their hops, and so consent to subcontracting. No run of a tree gets further than
 // its request allows, and without consent none leaves the partner whose agent has called it.
 var _ = register(feature{
-	name: "hops",
+	name:     "hops",
+	needs:    []string{"forwarding", "children"},
+	counters: []string{"subcontracted runs"},
 	configure: func(d *draw) {
 		if len(d.plan.regions) == 2 && d.chance(50) {
 			d.plan.regions = append(d.plan.regions, oneOf(d, "us", "eu"))

@@ -13,7 +13,8 @@ import (
 // Runs keep values in their user's memory. Users of different organisations are different users,
 // and a grant without the memory scopes denies the tools.
 var _ = register(feature{
-	name: "memory",
+	name:     "memory",
+	counters: []string{"values read from memory"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) { w.addTool("tool.kv.put", nil); w.addTool("tool.kv.get", nil) }, "agents have a memory")
 	},
@@ -37,6 +38,9 @@ func checkMemory(w *world, r *modelRun, e *journalEvent) {
 	var output struct{ Value string }
 	if w.must(json.Unmarshal(p.Output, &output)); output.Value != "" && output.Value != r.request.person() {
 		w.violate("the origin binds all that derives from a request", "%v read the memory of %s", r, output.Value)
+	}
+	if output.Value != "" {
+		w.tally["values read from memory"]++
 	}
 	for _, o := range w.orgs[r.request.origin+1 : r.org.index+1] {
 		if !stateOf[grants](w)[o.index].ever(r.root().created, e.tick, func(g *client.Grant) bool {

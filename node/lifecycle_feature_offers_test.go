@@ -11,7 +11,9 @@ import (
 // The second organisation offers its agent to the first at a price, and the first changes the price
 // that it accepts. A third one's agent is sold on both hops. No run is taken unless its price was accepted, whatever becomes of the grant.
 var _ = register(feature{
-	name: "offers",
+	name:     "offers",
+	needs:    []string{"forwarding"},
+	counters: []string{"priced runs"},
 	setup: func(d *draw) step {
 		if !sells(d) {
 			return newStep(func(*world) {}, "nothing is offered")
@@ -20,7 +22,7 @@ var _ = register(feature{
 	},
 	actions: []action{{2, func(d *draw) step {
 		if !sells(d) {
-			return newStep(func(*world) {}, "there is no offer to accept")
+			return instead(newStep(func(*world) {}, "there is no offer to accept"))
 		}
 		fee := oneOf(d, 0, offeredFee/2, offeredFee, offeredFee, 2*offeredFee)
 		return newStep(func(w *world) { w.acceptTerms(w.orgs[0], w.orgs[1], fee) }, "%s accepts %v", orgNames[0], fee)

@@ -10,7 +10,9 @@ import (
 // Requests and keys are bound to data classes and regions. The text of a request reaches no
 // organisation, and no tool, that its bounds exclude, whichever run carries it there.
 var _ = register(feature{
-	name: "policy",
+	name:     "policy",
+	needs:    []string{"forwarding"},
+	counters: []string{"bound requests at partners"},
 	shape: func(d *draw, r *request) {
 		if !d.chance(perCase(d, "bound requests", 20, 50)) {
 			return
@@ -48,6 +50,9 @@ func (r *request) bounds() client.PolicyContext {
 
 func checkMayHold(w *world, r *request, c change) {
 	bounds := r.bounds()
+	if bounds.Region != "" || bounds.DataClassification != "" {
+		w.tally["bound requests at partners"]++
+	}
 	if bounds.Region != "" && bounds.Region != c.org.region {
 		w.violate("a region binds all that derives from a request",
 			"request %d is bound to %s, and %s has it in %s", r.number, bounds.Region, c.org.name, c.key)

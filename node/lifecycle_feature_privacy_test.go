@@ -15,8 +15,10 @@ const (
 // Routes have a ruleset. What it denies or redacts is never stored by another organisation,
 // whichever run carries it, and however often that is sent.
 var _ = register(feature{
-	name:  "privacy",
-	setup: func(*draw) step { return newStep(protectRoutes, "all routes redact") },
+	name:     "privacy",
+	needs:    []string{"forwarding"},
+	counters: []string{"redacted requests at partners"},
+	setup:    func(*draw) step { return newStep(protectRoutes, "all routes redact") },
 	shape: func(d *draw, r *request) {
 		if d.chance(perCase(d, "private requests", 10, 30)) {
 			r.create.Context.Channel = oneOf(d, deniedChannel, redactedChannel, redactedChannel)
@@ -27,7 +29,11 @@ var _ = register(feature{
 		if len(named) == 0 || named[len(named)-1].origin == c.org.index { // earlier ones are its history
 			return
 		}
-		if r := named[len(named)-1]; bytes.Contains(c.value, []byte(deniedChannel)) || bytes.Contains(c.value, []byte(redactedChannel)) {
+		r := named[len(named)-1]
+		if r.create.Context.Channel == redactedChannel {
+			w.tally["redacted requests at partners"]++
+		}
+		if bytes.Contains(c.value, []byte(deniedChannel)) || bytes.Contains(c.value, []byte(redactedChannel)) {
 			w.violate("what a route denies or redacts doesn't leave", "%s has the channel of request %d in %s", c.org.name, r.number, c.key)
 		}
 	},

@@ -16,8 +16,9 @@ const allowedDelay = 2 * time.Second
 // In each organisation, a well-behaved tenant has a schedule, a webhook, and runs with a timer. They
 // are on time, whatever the busy tenant does, and recover from every fault.
 var _ = register(feature{
-	name:   "progress",
-	always: true,
+	name:     "progress",
+	always:   true,
+	counters: []string{"deliveries to quiet tenants"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			for _, o := range w.orgs {
@@ -45,6 +46,7 @@ var _ = register(feature{
 			q, run := &stateOf[quietTenants](w)[r.org.index], w.notifiedOf(r)
 			put(&q.announced, run, true)
 			delete(q.unannounced, run)
+			w.tally["deliveries to quiet tenants"]++
 		}
 	},
 	check:    checkProgress,

@@ -8,7 +8,8 @@ import (
 
 // Runs ask people, who answer or don't.
 var _ = register(feature{
-	name: "questions",
+	name:     "questions",
+	counters: []string{"answers"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) { w.addTool("tool.ask", nil) }, "agents may ask")
 	},

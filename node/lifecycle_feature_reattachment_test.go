@@ -8,14 +8,20 @@ import (
 
 // An organisation reattaches its peering to another cluster, as after its partner's restore. The
 // partner is the lost cluster from then on, and the runs that came from it end in whatever phase.
-var _ = register(feature{name: "reattachment", actions: []action{{1, reattachElsewhere}}, check: checkNoneOfLostCluster})
+var _ = register(feature{
+	name:     "reattachment",
+	needs:    []string{"forwarding"},
+	counters: []string{"reattached executors"},
+	actions:  []action{{1, reattachElsewhere}},
+	check:    checkNoneOfLostCluster,
+})
 
 // originLost says since when an executor has been reattached, by its index.
 type originLost map[int]time.Time
 
 func reattachElsewhere(d *draw) step {
 	if !d.has("forwarding") || d.chance(50) {
-		return newStep(func(*world) {}, "nothing is restored")
+		return instead(newStep(func(*world) {}, "nothing is restored"))
 	}
 	executor := d.executor()
 	at := executor - d.below(2)

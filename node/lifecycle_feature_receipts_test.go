@@ -18,7 +18,15 @@ import (
 
 // Every run that crosses a link gets one line at each side, whatever else happens to it. The two are
 // equal unless the origin has ended the run by itself. Honest peers never dispute one.
-var _ = register(feature{name: "receipts", always: true, onStored: recordCrossing, windDown: awaitLines, atRest: checkLines})
+var _ = register(feature{
+	name:     "receipts",
+	always:   true,
+	needs:    []string{"forwarding", "offers"},
+	counters: []string{"lines: agreed", "lines: void", "contents"},
+	onStored: recordCrossing,
+	windDown: awaitLines,
+	atRest:   checkLines,
+})
 
 // crossings has the runs that were accepted from a peer, and the last event of every run.
 type crossings struct {

@@ -17,7 +17,8 @@ const customerAddress = "customer@example.com"
 // Tenants redact reversibly. Tools get a customer's address, whichever run, node or organisation makes
 // the call; models and tool.http.fetch never do.
 var _ = register(feature{
-	name: "redaction",
+	name:     "redaction",
+	counters: []string{"restored values", "fetches with placeholders"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			w.addTool("tool.http.fetch", nil)
@@ -46,6 +47,8 @@ func checkRestored(w *world, r received) {
 	switch {
 	case r.url.Path == "/page" && has:
 		w.violate("nothing is restored into tool.http.fetch", "%s has sent %s", r.org.name, r.body)
+	case r.url.Path == "/page":
+		w.tally["fetches with placeholders"]++
 	case r.url.Path == "/tool" && bytes.Contains(r.body, []byte(`"customer":`)):
 		if w.tally["restored values"]++; !has && !w.belowRedactingRoute(r) {
 			w.violate("tools get the values of placeholders", "a tool at %s got %.300s", r.org.name, r.body)

@@ -14,9 +14,11 @@ import (
 // Runs with a certain label have routes that replace them, by a run in their own organisation, when
 // their peer is lost. A replacement is bound like the run before it, and exists only where the rules allow.
 var _ = register(feature{
-	name:    "replacement",
-	setup:   routeWithFailover,
-	actions: []action{{3, losePeer}},
+	name:     "replacement",
+	needs:    []string{"forwarding"},
+	counters: []string{"replacements"},
+	setup:    routeWithFailover,
+	actions:  []action{{3, losePeer}},
 	shape: func(d *draw, r *request) {
 		if r.create.Context.Labels == nil && d.chance(30) {
 			r.create.Context.Labels = failoverLabels
@@ -51,7 +53,7 @@ func routeWithFailover(d *draw) step {
 // losePeer creates a run with failover, and disconnects an organisation a moment later.
 func losePeer(d *draw) step {
 	if !d.has("forwarding") {
-		return passTime(d)
+		return instead(passTime(d))
 	}
 	org, pause := d.executor(), oneOf(d, 100*time.Millisecond, time.Second, 4*time.Second)
 	r := d.newRequestWith(func(r *request) {

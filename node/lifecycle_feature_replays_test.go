@@ -15,6 +15,8 @@ const noReplayEffect = "a replay has no effect outside its own journal and model
 // Ended runs are replayed, with or without a candidate.
 var _ = register(feature{
 	name:     "replays",
+	needs:    []string{"retention"},
+	counters: []string{"replayed calls", "replays completed", "deleted sources"},
 	actions:  []action{{4, replayRun}},
 	onStored: checkReplayWrites,
 	onReceived: func(w *world, got received) {

@@ -13,7 +13,13 @@ import (
 // An organisation makes a backup in the middle of its trade, and is restored from it after the last
 // step. Its partners reattach it and buy again. Each run that both sides had signed is then owed once,
 // and is in the usage and the sales of both.
-var _ = register(feature{name: "restore", actions: []action{{2, backUp}}, epilogue: restoreBackup})
+var _ = register(feature{
+	name:     "restore",
+	needs:    []string{"forwarding", "offers"},
+	counters: []string{"restores"},
+	actions:  []action{{2, backUp}},
+	epilogue: restoreBackup,
+})
 
 // backup is the first one of a case.
 type backup struct {
@@ -23,7 +29,7 @@ type backup struct {
 
 func backUp(d *draw) step {
 	if !sells(d) {
-		return passTime(d)
+		return instead(passTime(d))
 	}
 	org, r := d.org(), newPurchase(d, "/wait 2s\n")
 	pause := oneOf(d, 0, time.Second, 2100*time.Millisecond, 3*time.Second)

@@ -10,6 +10,7 @@ import (
 // it has waited, neither it nor a run below it has another effect.
 var _ = register(feature{
 	name:     "revocation",
+	needs:    []string{"forwarding"},
 	actions:  []action{{3, revoke}},
 	onEffect: func(w *world, e effect) { checkKeyAfterWait(w, e); checkGrantsAfterWait(w, e) },
 	check:    checkNoneWaitsForRevokedPeer,
@@ -25,13 +26,13 @@ func revoke(d *draw) step {
 	case 0:
 		return newStep(func(w *world) {
 			w.accepted(w.orgs[org-1].operator.RevokePeering(w.ctx(), peeringOf(org)))
-		}, "%s revokes its peering with %s", orgNames[org-1], orgNames[org])
+		}, "%s revokes its peering with its executor %s", orgNames[org-1], orgNames[org])
 	case 1, 2:
 		return newStep(func(w *world) {
 			if w.accepted(w.orgs[org].operator.RevokePeering(w.ctx(), peeringOf(org))) && w.orgs[org].revoked.tick == 0 {
 				w.orgs[org].revoked = w.now()
 			}
-		}, "%s revokes its peering with %s", orgNames[org], orgNames[org-1])
+		}, "%s revokes its peering with its origin %s", orgNames[org], orgNames[org-1])
 	}
 	g, pause := drawGrant(d), oneOf(d, 2*checkEvery, 10*checkEvery, 30*checkEvery)
 	return newStep(func(w *world) {

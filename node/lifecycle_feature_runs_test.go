@@ -16,9 +16,10 @@ import (
 // Runs are created and canceled, and time passes. Every run ends by its deadline, and gives back
 // what it held.
 var _ = register(feature{
-	name:    "runs",
-	always:  true,
-	actions: []action{{11, createRun}, {2, createAgain}, {8, passTime}, {1, cancelRun}},
+	name:     "runs",
+	always:   true,
+	counters: []string{"runs"},
+	actions:  []action{{11, createRun}, {2, createAgain}, {8, passTime}, {1, cancelRun}},
 	directives: []directive{
 		{4, func(d *draw) string { return "/wait " + habit(d, "model", "1s", "5s", "25s") }},
 		{1, func(d *draw) string {
@@ -41,7 +42,7 @@ func createRun(d *draw) step {
 // createAgain repeats a recent request, which makes another run.
 func createAgain(d *draw) step {
 	if len(d.created) == 0 {
-		return createRun(d)
+		return instead(createRun(d))
 	}
 	r := d.created[max(len(d.created)-1-d.below(3), 0)]
 	return newStep(func(w *world) { w.submit(r) }, "create %v", r)
@@ -49,7 +50,7 @@ func createAgain(d *draw) step {
 
 func passTime(d *draw) step {
 	pause := oneOf(d, 100*time.Millisecond, time.Second, time.Second, 3*time.Second, 3*time.Second, 10*time.Second)
-	return newStep(func(w *world) { w.pass(pause) }, "let %v pass", pause)
+	return newStep(func(w *world) { w.pass(pause); w.tookEffect() }, "let %v pass", pause)
 }
 
 func cancelRun(d *draw) step {

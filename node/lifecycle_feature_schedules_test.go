@@ -13,6 +13,7 @@ import (
 // Schedules create runs each minute, and when anybody triggers them. None fires twice in a minute.
 var _ = register(feature{
 	name:     "schedules",
+	counters: []string{"scheduled runs"},
 	actions:  []action{{2, putSchedules}, {2, triggerSchedule}, {1, pauseSchedule}},
 	onEvent:  checkFiredOnce,
 	windDown: deleteSchedules,
@@ -80,15 +81,14 @@ func triggerSchedule(d *draw) step {
 }
 
 func pauseSchedule(d *draw) step {
-	id, pause := scheduleID(d.below(2)), d.chance(50)
+	id, verb, call := scheduleID(d.below(2)), "resume", (*client.Client).ResumeSchedule
+	if d.chance(50) {
+		verb, call = "pause", (*client.Client).PauseSchedule
+	}
 	return newStep(func(w *world) {
-		call := w.orgs[0].admin.ResumeSchedule
-		if pause {
-			call = w.orgs[0].admin.PauseSchedule
-		}
-		_, err := call(w.ctx(), id)
+		_, err := call(w.orgs[0].admin, w.ctx(), id)
 		w.accepted(err)
-	}, "set %s to paused=%v", id, pause)
+	}, verb+" %s", id)
 }
 
 func checkFiredOnce(w *world, r *modelRun, e *journalEvent) {

@@ -15,7 +15,8 @@ import (
 // Runs have limits on tokens and cost, and grants have budgets. A tree of runs is never charged beyond
 // its root's limit, nor a grant beyond its budget, and all reservations return to zero.
 var _ = register(feature{
-	name: "spending",
+	name:     "spending",
+	counters: []string{"runs with limits"},
 	shape: func(d *draw, r *request) {
 		if d.chance(perCase(d, "limited runs", 20, 70)) {
 			r.create.Options.MaxTokens = oneOf(d, nil, new(int64(60)), new(int64(400)), new(int64(3000)))

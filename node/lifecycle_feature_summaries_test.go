@@ -8,15 +8,16 @@ import (
 // Long answers fill a small context, and agents summarise what is trimmed. The other features'
 // invariants on limits, deadlines and repeated effects then cover summaries and trimming too.
 var _ = register(feature{
-	name:    "summaries",
-	actions: []action{{1, fillContext}},
-	onEvent: checkSummaries,
+	name:     "summaries",
+	counters: []string{"summaries"},
+	actions:  []action{{1, fillContext}},
+	onEvent:  checkSummaries,
 })
 
 // fillContext adds three turns with long answers to a conversation, and then any turn.
 func fillContext(d *draw) step {
 	if d.has("limits") { // its inputs are single huge words, which the built-in model counts as one token
-		return createRun(d)
+		return instead(createRun(d))
 	}
 	turn := func(r *request) {
 		r.create.Conversation = &client.Conversation{ID: "long", IfBusy: "enqueue"}

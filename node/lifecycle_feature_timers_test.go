@@ -4,7 +4,8 @@ import "fmt"
 
 // Runs wait for a duration, or until a time, which may have passed.
 var _ = register(feature{
-	name: "timers",
+	name:     "timers",
+	counters: []string{resultsOf + "tool.wait"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) { w.addTool("tool.wait", nil) }, "agents may wait")
 	},

@@ -14,8 +14,9 @@ const payTool = "tool.pay"
 
 // Runs call tools that have effects. No effect happens twice.
 var _ = register(feature{
-	name:   "tools",
-	always: true,
+	name:     "tools",
+	always:   true,
+	counters: []string{"effects"},
 	setup: func(d *draw) step {
 		delay := oneOf(d, 0, 300*time.Millisecond, 2*time.Second)
 		return newStep(func(w *world) { w.addTool(payTool, httpTool(delay)) }, "%s takes %v", payTool, delay)

@@ -13,6 +13,7 @@ import (
 // that were meant for a deleted one.
 var _ = register(feature{
 	name:       "webhooks",
+	counters:   []string{"deliveries"},
 	actions:    []action{{2, putWebhooks}, {1, deleteWebhook}},
 	onReceived: checkDeliveryIsOwn,
 })

@@ -14,7 +14,8 @@ const stockTool = "tool.stock"
 // Tool workers fetch calls, report their results, and get lost. They get no call of a tool that has
 // moved to another queue.
 var _ = register(feature{
-	name: "workers",
+	name:     "workers",
+	counters: []string{resultsOf + stockTool},
 	setup: func(d *draw) step {
 		definition := drawStockTool(d, "stock")
 		return newStep(func(w *world) {
@@ -90,5 +91,6 @@ func loseToolWorker(d *draw) step {
 	return newStep(func(w *world) {
 		worker := &stateOf[toolWorkers](w)[org]
 		worker.starts, worker.holding = worker.starts+1, nil
+		w.tookEffect()
 	}, "the tool worker of %s restarts", orgNames[org])
 }

@@ -217,6 +217,9 @@ func (w *world) onEvent(r *modelRun, e *journalEvent) {
 	if e.Type.Final() && r.request != nil {
 		w.log("    %v: %s %.200s", r, e.Type, e.Payload.Error.Message)
 	}
+	if e.Type == event.ToolCallCompleted && e.Payload.Status == "ok" && r.request != nil {
+		w.tally[resultsOf+e.Payload.ToolID]++
+	}
 	if child := e.Payload.ChildRunID; e.Type == event.ToolCallRequested && child != "" {
 		w.lineageOf(child).parent, w.lineageOf(child).callID = r.lineage, e.Payload.CallID
 	}

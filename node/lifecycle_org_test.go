@@ -173,9 +173,16 @@ func (o *org) RoundTrip(r *http.Request) (*http.Response, error) {
 	if len(running) == 0 {
 		return nil, errRefused
 	}
+	if o.w.plan.unkeyed {
+		r.Header.Del("Idempotency-Key")
+	}
 	o.turn++
 	to := inprocess.Transport{Handler: running[o.turn%len(running)].node.Handler(), RemoteAddr: "127.0.0.1:1"}
-	return to.RoundTrip(r)
+	response, err := to.RoundTrip(r)
+	if err == nil && r.Method != http.MethodGet && response.StatusCode < http.StatusMultipleChoices {
+		o.w.tookEffect()
+	}
+	return response, err
 }
 
 func (o *org) client(key string) *client.Client {

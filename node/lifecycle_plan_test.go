@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -10,11 +9,15 @@ import (
 )
 
 // feature is a part of the product: what the test may do with it, and what must hold. Every field
-// but name is optional.
+// but name and either actions or counters is optional.
 type feature struct {
 	name string
 	// always keeps the feature in every case. Of the others, each case enables a random subset.
 	always bool
+	// counters are the keys of world.tally which show that the invariants had something to check. In
+	// cases with only this feature and those that it needs, each must rise and each action must take
+	// effect (TestLifecycle_Effects).
+	counters, needs []string
 
 	// These are drawn only in cases that enable the feature.
 	configure  func(*draw)           // changes the topology in draw.plan
@@ -61,19 +64,31 @@ type (
 type step struct {
 	text string
 	do   func(*world)
+	// action names the action that has drawn it, and kind tells that action's steps apart. A step
+	// without a kind stands in for one that isn't possible.
+	action, kind string
 }
 
+// newStep returns a step whose kind is its format.
 func newStep(do func(*world), format string, args ...any) step {
-	return step{fmt.Sprintf(format, args...), do}
+	return step{text: fmt.Sprintf(format, args...), do: do, kind: format}
+}
+
+// instead marks a step as a stand-in for one that the case has no use for.
+func instead(s step) step {
+	s.kind = ""
+	return s
 }
 
 // plan is a case. It is drawn completely before it runs, so a seed yields the same plan however
 // goroutines are scheduled. A step that needs a run or a call draws a choice, and applies it to those
 // that exist when its turn comes.
 type plan struct {
+	seed     uint64
 	features []string
 	regions  []string // one for each organisation
 	nodes    int      // in each organisation
+	unkeyed  bool     // requests are sent without their idempotency keys
 	setup    []step
 	steps    []step
 	requests []*request
@@ -94,40 +109,48 @@ type draw struct {
 
 const stepsPerCase = 60
 
-// plans generates cases by swarm testing: each one leaves out some features and stresses some
-// actions, so that it goes deeper into the others than a uniform mix would.
-var plans = rapid.Custom(func(t *rapid.T) *plan {
-	d := &draw{t: t, plan: &plan{regions: []string{"us"}, nodes: 1}, habits: map[string]int{}}
-	var actions []action
-	focus := focusedFeatures()
-	for _, f := range features {
-		if f.always || focus == nil && d.chance(65) || slices.Contains(focus, f.name) {
-			d.enabled, d.plan.features = append(d.enabled, f), append(d.plan.features, f.name)
-			actions = append(actions, stressSome(d, f.actions)...)
-			d.directives = append(d.directives, stressSome(d, f.directives)...)
-			if f.configure != nil {
-				f.configure(d)
+// drawPlan draws a case by swarm testing: each one leaves out some features and stresses some
+// actions, so that it goes deeper into the others than a uniform mix would. If focus isn't nil, the
+// case has exactly those optional features.
+func drawPlan(seed uint64, focus []string) *plan {
+	return rapid.Custom(func(t *rapid.T) *plan {
+		d := &draw{t: t, plan: &plan{seed: seed, regions: []string{"us"}, nodes: 1}, habits: map[string]int{}}
+		var actions []action
+		for _, f := range features {
+			if f.always || focus == nil && d.chance(65) || slices.Contains(focus, f.name) {
+				d.enabled, d.plan.features = append(d.enabled, f), append(d.plan.features, f.name)
+				actions = append(actions, stressSome(d, f.namedActions())...)
+				d.directives = append(d.directives, stressSome(d, f.directives)...)
+				if f.configure != nil {
+					f.configure(d)
+				}
 			}
 		}
-	}
-	for _, f := range d.enabled {
-		if f.setup != nil {
-			d.plan.setup = append(d.plan.setup, f.setup(d))
+		for _, f := range d.enabled {
+			if f.setup != nil {
+				d.plan.setup = append(d.plan.setup, f.setup(d))
+			}
 		}
-	}
-	for range stepsPerCase {
-		d.plan.steps = append(d.plan.steps, drawWeighted(d, actions))
-	}
-	return d.plan
-})
-
-// focusedFeatures returns the optional features that every case enables, or nil if each draws its own.
-func focusedFeatures() []string {
-	if names := os.Getenv("AGENTOS_LIFECYCLE_FEATURES"); names != "" {
-		return strings.Split(names, ",")
-	}
-	return nil
+		for range stepsPerCase {
+			d.plan.steps = append(d.plan.steps, drawWeighted(d, actions))
+		}
+		return d.plan
+	}).Example(int(seed))
 }
+
+// namedActions returns the feature's actions, which put their names on their steps.
+func (f *feature) namedActions() (named []action) {
+	for i, a := range f.actions {
+		named = append(named, action{a.weight, func(d *draw) step {
+			s := a.draw(d)
+			s.action = f.actionName(i)
+			return s
+		}})
+	}
+	return named
+}
+
+func (f *feature) actionName(i int) string { return fmt.Sprintf("%s.actions[%d]", f.name, i) }
 
 func stressSome[T any](d *draw, options []weighted[T]) []weighted[T] {
 	options = slices.Clone(options)

@@ -172,5 +172,6 @@ func (w *world) recordCreation(u *user, run *client.Run, err error) {
 	l.creator = u
 	if run.Waiting != nil && run.Waiting.For == "conversation" {
 		l.follows = run.Waiting.RunID
+		w.tally["turns that waited"]++
 	}
 }

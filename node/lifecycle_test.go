@@ -6,8 +6,9 @@
 // nodes store and send, and the invariants are checked after every step and every second.
 //
 // To add a feature, add a file lifecycle_feature_NAME_test.go that registers a value of type feature:
-// its actions, its directives for the built-in model, and its invariants. It keeps its state with
-// stateOf. It is then drawn together with all others, and their invariants apply to it.
+// its actions, its directives for the built-in model, its invariants, and the counters that show that
+// they were reached. It keeps its state with stateOf. It is then drawn together with all others, and
+// their invariants apply to it.
 // lifecycle_feature_memory_test.go is a short example.
 //
 // Goroutines are not scheduled deterministically, so an invariant must hold for every interleaving.
@@ -30,44 +31,72 @@ import (
 	"github.com/nexixai/agentos/tests/seed"
 )
 
-// TestLifecycle runs random cases, each with the seed after that of the one before. A failure shows the
-// steps that are needed for it; AGENTOS_TEST_SEED repeats its case first. The number of cases is fixed,
-// unless AGENTOS_LIFECYCLE_TIME says for how long new ones begin. AGENTOS_LIFECYCLE_SHRINK=0 shows a
-// failed case unshortened. AGENTOS_LIFECYCLE_FEATURES limits the cases to a list of features.
+// pinnedCases together find every bug of TestSeededBugs_Lifecycle in tests/cluster, which names the case
+// to add if they don't. A case changes only with its own features and those that are always enabled.
+var pinnedCases = []struct {
+	features string
+	seed     uint64
+}{}
+
+// TestLifecycle runs the pinned cases, and random ones, each with the seed after that of the one before.
+// A failure shows the steps that are needed for it. The number of random cases is fixed, unless
+// AGENTOS_LIFECYCLE_TIME says for how long new ones begin. AGENTOS_LIFECYCLE_FEATURES limits them to a
+// list of features. AGENTOS_LIFECYCLE_SHRINK=0 shows a failed case unshortened.
 //
 // Requirements: N6, A1.
 func TestLifecycle(t *testing.T) {
-	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		// The race detector of Go 1.26 has one context for all timers of a bubble, and crashes if two
-		// threads run timers at once.
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	}
-	for _, name := range focusedFeatures() {
-		if !slices.ContainsFunc(features, func(f *feature) bool { return f.name == name }) {
-			t.Fatalf("AGENTOS_LIFECYCLE_FEATURES: there is no feature %q", name)
+	avoidRaceDetectorCrash(t)
+	t.Run("pinned", func(t *testing.T) {
+		for _, c := range pinnedCases {
+			t.Run(fmt.Sprintf("%s,seed=%d", c.features, c.seed), func(t *testing.T) {
+				runCase(t, drawPlan(c.seed, parseFeatures(t, c.features)))
+			})
 		}
-	}
-	first, tally := seed.Get(t), map[string]int{}
-	cases, duration := lifecycleBudget(t)
-	for began := time.Now(); tally["cases"] < cases && time.Since(began) <= duration; tally["cases"]++ {
-		caseSeed := first + uint64(tally["cases"])
-		w := execute(t, caseSeed, plans.Example(int(caseSeed)))
-		if w.violation != nil {
-			found := time.Since(began).Round(100 * time.Millisecond)
-			if os.Getenv("AGENTOS_LIFECYCLE_SHRINK") != "0" {
-				w = shrink(t, w)
-			}
-			t.Fatalf("violated: %s\n%s\nfound after %v; repeat it with AGENTOS_TEST_SEED=%d\nfeatures: %v\n%s",
-				w.violation.invariant, w.violation.details, found, caseSeed, w.plan.features, strings.Join(w.trace, "\n"))
+	})
+	t.Run("random", func(t *testing.T) {
+		first, focus := seed.Get(t), parseFeatures(t, os.Getenv("AGENTOS_LIFECYCLE_FEATURES"))
+		cases, duration := lifecycleBudget(t)
+		for i, began := 0, time.Now(); i < cases && time.Since(began) <= duration && !t.Failed(); i++ {
+			caseSeed := first + uint64(i)
+			t.Run(fmt.Sprint("seed=", caseSeed), func(t *testing.T) { runCase(t, drawPlan(caseSeed, focus)) })
 		}
-		for what, n := range w.tally {
-			tally[what] += n
-		}
-	}
-	t.Log(strings.TrimPrefix(fmt.Sprint(tally), "map"))
+	})
 }
 
-// lifecycleBudget returns how many cases to run at most, and for how long new ones begin.
+// runCase executes a plan, and ends the test if it violates an invariant.
+func runCase(t *testing.T, p *plan) *world {
+	w := execute(t, p)
+	if w.violation != nil {
+		if os.Getenv("AGENTOS_LIFECYCLE_SHRINK") != "0" {
+			w = shrink(t, w)
+		}
+		t.Fatalf("violated: %s\n%s\nseed: %d\nfeatures: %v\n%s",
+			w.violation.invariant, w.violation.details, p.seed, p.features, strings.Join(w.trace, "\n"))
+	}
+	return w
+}
+
+// parseFeatures returns the features of a comma-separated list, or nil if it is empty.
+func parseFeatures(t *testing.T, list string) (names []string) {
+	for name := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		if !slices.ContainsFunc(features, func(f *feature) bool { return f.name == name }) {
+			t.Fatalf("there is no feature %q", name)
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
+// avoidRaceDetectorCrash limits the test to one thread under the race detector. That of Go 1.26 has one
+// context for all timers of a bubble, and crashes if two threads run timers at once.
+func avoidRaceDetectorCrash(t *testing.T) {
+	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		threads := runtime.GOMAXPROCS(1)
+		t.Cleanup(func() { runtime.GOMAXPROCS(threads) })
+	}
+}
+
+// lifecycleBudget returns how many random cases to run at most, and for how long new ones begin.
 func lifecycleBudget(t *testing.T) (cases int, duration time.Duration) {
 	if text := os.Getenv("AGENTOS_LIFECYCLE_TIME"); text != "" {
 		duration, err := time.ParseDuration(text)
@@ -87,7 +116,7 @@ func shrink(t *testing.T, failed *world) *world {
 		for end := len(failed.plan.steps); end >= size && time.Now().Before(giveUp); end -= size {
 			shorter := *failed.plan
 			shorter.steps = slices.Delete(slices.Clone(shorter.steps), end-size, end)
-			w := execute(t, failed.seed, &shorter)
+			w := execute(t, &shorter)
 			if w.violation != nil && w.violation.invariant == failed.violation.invariant {
 				failed = w
 			}

@@ -28,7 +28,6 @@ const busyTenantID = "tnt_busy"
 // runs on the test's goroutine and needs no lock.
 type world struct {
 	t         *testing.T
-	seed      uint64
 	plan      *plan
 	began     time.Time
 	orgs      []*org
@@ -48,6 +47,8 @@ type world struct {
 	disturbed time.Time // when a node, a leader or a connection was last missing
 	trace     []string
 	tally     map[string]int // how often the case got to what invariants are about
+	outcomes  []*outcome     // of the steps so far
+	acting    *outcome       // of the step that is acting; nil while invariants are checked
 	closed    bool           // all its goroutines have ended
 	violation *violation     // the first one
 }
@@ -63,6 +64,7 @@ type moment struct {
 type alarm struct {
 	at time.Time
 	do func()
+	by *outcome // of the step that has set it
 }
 
 type processLog struct {
@@ -91,13 +93,11 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 }
 
 // execute runs a plan in virtual time until its end or the first violation.
-func execute(t *testing.T, seed uint64, p *plan) *world {
-	w := &world{
-		seed: seed, plan: p, journals: newJournals(), states: map[reflect.Type]any{}, tally: map[string]int{},
-	}
+func execute(t *testing.T, p *plan) *world {
+	w := &world{plan: p, journals: newJournals(), states: map[reflect.Type]any{}, tally: map[string]int{}}
 	defer func() {
 		if !w.closed || t.Failed() { // a panic, goroutines that never end, or world.must
-			t.Logf("in the case of AGENTOS_TEST_SEED=%d:\n%s", seed, strings.Join(w.trace, "\n"))
+			t.Logf("in the case of seed %d:\n%s", p.seed, strings.Join(w.trace, "\n"))
 		}
 	}()
 	synctest.Test(t, func(t *testing.T) {
@@ -109,7 +109,10 @@ func execute(t *testing.T, seed uint64, p *plan) *world {
 				return
 			}
 			w.log("%s", s.text)
+			w.acting = &outcome{step: s}
+			w.outcomes = append(w.outcomes, w.acting)
 			s.do(w)
+			w.acting = nil
 			w.check()
 		}
 		w.finish()
@@ -194,11 +197,13 @@ func (w *world) pass(d time.Duration) {
 
 // after calls do at the first check after d.
 func (w *world) after(d time.Duration, do func()) {
-	w.alarms = append(w.alarms, alarm{time.Now().Add(d), do})
+	w.alarms = append(w.alarms, alarm{time.Now().Add(d), do, w.acting})
 }
 
 // check waits until all nodes are idle, brings the model up to date, and checks the invariants.
 func (w *world) check() {
+	defer func(acting *outcome) { w.acting = acting }(w.acting)
+	w.acting = nil
 	w.catchUp()
 	for _, f := range features {
 		if f.check != nil {
@@ -212,6 +217,7 @@ func (w *world) check() {
 		}
 		due := w.alarms[i]
 		w.alarms = slices.Delete(w.alarms, i, i+1)
+		w.acting = due.by
 		due.do()
 		w.catchUp()
 	}
@@ -294,6 +300,9 @@ func (w *world) accepted(err error) bool {
 		return true
 	}
 	w.log("    refused: %.200v", err)
+	if w.acting != nil {
+		w.acting.refusal = err
+	}
 	if e, ok := errors.AsType[*fault.Error](err); ok && (e.Code == fault.Internal || e.Code == fault.InvalidRequest) {
 		w.violate("valid requests are understood", "%v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -15,7 +16,7 @@ var lifecycleBugs = []struct {
 	// violates matches the invariants that may report the bug.
 	violates string
 	// features are those that meet in the bug. The search is limited to them, because among all
-	// features it can take longer than ten minutes. "" searches among all.
+	// features it can take longer than ten minutes.
 	features string
 	edits    []edit
 }{
@@ -55,22 +56,22 @@ var lifecycleBugs = []struct {
 	{"a grant does not count children", "grant limits", "forwarding,children", []edit{
 		{"agent/run/internal/state/grant.go", "return int64(len(children)) < free, err", "return free > 0 || len(children) > 0, err"},
 	}},
-	{"guessed tokens are billed", "received tokens", "", []edit{
+	{"guessed tokens are billed", "received tokens", "forwarding,offers,questions", []edit{
 		{"agent/loop/turn.go", "if s.plan.ForPartner {", "if false {"},
 	}},
-	{"the buyer's time limit waives the fee", "no work is free", "", []edit{
+	{"the buyer's time limit waives the fee", "no work is free", "forwarding,offers,questions", []edit{
 		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
 	}},
-	{"a lost run stays in the buyer's usage", "usage, sales and the statement", "", []edit{
+	{"a lost run stays in the buyer's usage", "usage, sales and the statement", "forwarding,offers,questions", []edit{
 		{"agent/run/internal/state/slice.go", "case f.Target().Settlement:", `case f.Target().Settlement && f.Ending != "void":`},
 	}},
-	{"a run that its buyer ends is disputed", "never dispute", "", []edit{
+	{"a run that its buyer ends is disputed", "never dispute", "forwarding,offers,questions", []edit{
 		{"agent/run/outbound/journal.go", "f.Ending = run.EndedByBuyer", `f.Ending = ""`},
 	}},
 }
 
-// TestSeededBugs_Lifecycle checks that each edit still applies and, in the long form, that the
-// model-based test of package node finds each bug by itself.
+// TestSeededBugs_Lifecycle checks that each edit still applies and, in the long form, that the short form
+// of the model-based test in package node finds each bug. If that misses one, it searches for a case to pin.
 //
 // Requirements: Q3.
 func TestSeededBugs_Lifecycle(t *testing.T) {
@@ -81,20 +82,25 @@ func TestSeededBugs_Lifecycle(t *testing.T) {
 	for _, b := range lifecycleBugs {
 		t.Run(b.name, func(t *testing.T) {
 			edited := overlay(t, b.edits)
-			if rounds(0, 1) == 0 {
+			if !form.Long() {
 				return
 			}
-			env := []string{
-				"AGENTOS_TEST_SEED=1", "AGENTOS_LIFECYCLE_TIME=10m", "AGENTOS_LIFECYCLE_SHRINK=0",
-				"AGENTOS_LIFECYCLE_FEATURES=" + b.features,
+			violation := regexp.MustCompile(`violated: .*(?:` + b.violates + `).*\n.*\n *seed: (\d+)`)
+			find := func(cases string, env ...string) (report []string, output string) {
+				env = append(env, "AGENTOS_FAULTS=", "AGENTOS_TEST_SEED=1", "AGENTOS_LIFECYCLE_SHRINK=0")
+				out := harness.Command(t, 20*time.Minute, root, env, "go", "test", "-overlay", edited, "-vet=off",
+					"-count=1", "-timeout=0", "-run", "^TestLifecycle$/^"+cases+"$", "./node")
+				return violation.FindStringSubmatch(out.Stdout), out.Stdout + out.Stderr
 			}
-			out := harness.Command(t, 20*time.Minute, root, env,
-				"go", "test", "-overlay", edited, "-vet=off", "-count=1", "-timeout=0", "-run", "^TestLifecycle$", "./node")
-			report := regexp.MustCompile(`violated: (.*)\n.*\n.*`).FindStringSubmatch(out.Stdout)
-			if report == nil || !regexp.MustCompile(b.violates).MatchString(report[1]) {
-				t.Fatalf("the bug was not found:\n%s%s", out.Stdout, out.Stderr)
+			if report, _ := find("pinned"); report != nil {
+				t.Log(strings.Join(strings.Fields(report[0]), " "))
+				return
 			}
-			t.Log(strings.Join(strings.Fields(report[0]), " "))
+			report, output := find("random", "AGENTOS_LIFECYCLE_TIME=10m", "AGENTOS_LIFECYCLE_FEATURES="+b.features)
+			if report == nil {
+				t.Fatalf("neither the pinned cases nor random ones find the bug:\n%s", output)
+			}
+			t.Fatalf("no pinned case finds the bug; add {%q, %s} to pinnedCases in node/lifecycle_test.go", b.features, report[1])
 		})
 	}
 }
