@@ -36,7 +36,17 @@ import (
 var pinnedCases = []struct {
 	features string
 	seed     uint64
-}{}
+}{
+	{"approvals", 2},
+	{"conversations,revocation", 2},
+	{"forwarding,children", 4},
+	{"forwarding,conversations,policy", 4},
+	{"forwarding,offers,questions", 2},
+	{"forwarding,questions,revocation", 2},
+	{"forwarding,timers,revocation", 4},
+	{"limits,approvals,webhooks", 15},
+	{"limits,webhooks", 1},
+}
 
 // TestLifecycle runs the pinned cases, and random ones, each with the seed after that of the one before.
 // A failure shows the steps that are needed for it. The number of random cases is fixed, unless
