@@ -19,12 +19,15 @@ LESS_GC := GOGC=400
 
 GOFUMPT     := mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STRESS      := golang.org/x/tools/cmd/stress@v0.51.0
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
 
 # `go test` with a shorter report that ends with the slowest tests. `check` runs vet.
 GOTEST = $(LESS_GC) $(GO) run ./tests/report -vet=off
 # The same for tests that measure memory or, with the race detector, need much of it.
 GOTEST_USUAL_GC = $(GOTEST) -exec 'env -u GOGC'
+# The binary that the suites run. The checkout's path may contain spaces.
+TEST_BINARY = AGENTOS_TEST_BINARY="$$PWD"/$(BIN)
 # Flags of every test run: no test may depend on another's order, and none may hang.
 TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m
 
@@ -33,10 +36,13 @@ TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 
-.PHONY: build release image binaries up nuke quick test test-race test-slow check govulncheck fmt release-contract bench coding-clients faults soak clean
+.PHONY: build build-race release image binaries up nuke quick test test-race test-slow repeat stress check govulncheck fmt release-contract bench coding-clients faults soak clean
 
 build:
 	$(LESS_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
+
+build-race:
+	$(LESS_GC) CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o $(BIN)-race ./cmd/agentos
 
 # What people install, in dist: for each processor a deb, an rpm and a tar, one container image for all, and SHA256SUMS. Built again, they are
 # the same bytes.
@@ -72,7 +78,7 @@ STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|storage/r
 # (tests/harness/needs.go), except in CI. go test doesn't show that, so they add a line to a file.
 define run-tests
 @seed=$(or $(SEED),1); missing=$$(mktemp); code=0; \
-export $(SEEDS) AGENTOS_TEST_MISSING=$$missing AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN); \
+export $(SEEDS) AGENTOS_TEST_MISSING=$$missing $(TEST_BINARY); \
 $(1); \
 if [ -s $$missing ]; then echo 'Not tested, because this machine lacks'; sort -u $$missing; fi; rm -f $$missing; exit $$code
 endef
@@ -98,6 +104,27 @@ test-race: build
 test-slow: build
 	$(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) -p 2 $(SLOW:%=./tests/%/...) || code=1)
 
+# `repeat` and `stress` run the tests of the package PKG that match RUN. LONG=1 selects their long form. RACE=1 adds the
+# race detector, for a suite in tests/ also to the binary.
+RACE_BINARY = $(and $(RACE),$(filter ./tests/%,$(PKG)),-race)
+ONE_ENV     = $(if $(PKG),,$(error PKG must name a package, such as PKG=./node))$(TEST_BINARY)$(RACE_BINARY) \
+	$(if $(RACE),CGO_ENABLED=1) $(if $(LONG),AGENTOS_FAULTS=full)
+ONE_FLAGS   = $(if $(RACE),-race) -count=1 -shuffle=$$seed -timeout 45m -run '$(subst ','\'',$(value RUN))'
+
+repeat: build$(RACE_BINARY)
+	$(call run-tests,$(ONE_ENV) $(GOTEST_USUAL_GC) $(ONE_FLAGS) -v $(PKG) || code=1)
+
+# COUNT runs, COPIES at a time, while a busy loop competes for each processor. It stops at the first failure.
+COUNT  ?= 50
+COPIES ?= $(shell echo $$((2 * $$(nproc))))
+
+stress: build$(RACE_BINARY)
+	GOBIN="$$PWD/bin" $(GO) install $(STRESS)
+	$(call run-tests,load=; trap 'kill $$load' EXIT; trap 'exit 130' INT TERM; \
+	for cpu in $$(seq $$(nproc)); do yes >/dev/null & load="$$load $$!"; done; \
+	$(ONE_ENV) $(GO) test -vet=off $(ONE_FLAGS) -v \
+	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -failfast -timeout 46m" $(PKG) || code=1)
+
 check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(LESS_GC) $(GO) vet ./...
@@ -121,31 +148,32 @@ release-contract:
 # All of it takes about half an hour; ONLY=raft,gossip takes some measures only, ROUNDS=2 makes it shorter.
 # BASE=commit alternates the agent and gateway workloads with a build of that commit; PEERS=1 with Restate, DBOS and Portkey.
 bench: build
-	AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
+	$(TEST_BINARY) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
 	$(if $(PEERS),-peers)
 
 # Codex, opencode and Claude Code are large, so `test-slow` only replays requests of their shapes. The lock file lacks their packages
 # for some other platforms, which `npm ci` refuses.
 coding-clients: build
 	npm install --no-save --silent --ignore-scripts --prefix tests/js/coding
-	AGENTOS_TEST_CODING=1 AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run TestCoding ./tests/clients
+	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle operations joins linearizable kills bucket upgrades cluster onenode federation suites kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades cluster onenode federation suites kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
+LIFECYCLE    = ^TestLifecycle
 LINEARIZABLE = TestLinear_|TestSeededBugs$$
 KILLS        = TestKill_|TestCluster_|TestSchedules_|TestWaiting_|TestWorkers_
 UPGRADES     = TestRolling_|TestRounds_|TestRetention
 # The packages of the product whose tests are randomized or have a long form.
-LONG = $(patsubst %/,./%,$(sort $(dir $(shell git grep -lE '"(pgregory.net/rapid|.*/tests/(seed|form))"' -- '*_test.go' ':!tests'))))
+RANDOMIZED = $(patsubst %/,./%,$(sort $(dir $(shell git grep -lE '"(pgregory.net/rapid|.*/tests/(seed|form))"' -- '*_test.go' ':!tests'))))
 
 part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk
-part.packages     = $(filter-out ./storage/replica,$(LONG))
+part.packages     = -skip '$(LIFECYCLE)' $(filter-out ./storage/replica,$(RANDOMIZED))
 part.store        = -skip TestMutants ./storage/replica
 part.mutants      = -run TestMutants ./storage/replica
-part.lifecycle    = -run TestSeededBugs_Lifecycle ./tests/cluster
+part.lifecycle    = -p 1 -run '$(LIFECYCLE)|TestSeededBugs_Lifecycle' ./node ./tests/cluster
 part.operations   = -run TestOperations ./tests/cluster
 part.joins        = -parallel 1 -run TestJoin_ ./tests/cluster
 part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
@@ -170,25 +198,34 @@ faults:
 	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
 
 faults.%: build
-	@seed=$(SEED); $(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.$*)
+	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.$*)
 
 # Short forms, on a binary with the race detector. A process that finds a race writes a file, whatever its test makes of it.
-faults.race:
-	$(LESS_GC) CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o $(BIN)-race ./cmd/agentos
+faults.race: build-race
 	@seed=$(SEED); races=$$(mktemp -d); code=0; \
-	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
+	$(SEEDS) AGENTOS_TEST_RACE=1 $(TEST_BINARY)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
 	$(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.race) || code=1; \
 	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; exit $$code
 
 faults.race-packages: build
 	$(call race-tests,$(filter-out $(shell $(GO) list $(CONCURRENT)),$(PRODUCT)))
 
+# Each fuzz function gets FUZZTIME inputs. A duration works too, but Go sometimes reports its end as a failure. A failing
+# input is saved in the package's testdata/fuzz, and then runs with the other tests.
+FUZZTIME ?= 20000x
+
+faults.fuzz:
+	@failed=; for target in $$(git grep --untracked -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's,/[^/]*:func ,:,'); do \
+	echo "$$target"; $(GOTEST_USUAL_GC) -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 200x \
+	"./$${target%:*}" || failed="$$failed $$target"; done; \
+	if [ -n "$$failed" ]; then echo "Failed:$$failed"; exit 1; fi
+
 faults.macos:
 	$(LESS_GC) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/agentos
 
 soak: build
 	@for round in $$(seq 20); do $(FRESH_SEED); \
-	$(SEEDS) AGENTOS_TEST_BINARY=$(CURDIR)/$(BIN) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m -skip '$(ALONE)' ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
+	$(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m -skip '$(ALONE)' ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
 
 clean:
 	rm -rf bin dist
