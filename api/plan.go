@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/internal/resourcekind"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -20,8 +21,6 @@ type planner[T, V any] struct {
 	// compare validates an object as a put does, without contacting a server. It returns the stored
 	// object, or nil, and the one that would replace it.
 	compare func(T) (before, after *V, err error)
-	// state names the members that the node sets, beside the id, the tenant and the dates.
-	state []string
 	// mask, if set, returns an object with its secrets masked.
 	mask func(V) *V
 	// readScope, if set, is what a caller needs to see stored values.
@@ -117,7 +116,8 @@ func (r *resource[T, V]) planPut(v T) (*putPlan, *V, error) {
 	if err := cmp.Or(errOld, errNow); err != nil {
 		return nil, nil, fmt.Errorf("api: encode %s: %w", r.noun, err)
 	}
-	p.Changes = jsondiff.Compare(old, now, slices.Concat(r.plan.state, derived, []string{r.param}))
+	kind := resourcekind.Of(r.noun)
+	p.Changes = jsondiff.Compare(old, now, append(kind.ReadOnly, kind.IDField))
 	switch {
 	case before == nil, p.onlyMoves():
 	case len(p.Changes) == 0:

@@ -22,7 +22,7 @@ import (
 func (c *call) agentPlanner() *planner[agent.Agent, agent.Agent] {
 	catalog := c.s.o.Catalog
 	return &planner[agent.Agent, agent.Agent]{
-		state: []string{"revision"}, readScope: tenancy.AgentsRead, effects: c.agentEffects, manage: catalog.ManageAgent,
+		readScope: tenancy.AgentsRead, effects: c.agentEffects, manage: catalog.ManageAgent,
 		set:       func(a *agent.Agent) string { return a.ManagedBy },
 		managedBy: func(a *agent.Agent) *string { return &a.ManagedBy },
 		compare: func(a agent.Agent) (before, after *agent.Agent, err error) {
@@ -54,7 +54,7 @@ func (c *call) agentEffects(before, after *agent.Agent, _ []jsondiff.Change) (ef
 func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
 	catalog := c.s.o.Catalog
 	return &planner[agent.Tool, agent.Tool]{
-		state: []string{"name", "offers", "left_out", "card"}, readScope: tenancy.AgentsRead, effects: toolEffects, manage: catalog.ManageTool,
+		readScope: tenancy.AgentsRead, effects: toolEffects, manage: catalog.ManageTool,
 		set:       func(t *agent.Tool) string { return t.ManagedBy },
 		managedBy: func(t *agent.Tool) *string { return &t.ManagedBy },
 		mask:      func(t agent.Tool) *agent.Tool { return redacted(&t) },
@@ -119,7 +119,7 @@ func (c *call) routePlanner() *planner[placement.Route, placement.Route] {
 func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] {
 	schedules := c.s.o.Schedules
 	return &planner[schedule.Schedule, schedule.Schedule]{
-		state: []string{"status", "paused_because", "principal_id", "last_run_id", "skips", "next_at"}, manage: schedules.Manage,
+		manage:    schedules.Manage,
 		set:       func(s *schedule.Schedule) string { return s.ManagedBy },
 		managedBy: func(s *schedule.Schedule) *string { return &s.ManagedBy },
 		compare: func(s schedule.Schedule) (before, after *schedule.Schedule, err error) {
@@ -143,7 +143,7 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 func (c *call) webhookPlanner() *planner[webhook.Webhook, webhook.Webhook] {
 	webhooks := c.s.o.Webhooks
 	return &planner[webhook.Webhook, webhook.Webhook]{
-		state: []string{"status", "paused_because", "secret"}, manage: webhooks.Manage,
+		manage:    webhooks.Manage,
 		set:       func(w *webhook.Webhook) string { return w.ManagedBy },
 		managedBy: func(w *webhook.Webhook) *string { return &w.ManagedBy },
 		compare: func(w webhook.Webhook) (before, after *webhook.Webhook, err error) {

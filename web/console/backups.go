@@ -5,14 +5,18 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // backups are the places to which the cluster writes backups.
 var backups = &objects{
-	Title: "Backups", One: "target", Page: "backups", path: "/v1/admin/backup-targets", noun: "backup_target", plural: "backup_targets", id: "name", writes: "platform:admin",
+	Title: "Backups", One: "target", Page: "backups", plural: "backup_targets", writes: "platform:admin",
+	kind: resourcekind.Kind{
+		Noun: "backup_target", Path: "/v1/admin/backup-targets", IDField: "name",
+		ReadOnly: []string{"paused", "created_at", "updated_at", "requested_at", "last_backup", "last_failure"},
+	},
 	empty:    func() any { return new(client.BackupTarget) },
 	Explains: "A target is a place to which the cluster writes backups by itself: a directory, or a bucket of S3.",
-	fixed:    []string{"name", "paused", "created_at", "updated_at", "requested_at", "last_backup", "last_failure"},
 	Blank:    "{\n  \"directory\": \"/mnt/backups\",\n  \"every_seconds\": 86400,\n  \"at\": \"02:30\",\n  \"keep_last\": 30\n}",
 	line: func(raw json.RawMessage) (objectLine, bool) {
 		return backupLine(new(decoded[client.BackupTarget](raw))), true

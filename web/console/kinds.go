@@ -8,37 +8,39 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // agents, tools, models and policies are the kinds of objects that have pages.
 var (
 	agents = &objects{
-		Title: "Agents", One: "agent", Page: "agents", path: "/v1/agents", noun: "agent", plural: "agents", id: "agent_id", writes: "agents:write",
+		Title: "Agents", One: "agent", Page: "agents", plural: "agents", writes: "agents:write",
+		kind:     resourcekind.Of("agent"),
 		empty:    func() any { return new(client.Agent) },
 		Explains: "An agent is a model with instructions and tools. Runs are its work.",
-		fixed:    []string{"agent_id", "tenant_id", "created_at", "updated_at", "revision"},
 		Blank:    "{\n  \"model_ref\": \"tier:fast\",\n  \"instructions\": \"\",\n  \"tool_ids\": []\n}",
 		line:     agentLine, page: showAgent,
 	}
 	tools = &objects{
-		Title: "Tools", One: "tool", Page: "tools", path: "/v1/tools", noun: "tool", plural: "tools", id: "tool_id", writes: "tools:write",
+		Title: "Tools", One: "tool", Page: "tools", plural: "tools", writes: "tools:write",
+		kind:     resourcekind.Of("tool"),
 		empty:    func() any { return new(client.Tool) },
 		Explains: "Agents call tools: an HTTP service, an MCP server, or another agent.",
-		fixed:    []string{"tool_id", "tenant_id", "name", "offers", "left_out", "created_at", "updated_at"},
 		Blank: "{\n  \"kind\": \"http\",\n  \"description\": \"Returns the state of an order.\",\n  \"input_schema\": {\"type\": \"object\", \"properties\": {\"order\": {\"type\": \"string\"}}},\n" +
 			"  \"config\": {\"url\": \"https://shop.example/orders\"}\n}",
 		line: toolLine, beside: besideTool,
 	}
 	models = &objects{
-		Title: "Models", One: "model", Page: "models", path: "/v1/models", noun: "model", plural: "models", id: "model_id", tries: "models:invoke",
+		Title: "Models", One: "model", Page: "models", plural: "models", tries: "models:invoke",
+		kind:     resourcekind.Kind{Noun: "model", Path: "/v1/models", IDField: "model_id"},
 		Explains: "These are the models that you may use. An operator connects more: agentos models connect.",
 		line:     modelLine, try: (*request).tryModel, Hint: "Ask it something",
 	}
 	policies = &objects{
-		Title: "Policies", One: "policy", Page: "policies", path: "/v1/policy/rulesets", noun: "ruleset", plural: "rulesets", id: "policy_id", writes: "tenants:admin", tries: "policy:check",
+		Title: "Policies", One: "policy", Page: "policies", plural: "rulesets", writes: "tenants:admin", tries: "policy:check",
+		kind:     resourcekind.Of("ruleset"),
 		empty:    func() any { return new(client.Ruleset) },
 		Explains: "A policy says which data models don’t get, and which texts are refused. Agents name theirs as policy_id.",
-		fixed:    []string{"policy_id", "tenant_id", "created_at", "updated_at"},
 		Blank:    "{\n  \"redact\": [\"email\", \"card\", \"secret\"],\n  \"deny\": [{\"name\": \"project\", \"pattern\": \"Project Falcon\"}]\n}",
 		line:     policyLine, try: (*request).tryPolicy, Hint: "Check a text",
 	}
@@ -176,10 +178,13 @@ func (q *request) tryPolicy(policyID, text string) (*tried, error) {
 
 // issuers are the identity providers whose tokens the cluster accepts.
 var issuers = &objects{
-	Title: "Issuers", One: "issuer", Page: "issuers", path: "/v1/admin/issuers", noun: "issuer", plural: "issuers", id: "issuer_id", writes: "platform:admin", tries: "platform:admin",
+	Title: "Issuers", One: "issuer", Page: "issuers", plural: "issuers", writes: "platform:admin", tries: "platform:admin",
+	kind: resourcekind.Kind{
+		Noun: "issuer", Path: "/v1/admin/issuers", IDField: "issuer_id",
+		ReadOnly: []string{"created_at", "updated_at"},
+	},
 	empty:    func() any { return new(client.Issuer) },
 	Explains: "An issuer is an identity provider, such as Keycloak. People and programs use its tokens in place of API keys, and its rules say what each may do.",
-	fixed:    []string{"issuer_id", "created_at", "updated_at"},
 	Blank: "{\n  \"url\": \"https://keycloak.example.com/realms/work\",\n  \"audiences\": [\"agentos\"],\n  \"rules\": [\n" +
 		"    {\n      \"name\": \"staff\",\n      \"claims\": {\"/realm_access/roles\": [\"agentos-user\"]},\n      \"tenant_id\": \"tnt_mine\",\n      \"roles\": [\"tenant_user\"]\n    }\n  ]\n}",
 	line: func(raw json.RawMessage) (objectLine, bool) {

@@ -15,20 +15,19 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // objects are one kind of what a tenant has: a list, and a page for each with its definition as JSON and a form to try it.
 type objects struct {
-	Title, One   string // Agents, agent
-	Page         string // the path of its pages below Root
-	Explains     string // what they are, and how to get one
-	path         string // of the API
-	noun, plural string // the members of the API's answers
-	id           string // the member with the id
+	Title, One string // Agents, agent
+	Page       string // the path of its pages below Root
+	Explains   string // what they are, and how to get one
+	kind       resourcekind.Kind
+	plural     string // the field of the API's response that holds a list
 	// writes and tries are the scopes that changing and trying one needs.
 	writes, tries string
-	// fixed are the members that the node sets. Blank is what a new one begins as; "" means that none can be made here.
-	fixed []string
+	// Blank is what a new one begins as; "" means that none can be made here.
 	Blank string
 	// begin returns Blank with what the reader's tenant has; nil means that it stays as it is.
 	begin func(q *request, blank string) string
@@ -106,7 +105,7 @@ func (o *objects) list(q *request) error {
 	if cursor != "" {
 		query.Set("cursor", cursor)
 	}
-	a, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodGet, Path: o.path, Query: query})
+	a, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodGet, Path: o.kind.Path, Query: query})
 	if err != nil {
 		return err
 	}
@@ -142,7 +141,7 @@ func (o *objects) show(q *request, v *objectView) error {
 }
 
 func (o *objects) read(q *request, objectID string) (*objectView, error) {
-	a, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodGet, Path: o.path + "/" + url.PathEscape(objectID)})
+	a, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodGet, Path: o.kind.Path + "/" + url.PathEscape(objectID)})
 	if err != nil {
 		return nil, err
 	}
@@ -152,31 +151,36 @@ func (o *objects) read(q *request, objectID string) (*objectView, error) {
 // view returns the view of the object in an answer.
 func (o *objects) view(q *request, a *client.Answer) (*objectView, error) {
 	var body map[string]json.RawMessage
-	if err := json.Unmarshal(a.Body, &body); err != nil || len(body[o.noun]) == 0 {
-		return nil, fmt.Errorf("the %s can't be read: %w", o.noun, err)
+	if err := json.Unmarshal(a.Body, &body); err != nil || len(body[o.kind.Noun]) == 0 {
+		return nil, fmt.Errorf("the %s can't be read: %w", o.kind.Noun, err)
 	}
 	v := &objectView{objects: o, Warnings: a.Warnings(), etag: a.ETag()}
-	v.objectLine, v.Own = o.line(body[o.noun])
+	v.objectLine, v.Own = o.line(body[o.kind.Noun])
 	v.Own = v.Own && o.Blank != "" && q.rights().May(o.writes)
 	v.Try = o.Hint != "" && q.rights().May(o.tries)
 	for _, name := range a.Ignored() {
-		v.Warnings = append(v.Warnings, strings.TrimPrefix(name, o.noun+".")+" means nothing here, and was left out.")
+		v.Warnings = append(v.Warnings, strings.TrimPrefix(name, o.kind.Noun+".")+" means nothing here, and was left out.")
 	}
 	v.ManagedBy = decoded[struct {
 		Set string `json:"managed_by"`
-	}](body[o.noun]).Set
-	without := append(slices.Clip(o.fixed), "managed_by") // a put without it keeps it
+	}](body[o.kind.Noun]).Set
+	without := o.omitted()
 	if !v.Own {
 		without = nil
 	}
-	v.Text = definition(body[o.noun], without)
+	v.Text = definition(body[o.kind.Noun], without)
 	v.Seen = editionOf(v.Text)
 	if o.beside != nil {
-		if err := o.beside(q, v, body[o.noun]); err != nil {
+		if err := o.beside(q, v, body[o.kind.Noun]); err != nil {
 			return nil, err
 		}
 	}
 	return v, nil
+}
+
+// omitted returns the fields that are not part of a definition. A put without managed_by keeps it.
+func (o *objects) omitted() []string {
+	return append([]string{o.kind.IDField, "managed_by"}, o.kind.ReadOnly...)
 }
 
 // blank shows the form for a new object.
@@ -208,7 +212,7 @@ func (o *objects) put(q *request) error {
 		return q.redirect(to)
 	}
 	text := strings.ReplaceAll(q.form("text"), "\r\n", "\n")
-	wrong, wrongID := unreadable(text, o.noun, o.empty()), ""
+	wrong, wrongID := unreadable(text, o.kind.Noun, o.empty()), ""
 	if made && !id.Valid(objectID) {
 		wrongID = fmt.Sprintf("An id has 1 to %d of the characters A-Z a-z 0-9 . _ -", id.MaxLen)
 	}
@@ -236,8 +240,8 @@ func (o *objects) put(q *request) error {
 		if !correctable(f) && f.Details["field"] == nil { // what it names isn't there
 			return err
 		}
-		wrong, q.status = misfitOf(f, text, o.noun), statuses[f.Code]
-		if made && wrong.Field == o.id {
+		wrong, q.status = misfitOf(f, text, o.kind.Noun), statuses[f.Code]
+		if made && wrong.Field == o.kind.IDField {
 			wrong, wrongID = nil, wrong.Message
 		}
 	}
@@ -284,13 +288,13 @@ func (o *objects) replace(q *request, objectID, text string, overlap *Overlap) (
 
 func (o *objects) store(q *request, objectID, text string, call client.Call) (*client.Answer, error) {
 	return q.api.With(call).Do(q.r.Context(), client.Request{
-		Method: http.MethodPut, Path: o.path + "/" + url.PathEscape(objectID), Body: map[string]json.RawMessage{o.noun: json.RawMessage(text)}, Slow: true,
+		Method: http.MethodPut, Path: o.kind.Path + "/" + url.PathEscape(objectID), Body: map[string]json.RawMessage{o.kind.Noun: json.RawMessage(text)}, Slow: true,
 	})
 }
 
 // free returns an error if the tenant has an object with this id.
 func (o *objects) free(q *request, objectID string) error {
-	a, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodGet, Path: o.path + "/" + url.PathEscape(objectID)})
+	a, err := q.api.Do(q.r.Context(), client.Request{Method: http.MethodGet, Path: o.kind.Path + "/" + url.PathEscape(objectID)})
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -299,9 +303,9 @@ func (o *objects) free(q *request, objectID string) error {
 	}
 	var body map[string]json.RawMessage
 	if err := json.Unmarshal(a.Body, &body); err != nil {
-		return fmt.Errorf("the %s can't be read: %w", o.noun, err)
+		return fmt.Errorf("the %s can't be read: %w", o.kind.Noun, err)
 	}
-	if _, own := o.line(body[o.noun]); !own { // an agent of another organisation may have the same id
+	if _, own := o.line(body[o.kind.Noun]); !own { // an agent of another organisation may have the same id
 		return nil
 	}
 	return o.taken(objectID)
@@ -313,7 +317,7 @@ func (o *objects) taken(objectID string) error {
 	if o.One == "agent" {
 		article = "an"
 	}
-	return fault.New(fault.Conflict, "There is already %s %s %s.", article, o.One, objectID).With("field", o.id)
+	return fault.New(fault.Conflict, "There is already %s %s %s.", article, o.One, objectID).With("field", o.kind.IDField)
 }
 
 // tryOut tries an object with the text of the form, and shows the result beside it.

@@ -45,6 +45,16 @@ func TestObjects_Managed(t *testing.T) {
 	}
 }
 
+// The editor must not offer the card of an outside agent: the node ignores changes to it.
+func TestObjects_ReadOnlyFields(t *testing.T) {
+	const tool = `{"tool":{"tool_id":"tool.a","name":"a","kind":"a2a","card":{"name":"Outside"}}}`
+	b, base := signedIn(t, of(map[string]string{"GET /v1/tools/tool.a": tool, "GET /v1/agents": `{"agents":[]}`}))
+	page := html.UnescapeString(b.page(base + "/tools/tool.a"))
+	if want := "\n{\n  \"kind\": \"a2a\"\n}</textarea>"; !strings.Contains(page, want) {
+		t.Errorf("got the page\n%s\nwant it to contain %q", page, want)
+	}
+}
+
 func TestObjects_Edit(t *testing.T) {
 	const agent = `{"agent":{"agent_id":"agt_a","tenant_id":"tnt_red","name":"Desk","tool_ids":[],"created_at":"2026-12-01T00:00:00Z"},"warnings":["There is no tool tool.none; runs go on without it."]}`
 	api := of(map[string]string{"GET /v1/agents/agt_a": agent, "PUT /v1/agents/agt_a": agent, "DELETE /v1/agents/agt_a": "{}", "GET /v1/agents": `{"agents":[],"next_cursor":null}`})

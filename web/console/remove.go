@@ -30,7 +30,7 @@ func (dependentsView) PathOf(d dependents.Dependent) string {
 func (o *objects) remove(q *request, objectID string) error {
 	ctx, here := q.r.Context(), joinPath(o.Page, objectID)
 	if q.form("anyway") == "" {
-		found, err := dependents.Find(ctx, q.api, o.noun, objectID)
+		found, err := dependents.Find(ctx, q.api, o.kind.Noun, objectID)
 		if err != nil {
 			return q.again(err, here, o.get)
 		}
@@ -39,7 +39,7 @@ func (o *objects) remove(q *request, objectID string) error {
 			return q.show("dependents.html", "Delete "+objectID+"?", dependentsView{o, objectID, found})
 		}
 	}
-	_, err := q.api.Do(ctx, client.Request{Method: http.MethodDelete, Path: o.path + "/" + url.PathEscape(objectID)})
+	_, err := q.api.Do(ctx, client.Request{Method: http.MethodDelete, Path: o.kind.Path + "/" + url.PathEscape(objectID)})
 	if err != nil {
 		return q.again(err, here, o.get)
 	}

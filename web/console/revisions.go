@@ -68,7 +68,7 @@ func differences(before, after *client.Agent) []jsondiff.Change {
 		raw := rawjson.MustMarshal(a)
 		return jsondiff.Value{Whole: raw, Shown: raw}
 	}
-	return jsondiff.Compare(value(before), value(after), append([]string{"managed_by"}, agents.fixed...))
+	return jsondiff.Compare(value(before), value(after), agents.omitted())
 }
 
 // revertAgent stores a former revision as the next one.

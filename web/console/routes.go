@@ -7,15 +7,15 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // routes are the tenant's rules for where runs are placed.
 var routes = &objects{
-	Title: "Routes", One: "route", Page: "routes", path: "/v1/federation/routes", noun: "route", plural: "routes",
-	id: "route_id", writes: "tenants:admin",
+	Title: "Routes", One: "route", Page: "routes", plural: "routes", writes: "tenants:admin",
+	kind:     resourcekind.Of("route"),
 	empty:    func() any { return new(client.Route) },
 	Explains: "A route sends runs to another organisation. Using an offer in the catalogue writes one.",
-	fixed:    []string{"route_id", "tenant_id", "created_at", "updated_at"},
 	Blank: `{
   "match": {"agent_id": "agt_summarizer"},
   "targets": [{"organization": "globex"}],

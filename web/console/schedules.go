@@ -8,14 +8,15 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // schedules are runs that are created by the clock.
 var schedules = &objects{
-	Title: "Schedules", One: "schedule", Page: "schedules", path: "/v1/schedules", noun: "schedule", plural: "schedules", id: "schedule_id", writes: "runs:create",
+	Title: "Schedules", One: "schedule", Page: "schedules", plural: "schedules", writes: "runs:create",
+	kind:     resourcekind.Of("schedule"),
 	empty:    func() any { return new(client.Schedule) },
 	Explains: "A schedule creates a run whenever its time comes.",
-	fixed:    []string{"schedule_id", "tenant_id", "status", "paused_because", "principal_id", "created_at", "updated_at", "last_run_id", "skips", "next_at"},
 	Blank: "{\n  \"run_request\": {\n    \"agent_id\": \"agt_support\",\n    \"input\": {\"type\": \"text\", \"text\": \"Summarize what is open.\"}\n  },\n" +
 		"  \"cron\": \"0 8 * * 1-5\",\n  \"timezone\": \"Europe/Berlin\"\n}",
 	begin: scheduleAnAgent, line: scheduleLine,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // deliveriesPage is how many deliveries the page of a webhook shows at a time.
@@ -12,10 +13,10 @@ const deliveriesPage = 25
 
 // webhooks are addresses that are told of runs.
 var webhooks = &objects{
-	Title: "Webhooks", One: "webhook", Page: "webhooks", path: "/v1/webhooks", noun: "webhook", plural: "webhooks", id: "webhook_id", writes: "tenants:admin",
+	Title: "Webhooks", One: "webhook", Page: "webhooks", plural: "webhooks", writes: "tenants:admin",
+	kind:     resourcekind.Of("webhook"),
 	empty:    func() any { return new(client.Webhook) },
 	Explains: "A webhook is told when runs end, or wait for a person.",
-	fixed:    []string{"webhook_id", "tenant_id", "status", "paused_because", "created_at", "updated_at", "secret"},
 	Blank:    "{\n  \"url\": \"https://shop.example/hooks/agentos\",\n  \"events\": [\"agentos.run.completed\", \"agentos.run.failed\", \"agentos.run.canceled\", \"agentos.run.waiting\"],\n  \"agent_ids\": null,\n  \"labels\": {}\n}",
 	line: func(raw json.RawMessage) (objectLine, bool) {
 		w := decoded[client.Webhook](raw)

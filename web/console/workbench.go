@@ -61,7 +61,7 @@ func showAgent(q *request, v *objectView) error {
 
 func (q *request) showWorkbench(v *workbenchView) error {
 	v.Once, v.Try = id.New(id.Idempotency), q.rights().May("runs:create") && q.rights().May("runs:read")
-	if q.editor() == "form" && v.Own && unreadable(v.Text, v.noun, v.empty()) == nil {
+	if q.editor() == "form" && v.Own && unreadable(v.Text, v.kind.Noun, v.empty()) == nil {
 		v.Form = q.agentForm(json.RawMessage(v.Text))
 	}
 	if v.Try {
@@ -153,7 +153,7 @@ func (q *request) postAgent() error {
 	}
 	switch do {
 	case "form":
-		v.Wrong = unreadable(v.Text, v.noun, v.empty())
+		v.Wrong = unreadable(v.Text, v.kind.Noun, v.empty())
 	case "chat":
 		err = q.sendMessage(v)
 		v.Chat.Problem = problemText(err)
@@ -198,7 +198,7 @@ func (v *workbenchView) candidate() (*client.Agent, error) {
 	if !v.Unsaved {
 		return nil, nil
 	}
-	if m := unreadable(v.Text, v.noun, v.empty()); m != nil {
+	if m := unreadable(v.Text, v.kind.Noun, v.empty()); m != nil {
 		return nil, fault.Invalid(m.Field, "%s", m.Message)
 	}
 	a := new(client.Agent)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 // The nouns that wrap documents, for the kinds that others refer to or that need special care.
@@ -24,27 +25,23 @@ const (
 
 // kind describes one kind of object.
 type kind struct {
-	noun, idMember, path string
-	typ                  reflect.Type
-	// state names the members that the node sets, beside those that all kinds have.
-	state []string
+	resourcekind.Kind
+	typ reflect.Type
 }
 
 // kinds are in the order in which they are put.
 var kinds = []*kind{
-	{nounRuleset, "policy_id", "/v1/policy/rulesets", reflect.TypeFor[client.Ruleset](), nil},
-	{nounTool, "tool_id", "/v1/tools", reflect.TypeFor[client.Tool](), []string{"name", "offers", "left_out", "card"}},
-	{nounAgent, "agent_id", "/v1/agents", reflect.TypeFor[client.Agent](), []string{"revision"}},
-	{nounRoute, "route_id", "/v1/federation/routes", reflect.TypeFor[client.Route](), nil},
-	{nounSchedule, "schedule_id", "/v1/schedules", reflect.TypeFor[client.Schedule](), []string{
-		"status", "paused_because", "principal_id", "last_run_id", "skips", "next_at",
-	}},
-	{nounWebhook, "webhook_id", "/v1/webhooks", reflect.TypeFor[client.Webhook](), []string{"status", "paused_because", "secret"}},
+	{resourcekind.Of(nounRuleset), reflect.TypeFor[client.Ruleset]()},
+	{resourcekind.Of(nounTool), reflect.TypeFor[client.Tool]()},
+	{resourcekind.Of(nounAgent), reflect.TypeFor[client.Agent]()},
+	{resourcekind.Of(nounRoute), reflect.TypeFor[client.Route]()},
+	{resourcekind.Of(nounSchedule), reflect.TypeFor[client.Schedule]()},
+	{resourcekind.Of(nounWebhook), reflect.TypeFor[client.Webhook]()},
 }
 
 // kindOf returns the kind with this noun, or nil.
 func kindOf(noun string) *kind {
-	if i := slices.IndexFunc(kinds, func(k *kind) bool { return k.noun == noun }); i >= 0 {
+	if i := slices.IndexFunc(kinds, func(k *kind) bool { return k.Noun == noun }); i >= 0 {
 		return kinds[i]
 	}
 	return nil
@@ -52,8 +49,9 @@ func kindOf(noun string) *kind {
 
 // definition returns an object's members without those that the node sets.
 func (k *kind) definition(all members) members {
-	state := append([]string{"tenant_id", "created_at", "updated_at", "managed_by"}, k.state...)
-	return slices.DeleteFunc(slices.Clone(all), func(m member) bool { return slices.Contains(state, m.name) })
+	return slices.DeleteFunc(slices.Clone(all), func(m member) bool {
+		return m.name == "managed_by" || slices.Contains(k.ReadOnly, m.name)
+	})
 }
 
 // name identifies an object.
@@ -62,7 +60,7 @@ type name struct{ noun, id string }
 func (n name) String() string { return n.noun + " " + n.id }
 
 // path returns the object's path in the API.
-func (n name) path() string { return kindOf(n.noun).path + "/" + url.PathEscape(n.id) }
+func (n name) path() string { return kindOf(n.noun).Path + "/" + url.PathEscape(n.id) }
 
 // member is one member of a JSON object.
 type member struct {

@@ -38,7 +38,7 @@ func listKind[T any](ctx context.Context, noun string, from *client.List[T], lis
 		}
 		for i, raw := range page.Raw {
 			if all := parseMembers(raw); own == nil || own(&page.Items[i]) {
-				*list = append(*list, storedObject{name{noun, all.text(kindOf(noun).idMember)}, all})
+				*list = append(*list, storedObject{name{noun, all.text(kindOf(noun).IDField)}, all})
 			}
 		}
 	}

@@ -76,14 +76,14 @@ func readObjects(a *cli.App, paths []string) ([]*object, error) {
 		}
 		switch other := first[key]; {
 		case !id.Valid(o.id):
-			r.report(o.errorAt(o.kind.idMember, "the %s needs %s, with 1 to %d letters, digits, '.', '_' and '-'", o.noun, o.kind.idMember, id.MaxLen))
+			r.report(o.errorAt(o.kind.IDField, "the %s needs %s, with 1 to %d letters, digits, '.', '_' and '-'", o.noun, o.kind.IDField, id.MaxLen))
 		case other == nil:
 			first[key] = o
 			r.report(o.resolve(a))
 		case other.id == o.id:
-			r.report(o.errorAt(o.kind.idMember, "%s is also defined at %s", o.name, other.at(o.kind.idMember)))
+			r.report(o.errorAt(o.kind.IDField, "%s is also defined at %s", o.name, other.at(o.kind.IDField)))
 		default:
-			r.report(o.errorAt(o.kind.idMember, "models couldn't tell %s from %s at %s", o.id, other.id, other.at(o.kind.idMember)))
+			r.report(o.errorAt(o.kind.IDField, "models couldn't tell %s from %s at %s", o.id, other.id, other.at(o.kind.IDField)))
 		}
 	}
 	slices.SortStableFunc(r.objects, func(x, y *object) int { return slices.Index(kinds, x.kind) - slices.Index(kinds, y.kind) })
@@ -190,10 +190,10 @@ func (o *object) unwrap(unwrapped *kind) error {
 		return fmt.Errorf("%s: %w", cli.Escape(cli.SourceName(o.file)), err)
 	}
 	if len(raw) > maxObject {
-		return o.errorAt("", "the %s is larger than %d MiB", o.kind.noun, maxObject>>20)
+		return o.errorAt("", "the %s is larger than %d MiB", o.kind.Noun, maxObject>>20)
 	}
 	all := parseMembers(raw)
-	o.name, o.definition = name{o.kind.noun, all.text(o.kind.idMember)}, o.kind.definition(all)
+	o.name, o.definition = name{o.kind.Noun, all.text(o.kind.IDField)}, o.kind.definition(all)
 	o.paused = o.noun != nounAgent && all.text("status") == "paused"
 	return nil
 }
