@@ -1,10 +1,16 @@
 package main
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/resourcekind"
 )
 
 const stock = `{"tool_id":"tool.stock","tenant_id":"tnt_a","kind":"worker","description":"Old.","approval":"always","config":{"queue":"stock","timeout_ms":30000}}`
@@ -15,6 +21,37 @@ func TestTools_approval(t *testing.T) {
 	for _, args := range [][]string{{"tools", "get", "tool.stock"}, {"tools", "list"}} {
 		if out, voice, _ := told(t, node, args...); !strings.Contains(out, "always") {
 			t.Errorf("%q:\n%s%s", args, out, voice)
+		}
+	}
+}
+
+// TestToolsPut_readOnly: "tools put" accepts the read-only fields that "tools get" prints, and
+// doesn't send them.
+func TestToolsPut_readOnly(t *testing.T) {
+	const printed = `{"tool":{"tool_id":"tool.a","tenant_id":"tnt_a","kind":"mcp","name":"a","server":"tool.b",
+		"offers":[{"name":"b"}],"left_out":[{"name":"c"}],"card":{"name":"d"},
+		"created_at":"2026-12-01T00:00:00Z","updated_at":"2026-12-01T00:00:00Z"}}`
+	var sent struct{ Tool map[string]json.RawMessage }
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = json.NewDecoder(r.Body).Decode(&sent)
+		_, _ = w.Write([]byte(printed))
+	}))
+	defer node.Close()
+	file := filepath.Join(t.TempDir(), "tool.json")
+	if err := os.WriteFile(file, []byte(printed), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := testApp()
+	args := []string{"tools", "put", "tool.a", "--file", file, "--api-url", node.URL, "--key-file", someKey(t)}
+	if code := a.Run(t.Context(), args); code != cli.ExitOK || sent.Tool == nil {
+		t.Fatalf("got exit code %d and the request %s, want 0 and a tool: %s", code, sent.Tool, a.Err)
+	}
+	for _, field := range resourcekind.Of("tool").ReadOnly {
+		if !strings.Contains(printed, `"`+field+`":`) {
+			t.Errorf("the test's tool must set %s", field)
+		}
+		if got, ok := sent.Tool[field]; ok {
+			t.Errorf("%s: got %s in the request, want it omitted", field, got)
 		}
 	}
 }

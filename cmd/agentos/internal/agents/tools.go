@@ -3,6 +3,7 @@ package agents
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -41,7 +42,7 @@ fields are rejected.`,
 			Example: "  agentos tools put tool.weather --file weather.yaml\n  agentos tools get tool.weather --output json > weather.json",
 		}, func(v *client.Tool) {
 			v.ID, v.TenantID, v.Name, v.Offers, v.LeftOut, v.Card, v.Server = "", "", "", nil, nil, nil, ""
-			v.ManagedBy = ""
+			v.ManagedBy, v.CreatedAt, v.UpdatedAt = "", time.Time{}, time.Time{}
 		}, (*client.Client).PutTool),
 		toolsServeCommand(a),
 		tools.Delete(a, &cobra.Command{Use: "delete TOOL", Short: "Delete one of the tenant's own tools", Example: "  agentos tools delete tool.weather"}, (*client.Client).DeleteTool),
