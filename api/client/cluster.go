@@ -93,6 +93,8 @@ type Member struct {
 	CertificateExpiresAt time.Time `json:"certificate_expires_at"`
 	// Transfer is nil unless the member needs a copy of the store.
 	Transfer *StoreTransfer `json:"transfer,omitempty"`
+	// Hash is the hash of its state. Members at the same AppliedIndex must have the same.
+	Hash string `json:"hash,omitempty"`
 }
 
 // StoreTransfer is the progress of the copy of the store that the leader sends to a member.

@@ -71,6 +71,8 @@ type RunMessage struct {
 	Files []struct {
 		ID string `json:"file_id"`
 	} `json:"files"`
+	// Name is set in a tool message: the tool's name, as models see it.
+	Name string `json:"name,omitempty"`
 }
 
 // RunMessages returns the messages of a run and of the conversation before it.

@@ -67,6 +67,8 @@ type Message struct {
 	Name       string     `json:"name,omitempty"`
 	ToolCalls  []ToolCall `json:"tool_calls,omitempty"`
 	ToolCallID string     `json:"tool_call_id,omitempty"`
+	// ReasoningContent is the model's reasoning, if its vendor shows it.
+	ReasoningContent string `json:"reasoning_content,omitempty"`
 }
 
 // ToolCall is a call that a model asks for.
@@ -78,6 +80,8 @@ type ToolCall struct {
 		Name      string `json:"name,omitempty"`
 		Arguments string `json:"arguments"` // JSON, as text
 	} `json:"function"`
+	// ExtraContent is opaque data of the model's vendor. Send it back unchanged with the call.
+	ExtraContent *json.RawMessage `json:"extra_content,omitempty"`
 }
 
 // ChatRequest is a chat request in OpenAI's form. Model is a tier ("tier:fast"), a model's id or "backend/model".
@@ -100,6 +104,20 @@ type ChatUsage struct {
 	PromptTokens     int64 `json:"prompt_tokens"`
 	CompletionTokens int64 `json:"completion_tokens"`
 	TotalTokens      int64 `json:"total_tokens"`
+	// The details are zero unless the backend used its cache, or the model reasoned.
+	PromptTokensDetails     PromptTokensDetails     `json:"prompt_tokens_details,omitzero"`
+	CompletionTokensDetails CompletionTokensDetails `json:"completion_tokens_details,omitzero"`
+}
+
+// PromptTokensDetails counts the input tokens that a backend read from and wrote to its cache.
+type PromptTokensDetails struct {
+	CachedTokens     int64 `json:"cached_tokens"`
+	CacheWriteTokens int64 `json:"cache_write_tokens,omitempty"`
+}
+
+// CompletionTokensDetails counts the output tokens that a model used for reasoning.
+type CompletionTokensDetails struct {
+	ReasoningTokens int64 `json:"reasoning_tokens"`
 }
 
 // ChatAnswer is a complete answer, or one part of a streamed one. In a part, Delta is set instead of Message, and the last part

@@ -118,6 +118,15 @@ type Capabilities struct {
 	} `json:"contract"`
 	// Digest is a hash of all other fields.
 	Digest string `json:"digest"`
+	// RoutedAgents are further agents whose runs the node forwards; "*" stands for all others.
+	RoutedAgents     []string          `json:"routed_agents,omitempty"`
+	ExhaustedBudgets []ExhaustedBudget `json:"exhausted_budgets,omitempty"`
+}
+
+// ExhaustedBudget names a tenant whose grant admits no more runs until its budget is reset.
+type ExhaustedBudget struct {
+	TenantID string    `json:"tenant_id"`
+	ResetsAt time.Time `json:"resets_at"`
 }
 
 // PeerCapabilities returns what a node offers.

@@ -43,6 +43,9 @@ type Offer struct {
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
+	// ShareMemory and KeepGrant are as in NewOffer.
+	ShareMemory bool `json:"share_memory,omitempty"`
+	KeepGrant   bool `json:"keep_grant,omitempty"`
 }
 
 // NewOffer describes an offer for AddOffer.

@@ -77,6 +77,8 @@ type Invitation struct {
 	Peering   Peering   `json:"peering"`
 	Token     string    `json:"token"`
 	ExpiresAt time.Time `json:"expires_at"`
+	// Warnings name addresses of this cluster that the other side probably can't dial.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // InvitePeer creates an invitation that is valid for ttl; 0 means a day. peeringID may be "".
