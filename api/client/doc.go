@@ -10,7 +10,7 @@
 // A client needs none of that, and would have to be rebuilt whenever the server changes. The client's types are plain
 // data in the shape of the API. They tolerate fields that a newer node adds (/v1 only ever gains optional fields). They
 // are also written independently of the server's types, so an error in one shows up against the other. A test compares
-// their fields.
+// the client's fields with the OpenAPI schemas.
 //
 // # Errors
 //
