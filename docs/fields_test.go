@@ -132,9 +132,8 @@ func (p *fieldsPage) resolve(file string, s schema) schema {
 	return target
 }
 
-// described matches a description that ends in "Type: …." or "Default: ….". A released schema can't be given a type
-// without narrowing it, and not every default is a constant.
-var described = regexp.MustCompile(`(?s)^(.*?)(?: Type: (.*?)\.)?(?: Default: (.*)\.)?$`)
+// described matches a description that ends in "Default: ….", since not every default is a constant.
+var described = regexp.MustCompile(`(?s)^(.*?)(?: Default: (.*)\.)?$`)
 
 // table writes the fields of an object, and then a section for each object that they contain.
 func (p *fieldsPage) table(file, title string, object schema) {
@@ -143,7 +142,7 @@ func (p *fieldsPage) table(file, title string, object schema) {
 	for _, field := range object.Properties {
 		s := p.resolve(file, field.schema)
 		parts := described.FindStringSubmatch(strings.TrimSpace(s.Description))
-		meaning, kind, preset := parts[1], cmp.Or(s.Type, parts[2]), parts[3]
+		meaning, kind, preset := parts[1], s.Type, parts[2]
 		if meaning == "" || kind == "" || strings.Contains(strings.ToLower(meaning), "appendix") {
 			p.t.Errorf("%s: %s.%s needs a type, and a description that doesn't refer to the appendix", file, title, field.name)
 		}

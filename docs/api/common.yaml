@@ -451,10 +451,13 @@ components:
             principal_id: {type: string, nullable: true}
         scopes: {type: array, nullable: true, items: {type: string, nullable: true}}
     ClaimedTenantId:
+      x-agentos-untyped: ignored unless a string
       description: "`tenant_id` in a request's body: left out, or the credential's own; another tenant's is 403."
     WantedCorrelationId:
+      x-agentos-untyped: ignored unless a string
       description: "`correlation_id` in a request's body: a well-formed string counts when the header is absent; anything else is as good as none."
     WantedTraceparent:
+      x-agentos-untyped: ignored unless a string
       description: "`traceparent` in a request's body: a string counts when the header is absent; an invalid one is replaced, never refused."
     ErrorCode:
       type: string
@@ -625,8 +628,8 @@ components:
                 required: [member]
                 properties:
                   member: {type: string, description: "Its path, such as `config.url`."}
-                  before: {description: "The stored value, if there is one and the caller may read it."}
-                  after: {description: "The new value, if there is one."}
+                  before: {x-agentos-untyped: any JSON, description: "The stored value, if there is one and the caller may read it."}
+                  after: {x-agentos-untyped: any JSON, description: "The new value, if there is one."}
                   secret: {type: boolean, description: "It is a secret, so both values are left out."}
             effects: {type: array, items: {type: string}, description: What the put does beside changing the definition.}
             etag: {type: string, description: "That of the stored object, for `If-Match`."}

@@ -99,6 +99,8 @@ func TestLint_NamesThePlace(t *testing.T) {
 		{"a header", smallDoc, `X-AgentOS-Index: {$ref`, `X-Other: {$ref`, []string{at, "200", "X-AgentOS-Index"}},
 		{"allOf", smallDoc, "Colour: {type: string, enum: [red, green]}", "Colour: {allOf: [{type: string, enum: [red, green]}]}", []string{smallDoc, "/components/schemas/Colour", "allOf"}},
 		{"required", smallDoc, "required: [name, colour]", "required: [name, color]", []string{smallDoc, "/components/schemas/ThingRequest/properties/thing", `"color"`}},
+		{"no type", smallDoc, "size: {type: integer, nullable: true}", "size: {description: A number.}", []string{"/properties/size", "a type"}},
+		{"untyped with a type", smallDoc, "Colour: {", "Colour: {x-agentos-untyped: any JSON, ", []string{"/Colour", "x-agentos-untyped"}},
 		{"open object", smallDoc, "{type: object, additionalProperties: {type: string}}", "{type: object}", []string{"/properties/labels", "additionalProperties"}},
 		{"stream", smallDoc, "x-agentos-event: ThingEvent", "x-agentos-event: Nothing", []string{"thingsEvents", "x-agentos-event"}},
 		{"bound example", smallDoc, "examples/event.json", "examples/events.json", []string{"/components/schemas/ThingEvent", "events.json"}},

@@ -54,6 +54,27 @@ func unread() map[string]string {
 	}
 }
 
+// withKindFor changes the sample's http tool to the kind that reads a field of ToolConfig, since other
+// kinds ignore it. The URL is removed, so a tool that is wrongly accepted contacts no server.
+func withKindFor(field, body string) string {
+	kind, instead := "", `"url":""`
+	switch field {
+	case "agent_id":
+		kind = "agent"
+	case "files", "history", "organization", "output_schema":
+		kind, instead = "agent", `"agent_id":"agt_x"`
+	case "queue", "oauth", "tools":
+		kind = "mcp"
+	case "max_data_classification", "region", "allowed_hosts", "card_key", "per_call_usd":
+		kind = "a2a"
+	case "namespace", "mode", "limit":
+		kind = "search"
+	default:
+		return body
+	}
+	return strings.NewReplacer(`"kind":"http"`, `"kind":"`+kind+`"`, `"url":"https://example.com/"`, instead).Replace(body)
+}
+
 // calls reports whether a node calls the server that a request names. Such requests keep the server of their sample: a generated address
 // could be anybody's.
 func calls(o *conformance.Operation) bool {
@@ -138,6 +159,9 @@ func (g *generated) body(r request) any {
 func (g *generated) faults(t *testing.T) {
 	r := g.sample(g.world)
 	for _, f := range g.make.Faults(g.free.Body(), g.body(r)) {
+		if field, ok := strings.CutPrefix(f.At(), "tool.config."); ok {
+			f.Body = withKindFor(field, f.Body)
+		}
 		r.body = f.Body
 		a := g.send(t, r)
 		if slices.ContainsFunc(f.Path, func(name string) bool { return unread()[name] != "" }) {

@@ -224,6 +224,10 @@ func (l *lint) schemas(d *Document) {
 		if len(s.AllOf) > 0 {
 			l.add("%s: allOf; write the object out", at)
 		}
+		typed := s.Type != nil || len(s.OneOf)+len(s.AnyOf) > 0
+		if excused := marked(s.Extensions, "x-agentos-untyped") != ""; typed == excused {
+			l.add("%s: a schema must have either a type, or x-agentos-untyped with the reason why it has none", at)
+		}
 		if s.Type == nil && len(s.Properties) > 0 {
 			l.add("%s: properties without type: object", at)
 		}

@@ -3193,7 +3193,7 @@ components:
       properties:
         type: {type: string, enum: [text, messages], default: text}
         text: {type: string, maxLength: 262144, description: At most 256 KiB.}
-        messages: {description: "Of type `messages`: the list of messages, as in a create."}
+        messages: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "Of type `messages`: the list of messages, as in a create."}
         tools: {$ref: "../stack-a/openapi.yaml#/components/schemas/ClientTools"}
         tool_choice: {type: string, description: As in a create.}
         parameters: {$ref: "../stack-a/openapi.yaml#/components/schemas/InputParameters"}
@@ -3232,7 +3232,7 @@ components:
             dry_run: {type: boolean, enum: [false], description: "`true` is refused: routes:explain says where a run would go."}
         idempotency_key: {type: string, maxLength: 256, description: "When the header is sent too, both must be the same."}
         policy_context: {$ref: "#/components/schemas/TighterPolicy"}
-        output_schema: {description: "The JSON Schema that the answer has to fit, as in a create."}
+        output_schema: {type: object, nullable: true, additionalProperties: true, description: "The JSON Schema that the answer has to fit, as in a create."}
     TighterPolicy:
       type: object
       description: Tightens that of the credential; what would widen it is 403.
@@ -3264,13 +3264,13 @@ components:
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
         multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
-        conversation: {description: "Set if the run is a turn of a conversation. Its `earlier_run_ids` are up to 8 previous turns that the receiver has had, the latest first. Type: object."}
-        check_approvals: {description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
+        conversation: {type: object, nullable: true, additionalProperties: true, description: "Set if the run is a turn of a conversation. Its `earlier_run_ids` are up to 8 previous turns that the receiver has had, the latest first."}
+        check_approvals: {type: boolean, nullable: true, description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
           type: array
           description: "The run's events so far, from the first."
-          items: {description: An event envelope of Stack A.}
+          items: {type: object, additionalProperties: true, description: An event envelope of Stack A.}
     FileDescription:
       type: object
       required: [file_id, name, media_type, bytes, sha256]

@@ -6019,7 +6019,7 @@ components:
       properties:
         tool_call_id: {type: string, minLength: 1, maxLength: 1024}
         name: {type: string, minLength: 1, maxLength: 128}
-        arguments: {description: What the tool is to be called with.}
+        arguments: {x-agentos-untyped: any JSON, description: What the tool is to be called with.}
     InputParameters:
       type: object
       description: Settings for each model call of the run. The agent's own take precedence.
@@ -6076,7 +6076,7 @@ components:
         needs: {$ref: "#/components/schemas/CallNeeds"}
         run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
-        input: {description: What the tool is to be called with.}
+        input: {x-agentos-untyped: any JSON, description: What the tool is to be called with.}
         requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
         until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "In lists: when any outcome comes too late, since the call or its run has ended."}
@@ -6102,8 +6102,8 @@ components:
             at: {$ref: "../common.yaml#/components/schemas/Time"}
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string}
-            input: {description: "Of an approval: the input as the approver has edited it."}
-            output: {description: "Of an answer: what was answered."}
+            input: {x-agentos-untyped: any JSON, description: "Of an approval: the input as the approver has edited it."}
+            output: {x-agentos-untyped: any JSON, description: "Of an answer: what was answered."}
             error: {$ref: "#/components/schemas/CallError"}
     CallError:
       type: object
@@ -6136,8 +6136,8 @@ components:
           properties:
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string, maxLength: 4096, description: "With a decision: why."}
-            input: {description: "With `approve`: replaces the call's whole input. It has to fit the tool's schema; at most 128 KiB."}
-            output: {description: "Any JSON, at most 256 KiB."}
+            input: {x-agentos-untyped: any JSON, description: "With `approve`: replaces the call's whole input. It has to fit the tool's schema; at most 128 KiB."}
+            output: {x-agentos-untyped: any JSON, description: "Any JSON, at most 256 KiB."}
             error: {$ref: "#/components/schemas/CallError"}
             session_lost: {type: boolean, description: "From a tool worker: the call was made in a new session, because the run's former one is gone."}
             images: {type: array, items: {type: string, format: byte}, description: "From a tool worker: the images that `output` describes."}
@@ -6152,7 +6152,7 @@ components:
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         peer: {type: string, description: "The organisation that gives the outcome, if another one does."}
         parent_call_id: {type: string, description: "In events, of a call of a run below this one: the call that leads there."}
-        input: {description: "In events: what the tool's server asks, or the input of a call below."}
+        input: {x-agentos-untyped: any JSON, description: "In events: what the tool's server asks, or the input of a call below."}
         separate_approver: {type: boolean, description: "In events: the requester may not approve the call."}
     Waiting:
       type: object
@@ -6227,9 +6227,9 @@ components:
       properties:
         type: {type: string, enum: [text, json]}
         text: {type: string}
-        value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
+        value: {x-agentos-untyped: any JSON, description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
+        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunOutputOrNull:
       type: object
@@ -6239,9 +6239,9 @@ components:
       properties:
         type: {type: string, enum: [text, json]}
         text: {type: string}
-        value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
+        value: {x-agentos-untyped: any JSON, description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
+        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunError:
       type: object
@@ -6843,7 +6843,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
-        input: {description: "Any JSON, null too."}
+        input: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         calls_agent: {type: boolean, description: Stands for `child_run_id` in a withheld journal.}
@@ -6856,7 +6856,7 @@ components:
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
         status: {type: string, enum: [ok, error, timeout, denied]}
-        output: {description: Any JSON; null when there is none.}
+        output: {x-agentos-untyped: any JSON, description: Any JSON; null when there is none.}
         truncated: {type: boolean, description: The output was longer than 256 KiB; here is its beginning.}
         session_lost: {type: boolean, description: "The call was made in a new session with its MCP server, because the run's former one is gone."}
         images:
@@ -6880,7 +6880,7 @@ components:
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         decision: {type: string, enum: [approve, deny]}
         by: {type: string, description: The principal who decided.}
-        input: {description: "The input with which the call is made, if the approver has edited it."}
+        input: {x-agentos-untyped: any JSON, description: "The input with which the call is made, if the approver has edited it."}
         reason: {type: string, nullable: true}
     ToolCallAnsweredPayload:
       type: object
@@ -6889,7 +6889,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         by: {type: string, description: The principal who answered.}
-        output: {description: "The answer, any JSON value. The call goes on with it."}
+        output: {x-agentos-untyped: any JSON, description: "The answer, any JSON value. The call goes on with it."}
     RunWaitingPayload:
       type: object
       required: [calls]
@@ -6979,7 +6979,7 @@ components:
                   tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
                   tool_id: {type: string}
                   name: {type: string, description: As models see the tool.}
-                  arguments: {description: Any JSON; null when they could not be used.}
+                  arguments: {x-agentos-untyped: any JSON, description: Any JSON; null when they could not be used.}
                   unfit: {type: string, description: Why they could not be used.}
                   restored: {$ref: "#/components/schemas/RestoredValues"}
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
@@ -7155,7 +7155,7 @@ components:
       required: [jsonrpc, method]
       properties:
         jsonrpc: {type: string, enum: ["2.0"]}
-        id: {description: A string or a number. Each response repeats it.}
+        id: {x-agentos-untyped: string or number, description: A string or a number. Each response repeats it.}
         method: {type: string}
         params: {type: object, additionalProperties: true}
     A2AResponse:
@@ -7186,7 +7186,7 @@ components:
       required: [jsonrpc, method]
       properties:
         jsonrpc: {type: string, enum: ["2.0"]}
-        id: {description: A string or a number.}
+        id: {x-agentos-untyped: string or number, description: A string or a number.}
         method: {type: string}
         params: {type: object, additionalProperties: true}
     MCPMessage:
@@ -7195,7 +7195,7 @@ components:
       required: [jsonrpc]
       properties:
         jsonrpc: {type: string, enum: ["2.0"]}
-        id: {description: That of the request.}
+        id: {x-agentos-untyped: string or number, description: That of the request.}
         result: {type: object, additionalProperties: true}
         error: {type: object, additionalProperties: true}
         method: {type: string}
@@ -7330,11 +7330,11 @@ components:
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "Repeating a call is safe, for example because the tool honours `Idempotency-Key`. Only then is a call with an unknown outcome retried."}
             approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
-            separate_approver: {description: "With `approval: always`: the principal that created the run may not approve its calls. Type: boolean. Default: `false`."}
+            separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
             config: {$ref: "#/components/schemas/ToolConfig"}
-            send_caller: {description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent` and `search`. Type: boolean. Default: `false`."}
-            bind: {description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id` or `partner`. Type: object."}
+            send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent` and `search`. Default: `false`."}
+            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id` or `partner`."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
@@ -7343,14 +7343,14 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`."
+      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. The fields of other kinds are ignored, whatever their values."
       properties:
-        queue: {description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`. Type: string."}
-        agent_id: {description: "For `agent`: the agent to call. A route may forward its runs to another organisation. Type: string."}
-        files: {description: "For `agent`: the child run gets the files of the calling run and its conversation. Type: boolean. Default: `false`."}
-        history: {description: "For `agent`: the tool's calls within one run form one conversation. Type: boolean. Default: `false`."}
-        organization: {description: "For `agent`: the only organisation that may execute the child run. Type: string."}
-        output_schema: {description: "For `agent`: a JSON Schema that the child run's answer must match. It may have 64 KiB in addition to the rest of `config`. Type: object."}
+        queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`."}
+        agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
+        files: {type: boolean, nullable: true, description: "For `agent`: the child run gets the files of the calling run and its conversation. Default: `false`."}
+        history: {type: boolean, nullable: true, description: "For `agent`: the tool's calls within one run form one conversation. Default: `false`."}
+        organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the child run."}
+        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the child run's answer must match. It may have 64 KiB in addition to the rest of `config`."}
         url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
@@ -7359,17 +7359,23 @@ components:
           additionalProperties: {type: string}
         timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. With a `url` it is capped at 10 minutes. With a `queue` it counts from the worker's fetch. For `a2a` it limits the wait for the response to a message, by default only by the run's deadline."}
         oauth:
-          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. Type: object."
-        max_data_classification: {description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`. Type: string."}
-        region: {description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one. Type: string."}
-        allowed_hosts: {description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too. Type: list of strings."}
-        card_key: {description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card. Type: string."}
-        per_call_usd: {description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets. Type: number."}
-        namespace: {description: "For `search`: the namespace, which can't be `kv` or below it. Without one, the run's memory is searched, by its agent's `memory_owner`. Type: string."}
-        mode: {description: "For `search`: `keyword`, `vector` or `hybrid`. Type: string. Default: `hybrid`."}
-        limit: {description: "For `search`: the most results, up to 50. Type: integer. Default: 5."}
+          type: object
+          nullable: true
+          additionalProperties: true
+          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept."
+        max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
+        region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one."}
+        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
+        card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card."}
+        per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
+        namespace: {type: string, nullable: true, description: "For `search`: the namespace, which can't be `kv` or below it. Without one, the run's memory is searched, by its agent's `memory_owner`."}
+        mode: {type: string, nullable: true, description: "For `search`: `keyword`, `vector` or `hybrid`. Default: `hybrid`."}
+        limit: {type: integer, nullable: true, description: "For `search`: the most results, up to 50. Default: 5."}
         tools:
-          description: "For `mcp`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`. Type: object."
+          type: object
+          nullable: true
+          additionalProperties: true
+          description: "For `mcp`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -7739,7 +7745,7 @@ components:
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {$ref: "#/components/schemas/ToolId"}
         name: {type: string, description: What the MCP server behind the worker calls the tool.}
-        input: {description: What the tool is called with.}
+        input: {x-agentos-untyped: any JSON, description: What the tool is called with.}
         idempotency_key: {type: string, description: The same if the model repeats a call that may have had its effect.}
         remaining_ms: {type: integer, format: int64, minimum: 0, description: How long the result is waited for.}
         caller:
@@ -7768,7 +7774,7 @@ components:
       type: object
       required: [value]
       properties:
-        value: {description: "Any JSON, null too, at most 256 KiB."}
+        value: {x-agentos-untyped: any JSON, description: "Any JSON, null too, at most 256 KiB."}
         metadata:
           type: object
           nullable: true
@@ -7781,7 +7787,7 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         namespace: {type: string}
         key: {type: string}
-        value: {description: "Any JSON, null too."}
+        value: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
         metadata: {type: object, additionalProperties: true}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -7826,7 +7832,7 @@ components:
             required: [key, value, metadata, score]
             properties:
               key: {type: string}
-              value: {description: "Any JSON, null too."}
+              value: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
               metadata: {type: object, additionalProperties: true}
               score: {type: number, description: Compares within one answer only.}
         model: {type: string, description: "The model whose vectors were compared; absent where only words were."}

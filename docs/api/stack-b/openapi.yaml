@@ -1146,7 +1146,7 @@ components:
           required: [type]
           properties:
             type: {type: string, enum: [text, json_object, json_schema]}
-            json_schema: {description: "As the model's own backend wants it."}
+            json_schema: {x-agentos-untyped: passed to the backend, description: "As the model's own backend wants it."}
         n: {type: integer, enum: [1], nullable: true}
         logprobs: {type: boolean, enum: [false], nullable: true}
         top_logprobs: {type: integer, enum: [0], nullable: true}
@@ -2018,7 +2018,7 @@ components:
               tool_call_id: {type: string, nullable: true}
               tool_id: {type: string, nullable: true}
               name: {type: string, nullable: true}
-              arguments: {description: "As in the answer."}
+              arguments: {x-agentos-untyped: any JSON, description: "As in the answer."}
         tool_call_id: {type: string, nullable: true, description: "Of a tool's message: the call that it answers."}
         files:
           type: array
@@ -2037,7 +2037,7 @@ components:
           description: "Of an assistant's message: as in the answer. Without it, some vendors refuse to go on after a tool call."
           properties:
             dialect: {type: string}
-            data: {}
+            data: {x-agentos-untyped: any JSON}
     InvokeTool:
       type: object
       required: [name]
@@ -2045,7 +2045,7 @@ components:
         tool_id: {type: string, nullable: true}
         name: {type: string, minLength: 1, description: "As the model knows it. No two alike."}
         description: {type: string, nullable: true}
-        input_schema: {description: "A JSON Schema."}
+        input_schema: {x-agentos-untyped: passed to the backend, description: "A JSON Schema."}
         strict: {type: boolean, default: false, nullable: true, description: "The arguments are to follow the schema to the letter."}
     InvokeResponse:
       type: object
@@ -2092,7 +2092,7 @@ components:
               required: [dialect, data]
               properties:
                 dialect: {type: string}
-                data: {description: "For the vendor alone."}
+                data: {x-agentos-untyped: any JSON, description: "For the vendor alone."}
         finish_reason:
           type: string
           description: "Why the answer ended: `stop`, `length` (it reached its bound, maybe in the middle of a tool call), `tool_calls`, `content_filter`. More may come."
@@ -2105,7 +2105,7 @@ components:
               tool_call_id: {type: string}
               tool_id: {type: string, description: "Absent when the model named a tool that was not offered."}
               name: {type: string}
-              arguments: {description: "The object that the model gave. What is no JSON, or was cut off, is a string, as the model wrote it."}
+              arguments: {x-agentos-untyped: any JSON, description: "The object that the model gave. What is no JSON, or was cut off, is a string, as the model wrote it."}
     EmbeddingOutput:
       type: object
       required: [type, embeddings]

@@ -5626,7 +5626,7 @@ components:
         text: {type: string}
         value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {description: What it made beside the text.}
+        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: What it made beside the text.}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunOutputOrNull:
       type: object
@@ -5638,7 +5638,7 @@ components:
         text: {type: string}
         value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {description: What it made beside the text.}
+        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: What it made beside the text.}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunError:
       type: object
@@ -6667,7 +6667,7 @@ components:
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "The tool keeps `Idempotency-Key`, so that a call may be made again."}
             approval: {type: string, enum: [never, always], default: never, description: Whether each call waits for an approval.}
-            separate_approver: {description: "`true`, beside `approval: always`: the requester of a call may not approve it."}
+            separate_approver: {type: boolean, nullable: true, description: "`true`, beside `approval: always`: the requester of a call may not approve it."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: How long a call waits for its outcome at most.}
             config: {$ref: "#/components/schemas/ToolConfig"}
     ToolQueue:
@@ -6678,12 +6678,12 @@ components:
       type: object
       description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. Of kind `a2a`: an outside agent, by its `url`. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
       properties:
-        queue: {description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
-        agent_id: {description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
-        files: {description: "Of kind `agent`: `true` gives the agent the files of the calling run and its conversation."}
-        history: {description: "Of kind `agent`: `true` makes the tool's calls in one run the turns of one conversation."}
-        organization: {description: "Of kind `agent`: the only organisation that may execute the agent."}
-        output_schema: {description: "Of kind `agent`: the JSON Schema that the agent's answer has to fit. It may have 64 KiB beside the rest."}
+        queue: {type: string, nullable: true, description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
+        agent_id: {type: string, nullable: true, description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
+        files: {type: boolean, nullable: true, description: "Of kind `agent`: `true` gives the agent the files of the calling run and its conversation."}
+        history: {type: boolean, nullable: true, description: "Of kind `agent`: `true` makes the tool's calls in one run the turns of one conversation."}
+        organization: {type: string, nullable: true, description: "Of kind `agent`: the only organisation that may execute the agent."}
+        output_schema: {type: object, nullable: true, additionalProperties: true, description: "Of kind `agent`: the JSON Schema that the agent's answer has to fit. It may have 64 KiB beside the rest."}
         url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "Absolute, http or https, without user and password."}
         signing_secret: {type: string, description: "What the calls are signed with. It is shown as `********`."}
         headers:
@@ -6692,13 +6692,19 @@ components:
           additionalProperties: {type: string}
         timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take, with `worker` from the fetch on; 0 is 30 s. With a `url`, at most 10 minutes count."}
         oauth:
+          type: object
+          nullable: true
+          additionalProperties: true
           description: "Of kind `mcp` with a `url`: an object with `grant` (`authorization_code`, the default, or `client_credentials`), `client_id`, `client_secret` or `private_key` (shown as `********`), `scopes` and `issuer`, all optional. Other kinds ignore it."
-        max_data_classification: {description: "Of kind `a2a`, where it is required: the highest class of runs that have the tool; `public`, `internal`, `confidential` or `restricted`."}
-        region: {description: "Of kind `a2a`: where the agent keeps data. Runs that are bound to any other region lack the tool."}
-        allowed_hosts: {description: "Of kind `a2a`: a list of other hosts that the card may name, each as `host` or `host:port`."}
-        card_key: {description: "Of kind `a2a`: public keys, in PEM or as a JWK or JWK set, of which one must have signed the card."}
-        per_call_usd: {description: "Of kind `a2a`: the amount that each call counts against limits and budgets."}
+        max_data_classification: {type: string, nullable: true, description: "Of kind `a2a`, where it is required: the highest class of runs that have the tool; `public`, `internal`, `confidential` or `restricted`."}
+        region: {type: string, nullable: true, description: "Of kind `a2a`: where the agent keeps data. Runs that are bound to any other region lack the tool."}
+        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "Of kind `a2a`: a list of other hosts that the card may name, each as `host` or `host:port`."}
+        card_key: {type: string, nullable: true, description: "Of kind `a2a`: public keys, in PEM or as a JWK or JWK set, of which one must have signed the card."}
+        per_call_usd: {type: number, nullable: true, description: "Of kind `a2a`: the amount that each call counts against limits and budgets."}
         tools:
+          type: object
+          nullable: true
+          additionalProperties: true
           description: "Of kind `mcp`: an object with the server's names of tools; each has `idempotent` and `approval` where they differ from those of the server. Other kinds ignore it."
     Tool:
       type: object
