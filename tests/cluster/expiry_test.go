@@ -101,7 +101,7 @@ func TestExpiry_Members(t *testing.T) {
 func TestExpiry_AmongEarlierRelease(t *testing.T) {
 	t.Parallel()
 	ca, flags := datedCA(t, -1000*day)
-	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3, flags...)
+	c := harness.NewCluster(t, harness.ReleasedBinary(t, harness.ThirdRelease), &starter, 3, flags...)
 	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
 	c.Equal(t)
 	n.Stop(t)

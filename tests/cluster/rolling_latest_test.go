@@ -21,16 +21,22 @@ import (
 // Requirements: N5.
 func TestRolling_LatestRelease(t *testing.T) {
 	t.Parallel()
-	rollWaitingRuns(t, harness.LatestRelease)
+	rollWaitingRuns(t, harness.LatestRelease, harness.LatestStoreVersion)
 }
 
-// TestRolling_SecondRelease is the same for a release of an earlier store version.
+// TestRolling_ThirdRelease is the same for the release of store version 9.
+func TestRolling_ThirdRelease(t *testing.T) {
+	t.Parallel()
+	rollWaitingRuns(t, harness.ThirdRelease, 9)
+}
+
+// TestRolling_SecondRelease is the same for the release of store version 5.
 func TestRolling_SecondRelease(t *testing.T) {
 	t.Parallel()
-	rollWaitingRuns(t, harness.SecondRelease)
+	rollWaitingRuns(t, harness.SecondRelease, 5)
 }
 
-func rollWaitingRuns(t *testing.T, commit string) {
+func rollWaitingRuns(t *testing.T, commit string, storeVersion int64) {
 	old, current := harness.ReleasedBinary(t, commit), suite.Binary(t)
 	hook := newHookLog(t)
 	c := harness.NewCluster(t, old, &starter, 3, "--tool-networks="+hook.Listener.Addr().String())
@@ -55,6 +61,14 @@ func rollWaitingRuns(t *testing.T, commit string) {
 					handOver(t, c, tn, hook, c.Nodes[1], n)
 					handOver(t, c, tn, hook, n, c.Nodes[1])
 				}
+			}
+			supported := storeVersion
+			if binary == current {
+				supported = newest
+			}
+			announced(t, c, 0, supported, supported, supported, storeVersion)
+			if binary == current && storeVersion == newest { // nothing to finalise: the way back stays open
+				agentos(t, append([]string{"cluster", "finalize"}, adminFlags(t, c, 0)...)...)
 			}
 		}
 	}

@@ -246,11 +246,11 @@ func TestBilling_Chain(t *testing.T) {
 	})
 }
 
-// TestBilling_Released checks that the rules of the latest release hold with its nodes, without
+// TestBilling_Released checks that the rules of the third release hold with its nodes, without
 // disputes, and that the work which they leave unpaid counts against the grant's budget.
 func TestBilling_Released(t *testing.T) {
 	t.Parallel()
-	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
+	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.ThirdRelease)
 	for name, binaries := range map[string][2]string{"it sells": {today, released}, "it buys": {released, today}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -46,11 +46,17 @@ func TestReleased(t *testing.T) {
 	}
 }
 
-// TestReleased_Latest checks that the features of the latest release work between it and today's
-// nodes, in both directions, and while its members are upgraded.
+// TestReleased_Latest checks that files, schemas, waiting runs and offers work between the releases
+// that have them and today's nodes, in both directions, and while their members are upgraded.
 func TestReleased_Latest(t *testing.T) {
 	t.Parallel()
-	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
+	for _, commit := range harness.Releases()[2:] { // TestReleased has the first two
+		t.Run(commit, func(t *testing.T) { t.Parallel(); tradesWithRelease(t, commit) })
+	}
+}
+
+func tradesWithRelease(t *testing.T, commit string) {
+	today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
 	for name, binaries := range map[string][2]string{"it executes": {today, released}, "it forwards": {released, today}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -14,11 +14,16 @@ import (
 const (
 	FirstRelease  = "1402a29"
 	SecondRelease = "7bed3b09"
-	LatestRelease = "f8dd628b"
+	ThirdRelease  = "f8dd628b"
+	LatestRelease = "0e9302c6"
 )
 
+// LatestStoreVersion is the store version of LatestRelease. TestRolling_LatestRelease compares it
+// with what that binary announces.
+const LatestStoreVersion = 14
+
 // Releases returns all released commits, the oldest first.
-func Releases() []string { return []string{FirstRelease, SecondRelease, LatestRelease} }
+func Releases() []string { return []string{FirstRelease, SecondRelease, ThirdRelease, LatestRelease} }
 
 // ReleasedBinary returns the path of a release's binary. It is built once, for all tests and
 // suites, and kept in bin/releases.

@@ -31,6 +31,14 @@ components:
       in: header
       description: Must be the credential's own tenant. Only a platform admin's service principal may name another. At most once.
       schema: {$ref: "#/components/schemas/Name"}
+    Prefer:
+      name: Prefer
+      in: header
+      description: >-
+        `wait=SECONDS` (RFC 7240) holds the answer until the run has ended or waits for a person, for at most that time and
+        at most an hour. It needs `runs:read`. A node may answer sooner, so check the run's status.
+      schema: {type: string}
+      example: wait=30
     CorrelationHeader:
       name: X-Correlation-Id
       in: header
@@ -82,6 +90,9 @@ components:
       schema: {type: string}
 
   headers:
+    PreferenceApplied:
+      description: "`wait=SECONDS`, if the node has waited as `Prefer` asked."
+      schema: {type: string}
     RequestId:
       description: Of this one exchange.
       required: true
@@ -339,7 +350,7 @@ components:
   schemas:
     Name:
       type: string
-      description: An identifier that people may choose.
+      description: An identifier of your choice, made of letters, digits, `.`, `_` and `-`.
       pattern: "^[A-Za-z0-9._-]{1,128}$"
       example: tnt_demo
     Id:
@@ -440,10 +451,13 @@ components:
             principal_id: {type: string, nullable: true}
         scopes: {type: array, nullable: true, items: {type: string, nullable: true}}
     ClaimedTenantId:
+      x-agentos-untyped: ignored unless a string
       description: "`tenant_id` in a request's body: left out, or the credential's own; another tenant's is 403."
     WantedCorrelationId:
+      x-agentos-untyped: ignored unless a string
       description: "`correlation_id` in a request's body: a well-formed string counts when the header is absent; anything else is as good as none."
     WantedTraceparent:
+      x-agentos-untyped: ignored unless a string
       description: "`traceparent` in a request's body: a string counts when the header is absent; an invalid one is replaced, never refused."
     ErrorCode:
       type: string
@@ -590,6 +604,38 @@ components:
         status: {type: string, enum: [ok]}
         service: {type: string, enum: [stack-a, stack-b, federation]}
         version: {type: string}
+        correlation_id: {type: string}
+    Planned:
+      type: object
+      description: Only for the action `:plan`. The ids of objects that the caller is going to put first; references to them are valid.
+      properties:
+        agents: {type: array, items: {type: string}}
+        tools: {type: array, items: {type: string}}
+        rulesets: {type: array, items: {type: string}}
+    PlanAnswer:
+      type: object
+      required: [plan, tenant_id, correlation_id]
+      properties:
+        plan:
+          type: object
+          required: [action, changes, effects]
+          properties:
+            action: {type: string, enum: [create, update, unchanged]}
+            changes:
+              type: array
+              items:
+                type: object
+                required: [member]
+                properties:
+                  member: {type: string, description: "Its path, such as `config.url`."}
+                  before: {x-agentos-untyped: any JSON, description: "The stored value, if there is one and the caller may read it."}
+                  after: {x-agentos-untyped: any JSON, description: "The new value, if there is one."}
+                  secret: {type: boolean, description: "It is a secret, so both values are left out."}
+            effects: {type: array, items: {type: string}, description: What the put does beside changing the definition.}
+            etag: {type: string, description: "That of the stored object, for `If-Match`."}
+            managed_by: {type: string, description: The set that the stored object belongs to.}
+        warnings: {type: array, items: {type: string}}
+        tenant_id: {$ref: "#/components/schemas/Name"}
         correlation_id: {type: string}
     NextCursor:
       type: string

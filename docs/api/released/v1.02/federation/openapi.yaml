@@ -55,6 +55,7 @@ paths:
         - {$ref: "#/components/parameters/Idle"}
         - {$ref: "#/components/parameters/FromCluster"}
         - {$ref: "#/components/parameters/ToCluster"}
+        - {$ref: "#/components/parameters/Instance"}
         - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
@@ -69,6 +70,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerInfoAnswer"}
@@ -85,6 +88,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -123,6 +128,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerInfoAnswer"}
@@ -139,6 +146,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -177,6 +186,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerCapabilitiesAnswer"}
@@ -193,6 +204,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -232,6 +245,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/PeerCapabilitiesAnswer"}
@@ -248,6 +263,8 @@ paths:
             ETag: {description: Names what is answered., schema: {type: string}}
             X-AgentOS-Ready: {description: "At the federation listener: whether the node takes new runs.", schema: {type: string, enum: ["true", "false"]}}
             X-AgentOS-Free-Slots: {description: "At the federation listener: how many runs it could begin at once.", schema: {type: integer, minimum: 0}}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
+            X-AgentOS-Duplicates: {description: "At the federation listener: CLUSTER_ID/STACK_ID of the nodes that were seen running twice.", schema: {type: string}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -768,6 +785,50 @@ paths:
         "508": {$ref: "../common.yaml#/components/responses/LoopDetected"}
 
   /v1/federation/runs/{run_id}/files/{file_id}:
+    get:
+      operationId: federationRunsGetFile
+      summary: Get a file of a forwarded run's output
+      description: The origin copies each file in `output.artifacts` before the run ends there.
+      tags: [runs]
+      security: [{peer: []}]
+      x-agentos-scope: runs:read
+      x-agentos-door: federation
+      parameters:
+        - {name: run_id, in: path, required: true, schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {name: file_id, in: path, required: true, schema: {$ref: "../common.yaml#/components/schemas/Name"}}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The bytes.
+          headers:
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Content-Disposition: {required: true, schema: {type: string}, description: "`attachment`, with the file's name."}
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
+            application/pdf:
+              schema: {type: string, format: binary}
+            image/png:
+              schema: {type: string, format: binary}
+            image/jpeg:
+              schema: {type: string, format: binary}
+            image/gif:
+              schema: {type: string, format: binary}
+            image/webp:
+              schema: {type: string, format: binary}
+            text/plain:
+              schema: {type: string, format: binary}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
     put:
       operationId: federationRunsPutFile
       summary: Send a piece of a file that a forwarded run has announced
@@ -2222,6 +2283,55 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /v1/federation/routes/{route_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/RouteId"
+    post:
+      operationId: routesPlan
+      tags: [routes]
+      summary: Show what a put of a route would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RoutePutRequest"}
+            examples:
+              one: {externalValue: examples/routes-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/routes-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/federation/routes:explain:
     post:
       operationId: routesExplain
@@ -2320,6 +2430,102 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/federation/statements:
+    get:
+      operationId: statementsListAll
+      summary: List a month's statements with all partners
+      description: One for each ledger that has runs in the month, also of revoked peerings.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: month
+          in: query
+          description: The current month when left out.
+          schema: {$ref: "#/components/schemas/StatementMonth"}
+        - name: format
+          in: query
+          description: "`csv` gives the rows alone, in the columns of FOCUS 1.2."
+          schema: {type: string, enum: [json, csv], default: json}
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Consistency"}
+        - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      responses:
+        "200":
+          description: The statements, by ledger id.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/StatementsAnswer"}
+              examples:
+                one: {externalValue: examples/statements-list-all.response.json}
+            text/csv:
+              schema: {type: string}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/federation/peerings/{peering_id}/adjustments:
+    parameters:
+      - {$ref: "#/components/parameters/PeeringId"}
+    put:
+      operationId: adjustmentsPropose
+      summary: Propose the amount that ends a line's dispute
+      description: >-
+        It replaces this side's earlier proposal for the line. Once the partner has proposed the same, both sign an adjustment line.
+        409 `conflict` if the line isn't disputed or has been adjusted, if the ledger isn't open, or if it has 100 proposals;
+        409 `unsupported_capability` below store version 10, or without the feature `settlement`.
+      tags: [receipts]
+      security: [{bearer: []}, {apiKey: []}]
+      x-agentos-scope: platform:admin
+      parameters:
+        - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
+        - {$ref: "../common.yaml#/components/parameters/CorrelationHeader"}
+        - {$ref: "../common.yaml#/components/parameters/Traceparent"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AdjustmentRequest"}
+            examples:
+              one: {externalValue: examples/adjustments-propose.request.json}
+      responses:
+        "200":
+          description: The proposal.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AdjustmentAnswer"}
+              examples:
+                one: {externalValue: examples/adjustments-propose.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
   /v1/federation/peerings/{peering_id}/pages:
     parameters:
       - {$ref: "#/components/parameters/PeeringId"}
@@ -2378,6 +2584,30 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
       parameters:
+        - name: tenant_id
+          in: query
+          description: The own tenant when left out. Only a platform administrator may name another.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - name: organization
+          in: query
+          description: Only runs with this partner.
+          schema: {type: string}
+        - name: agent_id
+          in: query
+          description: Only runs of this agent.
+          schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        - name: month
+          in: query
+          description: Only runs that completed in this month.
+          schema: {$ref: "#/components/schemas/StatementMonth"}
+        - name: state
+          in: query
+          description: Only lines in this state.
+          schema: {type: string, enum: [agreed, disputed, void, missing, unsettled]}
+        - name: role
+          in: query
+          description: Only runs that this cluster has sent, or executed.
+          schema: {type: string, enum: [origin, executor]}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
@@ -2427,6 +2657,7 @@ paths:
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            X-AgentOS-Instance: {description: "At the federation listener, for a caller with a certificate: the id of the node's process.", schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Health"}
@@ -2629,6 +2860,13 @@ components:
       in: header
       description: The id of the cluster that the caller is paired with. Another one than the node's is refused in the same way.
       schema: {type: string}
+    Instance:
+      name: X-AgentOS-Instance
+      in: header
+      description: >-
+        In any call at the federation listener: the id of the caller's process. While another process answers for the same node, the call
+        is refused with 503 and `details.reason: duplicate_identity`.
+      schema: {type: string}
     FederationAddresses:
       name: X-AgentOS-Federation-Addresses
       in: header
@@ -2721,7 +2959,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals`, `chat_input` and `input_messages` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals`, `chat_input`, `input_messages` and `settlement` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
@@ -3017,7 +3255,8 @@ components:
         remaining_ms: {type: integer, format: int64, description: "Of the run's time, above 0."}
         correlation_id: {type: string}
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
-        receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none."}
+        receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
+        settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array
@@ -3025,7 +3264,8 @@ components:
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
         multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
-        check_approvals: {type: boolean, nullable: true, description: "`true`: the run is refused if an entry of `tooling.require_approval` names no tool."}
+        conversation: {type: object, nullable: true, additionalProperties: true, description: "Set if the run is a turn of a conversation. Its `earlier_run_ids` are up to 8 previous turns that the receiver has had, the latest first."}
+        check_approvals: {type: boolean, nullable: true, description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
           type: array
@@ -3234,6 +3474,9 @@ components:
           properties:
             month: {$ref: "#/components/schemas/StatementMonth"}
             missing: {type: array, maxItems: 1001, items: {$ref: "#/components/schemas/StatementRow"}, description: Rows with the state missing.}
+            closing: {type: boolean, description: "The statement is wanted before it is due, because the peering ends."}
+        adjustments: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/Adjustment"}, description: The origin's proposals.}
+        close: {type: boolean, description: "Sent by an executor that is about to revoke the peering, to the origin."}
         stopped: {type: string, description: Why the origin has stopped the ledger.}
         returned: {type: array, maxItems: 16, items: {$ref: "#/components/schemas/SignedPage"}}
         authorities: {$ref: "#/components/schemas/SyncAuthorities"}
@@ -3623,6 +3866,7 @@ components:
         peering: {$ref: "#/components/schemas/Peering"}
         token: {type: string, description: "The invitation, under 2 KB of text; a secret. Shown once, and not in a replay."}
         expires_at: {type: string, format: date-time, pattern: "Z$", description: Of the invitation.}
+        warnings: {type: array, items: {type: string}, description: "Addresses of this cluster that the other side probably can't dial."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringAnswer:
@@ -3630,6 +3874,7 @@ components:
       required: [peering, tenant_id, correlation_id]
       properties:
         peering: {$ref: "#/components/schemas/Peering"}
+        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance. Addresses of this cluster that the other side probably can't dial."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringsAnswer:
@@ -3821,6 +4066,12 @@ components:
         description: {type: string, maxLength: 4096}
         input_schema: {type: object, additionalProperties: true}
         output_schema: {type: object, additionalProperties: true}
+        outside_agent:
+          type: object
+          description: Set if an outside agent does the work. It doesn't stream, call the client's tools or read an output schema. The digest doesn't cover this.
+          required: [file_types]
+          properties:
+            file_types: {type: array, maxItems: 32, items: {type: string}, description: The media types of the files that it takes.}
     OfferSummary:
       type: object
       description: An offer to the tenant `tenant_id` of the calling organisation.
@@ -3833,6 +4084,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
+        unavailable: {type: boolean, description: "The agent lacks its model, ruleset or only tool. Only in the response for one `agent_id`."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]
@@ -3882,8 +4134,8 @@ components:
             no_files: {type: boolean, default: false, description: The tool doesn't send the calling run's files.}
             history: {type: boolean, default: false, description: The tool's calls in one run are a conversation.}
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
-            announced: {type: boolean, default: false, description: Also accepts the announced terms.}
-            policy_id: {type: string, description: The ruleset that redacts what is sent; `pol_default` for a new route.}
+            announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
+            policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             no_redact: {type: boolean, default: false}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             expect_announced: {$ref: "../common.yaml#/components/schemas/Terms"}
@@ -3929,6 +4181,8 @@ components:
         local: {type: boolean, enum: [true]}
         weight: {type: integer, minimum: 0, maximum: 1000, description: The share of runs that go here. With 0 it takes what no other can.}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+        announced: {$ref: "#/components/schemas/AnnouncedTerms"}
+        redact: {type: string, description: Replaces the route's ruleset for this target; the empty string is none.}
         pinned: {$ref: "#/components/schemas/OfferDetails"}
         tool_id: {type: string, description: The tool that has the pinned details.}
     Route:
@@ -3949,6 +4203,7 @@ components:
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     RoutePutRequest:
       type: object
       required: [route]
@@ -3978,10 +4233,12 @@ components:
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
         traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     RouteAnswer:
       type: object
       required: [route, tenant_id, correlation_id]
@@ -4064,41 +4321,7 @@ components:
       description: A receipt. Its readable members and its signatures repeat what the proof proves.
       required: [receipt, signatures, proof]
       properties:
-        receipt:
-          type: object
-          required:
-            - receipt_id
-            - run_id
-            - tenant_id
-            - origin
-            - executor
-            - agent_id
-            - input_sha256
-            - output_sha256
-            - events_sha256
-            - usage
-            - cost_usd
-            - started_at
-            - completed_at
-            - status
-          properties:
-            receipt_id: {$ref: "../common.yaml#/components/schemas/Id"}
-            run_id: {$ref: "../common.yaml#/components/schemas/Id"}
-            tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
-            origin: {type: string, description: The trust domain that forwarded the run.}
-            executor: {type: string, description: The trust domain that ran it.}
-            agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
-            input_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
-            output_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
-            events_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
-            usage: {$ref: "../common.yaml#/components/schemas/Usage"}
-            cost_usd: {type: number, minimum: 0}
-            started_at: {$ref: "../common.yaml#/components/schemas/Time"}
-            completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
-            status: {type: string, enum: [completed, failed, canceled]}
-            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
-            dispute: {type: string, description: Why the origin disputes the line.}
-            prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
+        receipt: {$ref: "#/components/schemas/ReceiptSummary"}
         signatures:
           type: array
           items:
@@ -4110,6 +4333,65 @@ components:
               alg: {type: string}
               sig: {type: string}
         proof: {$ref: "../common.yaml#/components/schemas/ReceiptProof"}
+    ReceiptSummary:
+      type: object
+      required:
+        - receipt_id
+        - run_id
+        - tenant_id
+        - origin
+        - executor
+        - agent_id
+        - input_sha256
+        - output_sha256
+        - events_sha256
+        - usage
+        - cost_usd
+        - started_at
+        - completed_at
+        - status
+      properties:
+        receipt_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        origin: {type: string, description: The trust domain that forwarded the run.}
+        executor: {type: string, description: The trust domain that ran it.}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        input_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        output_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        events_sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
+        usage: {$ref: "../common.yaml#/components/schemas/Usage"}
+        cost_usd: {type: number, minimum: 0}
+        started_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        status: {type: string, enum: [completed, failed, canceled]}
+        state: {type: string, enum: [agreed, disputed, unsettled, void, missing], description: It is unsettled until the origin has countersigned. Only a line without a receipt can be missing.}
+        dispute: {type: string, description: Why the origin disputes the line.}
+        adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
+        prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
+    Adjustment:
+      type: object
+      description: The place of a disputed line in its ledger, and the amount that ends the dispute.
+      required: [page, position, amount]
+      properties:
+        page: {type: integer, format: int64}
+        position: {type: integer}
+        amount: {$ref: "#/components/schemas/NanoDollars"}
+    AdjustmentRequest:
+      type: object
+      required: [ledger_id, page, position, amount]
+      properties:
+        ledger_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        page: {type: integer, format: int64, minimum: 1}
+        position: {type: integer, minimum: 0, maximum: 999}
+        amount: {type: string, pattern: "^[0-9]{1,16}$", description: "In nano-dollars, at most 10¹⁵."}
+    AdjustmentAnswer:
+      type: object
+      required: [adjustment, tenant_id, correlation_id]
+      properties:
+        adjustment: {$ref: "#/components/schemas/Adjustment"}
+        correlation_id: {type: string}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     NanoDollars: {type: string, pattern: "^(0|[1-9][0-9]{0,18})$"}
     SignedPage:
       type: object
@@ -4149,7 +4431,7 @@ components:
       description: A row of an earlier month than the statement's is a correction.
       required: [state, month, origin_tenant, executor_tenant, agent_id, runs, input_tokens, output_tokens, amount]
       properties:
-        state: {type: string, enum: [agreed, disputed, missing, unsettled]}
+        state: {type: string, enum: [agreed, disputed, missing, unsettled, void]}
         month: {$ref: "#/components/schemas/StatementMonth"}
         origin_tenant: {type: string}
         executor_tenant: {type: string}
@@ -4163,6 +4445,7 @@ components:
             per_million_input: {$ref: "#/components/schemas/NanoDollars"}
             per_million_output: {$ref: "#/components/schemas/NanoDollars"}
             cap: {$ref: "#/components/schemas/NanoDollars"}
+        basis: {type: string, enum: [without_fee, capped, adjustment], description: "Why the terms are not the offer's, but the prices that were applied."}
         runs: {type: integer, format: int64, minimum: 1}
         input_tokens: {type: integer, format: int64, minimum: 0}
         output_tokens: {type: integer, format: int64, minimum: 0}
@@ -4204,8 +4487,21 @@ components:
                   disputed: {$ref: "#/components/schemas/StatementTotal"}
                   missing: {$ref: "#/components/schemas/StatementTotal"}
                   unsettled: {$ref: "#/components/schemas/StatementTotal"}
+                  void: {$ref: "#/components/schemas/StatementTotal"}
               problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
               statement: {$ref: "#/components/schemas/Statement"}
+              proposals:
+                type: array
+                description: This side's adjustments in the ledger that wait for the partner, of any month.
+                items:
+                  type: object
+                  required: [page, position, amount, run_id, expires_at]
+                  properties:
+                    page: {type: integer, format: int64}
+                    position: {type: integer}
+                    amount: {$ref: "#/components/schemas/NanoDollars"}
+                    run_id: {type: string}
+                    expires_at: {$ref: "../common.yaml#/components/schemas/Time"}
         manifest:
           type: object
           description: The file manifest.json of an export, signed by the node that responds.
@@ -4221,6 +4517,10 @@ components:
       required: [receipts, next_cursor, tenant_id, correlation_id]
       properties:
         receipts: {type: array, items: {$ref: "#/components/schemas/SignedReceipt"}}
+        unsigned_lines:
+          type: array
+          description: This side's own lines that are on no page. They count towards the limit.
+          items: {$ref: "#/components/schemas/ReceiptSummary"}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}

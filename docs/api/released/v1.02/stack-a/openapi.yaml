@@ -59,6 +59,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/AgentId"
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -71,13 +72,14 @@ paths:
               text: {externalValue: examples/runs-create.request.json}
       responses:
         "201":
-          description: The run, queued.
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/RunAnswer"}
@@ -91,6 +93,7 @@ paths:
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
             Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
           content:
             application/json:
@@ -148,6 +151,10 @@ paths:
             type: array
             maxItems: 32
             items: {type: string, pattern: "^[^:]{1,128}:.{0,256}$"}
+        - name: failed_calls
+          in: query
+          description: Only runs with a tool call that has failed, timed out or been denied. A page may be empty and still have a cursor.
+          schema: {type: boolean}
         - name: parent_run_id
           in: query
           description: Only runs that calls of this run created.
@@ -181,6 +188,49 @@ paths:
               schema: {$ref: "#/components/schemas/RunList"}
               examples:
                 runs: {externalValue: examples/runs-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/run-stats:
+    get:
+      operationId: runStatsGet
+      tags: [runs]
+      summary: Count the tenant's runs by status, and measure their latency
+      description: Replays, candidates and the runs of `agentos validate` are left out of the newest 200 runs of each status.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - name: from
+          in: query
+          description: Ended runs count if they were created then or later. The default is 24 hours ago.
+          schema: {type: string, format: date-time}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The statistics.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunStatsAnswer"}
+              examples:
+                stats: {externalValue: examples/run-stats-get.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -266,6 +316,73 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/runs/{run_id}:replay:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    post:
+      operationId: runsReplay
+      tags: [runs]
+      summary: Repeat an ended run without calling a tool
+      description: Models are called, and the results of tools come from the journal of that run. It also needs `runs:read`, and `agents:write` for a candidate.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunReplay"}
+            examples:
+              one: {externalValue: examples/runs-replay.request.json}
+      responses:
+        "201":
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-replay.response.json}
+        "200":
+          description: The run that this idempotency key made before, as it is now.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-replay.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -758,6 +875,55 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/agents/{agent_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    post:
+      operationId: agentsPlan
+      tags: [agents]
+      summary: Show what a put of an agent would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: agents:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AgentPut"}
+            examples:
+              one: {externalValue: examples/agents-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/agents-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/agents/{agent_id}/revisions:
     parameters:
       - $ref: "#/components/parameters/AgentId"
@@ -842,6 +1008,73 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/agents/{agent_id}:try:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    post:
+      operationId: agentsTry
+      tags: [agents]
+      summary: Create a run with a candidate definition
+      description: The agent stays as it is, and need not exist. The run is executed in this cluster, and its tools are live. It also needs `runs:create`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: agents:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AgentTry"}
+            examples:
+              one: {externalValue: examples/agents-try.request.json}
+      responses:
+        "201":
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/agents-try.response.json}
+        "200":
+          description: The run that this idempotency key made before, as it is now.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/agents-try.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1022,6 +1255,55 @@ paths:
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsPlan
+      tags: [tools]
+      summary: Show what a put of a tool would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolPut"}
+            examples:
+              one: {externalValue: examples/tools-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/tools-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -1626,6 +1908,55 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/webhooks/{webhook_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/WebhookId"
+    post:
+      operationId: webhooksPlan
+      tags: [webhooks]
+      summary: Show what a put of a webhook would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/WebhookPut"}
+            examples:
+              one: {externalValue: examples/webhooks-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/webhooks-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/webhooks/{webhook_id}/deliveries:
     parameters:
       - $ref: "#/components/parameters/WebhookId"
@@ -1890,6 +2221,55 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/schedules/{schedule_id}:plan:
+    parameters:
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesPlan
+      tags: [schedules]
+      summary: Show what a put of a schedule would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SchedulePut"}
+            examples:
+              one: {externalValue: examples/schedules-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/schedules-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/schedules/{schedule_id}:pause:
     parameters:
       - $ref: "#/components/parameters/ScheduleId"
@@ -2136,6 +2516,48 @@ paths:
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/memory/{ns}:
+    get:
+      operationId: memoryList
+      tags: [memory]
+      summary: List the values of a namespace, by key
+      description: A page ends early once its values exceed 8 MiB.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: memory:read
+      parameters:
+        - $ref: "#/components/parameters/Namespace"
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of values.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemoryList"}
+              examples:
+                memories: {externalValue: examples/memory-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -3181,6 +3603,10 @@ paths:
         - apiKey: []
       x-agentos-scope: platform:admin
       parameters:
+        - name: brief
+          in: query
+          description: Leave out `run_storage`, which takes longer the more tenants there are.
+          schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/Consistency"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
@@ -4614,6 +5040,177 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/file-bucket:
+    get:
+      operationId: fileBucketGet
+      tags: [admin]
+      summary: Show the file bucket, and count its files
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The bucket.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: fileBucketPut
+      tags: [admin]
+      summary: Keep the bytes of new files in a bucket
+      description: >-
+        The node first writes, reads and deletes an object there. The cluster has to use store version 13.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/FileBucketPut"}
+            examples:
+              one: {externalValue: examples/file-bucket-put.request.json}
+      responses:
+        "200":
+          description: The bucket.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-put.response.json}
+        "201":
+          description: The bucket.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: fileBucketDelete
+      tags: [admin]
+      summary: Stop using a bucket that holds no files
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: The members store new files again.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/file-bucket:move:
+    post:
+      operationId: fileBucketMove
+      tags: [admin]
+      summary: Move files to the bucket for about ten seconds
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The bucket. Repeat the call until `embedded_files` is 0.
+          headers:
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-move.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/admin/backup:
     post:
       operationId: backupCreate
@@ -5204,6 +5801,7 @@ components:
       enum: [queued, running, completed, failed, canceled]
     Priority:
       type: string
+      description: "Queued runs with a higher priority start first. Default: `normal`."
       enum: [low, normal, high]
     ToolId:
       type: string
@@ -5378,6 +5976,9 @@ components:
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         receipt_id: {$ref: "../common.yaml#/components/schemas/Id"}
         correlation_id: {type: string, description: Of the request that made it.}
+        agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
+        candidate: {type: boolean, description: It has its own definition in place of the agent's.}
+        replay_of: {type: string, description: The run that it replays.}
     ChildRun:
       type: object
       description: A run that a call of an agent created.
@@ -5387,6 +5988,8 @@ components:
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
         status: {$ref: "#/components/schemas/RunStatus"}
         organization: {type: string, description: Which executes it.}
+        created_at: {type: string, format: date-time}
+        completed_at: {type: string, format: date-time, description: Absent until it has ended.}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         waiting: {$ref: "#/components/schemas/Waiting"}
         children: {type: array, items: {$ref: "#/components/schemas/ChildRun"}}
@@ -5416,7 +6019,7 @@ components:
       properties:
         tool_call_id: {type: string, minLength: 1, maxLength: 1024}
         name: {type: string, minLength: 1, maxLength: 128}
-        arguments: {description: What the tool is to be called with.}
+        arguments: {x-agentos-untyped: any JSON, description: What the tool is to be called with.}
     InputParameters:
       type: object
       description: Settings for each model call of the run. The agent's own take precedence.
@@ -5473,7 +6076,7 @@ components:
         needs: {$ref: "#/components/schemas/CallNeeds"}
         run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
-        input: {description: What the tool is to be called with.}
+        input: {x-agentos-untyped: any JSON, description: What the tool is to be called with.}
         requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
         until: {type: string, format: date-time, pattern: "Z$", description: When it ends by itself.}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "In lists: when any outcome comes too late, since the call or its run has ended."}
@@ -5499,8 +6102,8 @@ components:
             at: {$ref: "../common.yaml#/components/schemas/Time"}
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string}
-            input: {description: "Of an approval: the input as the approver has edited it."}
-            output: {description: "Of an answer: what was answered."}
+            input: {x-agentos-untyped: any JSON, description: "Of an approval: the input as the approver has edited it."}
+            output: {x-agentos-untyped: any JSON, description: "Of an answer: what was answered."}
             error: {$ref: "#/components/schemas/CallError"}
     CallError:
       type: object
@@ -5533,8 +6136,8 @@ components:
           properties:
             decision: {type: string, enum: [approve, deny]}
             reason: {type: string, maxLength: 4096, description: "With a decision: why."}
-            input: {description: "With `approve`: replaces the call's whole input. It has to fit the tool's schema; at most 128 KiB."}
-            output: {description: "Any JSON, at most 256 KiB."}
+            input: {x-agentos-untyped: any JSON, description: "With `approve`: replaces the call's whole input. It has to fit the tool's schema; at most 128 KiB."}
+            output: {x-agentos-untyped: any JSON, description: "Any JSON, at most 256 KiB."}
             error: {$ref: "#/components/schemas/CallError"}
             session_lost: {type: boolean, description: "From a tool worker: the call was made in a new session, because the run's former one is gone."}
             images: {type: array, items: {type: string, format: byte}, description: "From a tool worker: the images that `output` describes."}
@@ -5549,7 +6152,7 @@ components:
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
         peer: {type: string, description: "The organisation that gives the outcome, if another one does."}
         parent_call_id: {type: string, description: "In events, of a call of a run below this one: the call that leads there."}
-        input: {description: "In events: what the tool's server asks, or the input of a call below."}
+        input: {x-agentos-untyped: any JSON, description: "In events: what the tool's server asks, or the input of a call below."}
         separate_approver: {type: boolean, description: "In events: the requester may not approve the call."}
     Waiting:
       type: object
@@ -5624,9 +6227,9 @@ components:
       properties:
         type: {type: string, enum: [text, json]}
         text: {type: string}
-        value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
+        value: {x-agentos-untyped: any JSON, description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: What it made beside the text.}
+        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunOutputOrNull:
       type: object
@@ -5636,9 +6239,9 @@ components:
       properties:
         type: {type: string, enum: [text, json]}
         text: {type: string}
-        value: {description: "The output of type `json` itself, which fits the run's `output_schema`."}
+        value: {x-agentos-untyped: any JSON, description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: What it made beside the text.}
+        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
     RunError:
       type: object
@@ -5721,6 +6324,31 @@ components:
       properties:
         runs: {type: array, items: {$ref: "#/components/schemas/Run"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    RunStatsAnswer:
+      type: object
+      required: [run_stats, tenant_id, correlation_id]
+      properties:
+        run_stats:
+          type: object
+          required: [from, queued, running, completed, failed, canceled, count_limit, latency]
+          properties:
+            from: {type: string, format: date-time}
+            queued: {type: integer, minimum: 0, description: Whenever they were created.}
+            running: {type: integer, minimum: 0, description: "Whenever they were created, including those that wait."}
+            completed: {type: integer, minimum: 0}
+            failed: {type: integer, minimum: 0}
+            canceled: {type: integer, minimum: 0}
+            count_limit: {type: integer, minimum: 1, description: The number at which each count stops.}
+            latency:
+              type: object
+              description: The time from creation to completion of the newest completed runs.
+              required: [runs, p50_ms, p95_ms]
+              properties:
+                runs: {type: integer, minimum: 0, description: How many runs were measured.}
+                p50_ms: {type: integer, format: int64, minimum: 0}
+                p95_ms: {type: integer, format: int64, minimum: 0}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     DryRunAnswer:
@@ -5822,8 +6450,9 @@ components:
             started_at: {$ref: "../common.yaml#/components/schemas/Time"}
             completed_at: {$ref: "../common.yaml#/components/schemas/Time"}
             status: {type: string, enum: [completed, failed, canceled]}
-            state: {type: string, enum: [agreed, disputed, unsettled], description: It is unsettled until the origin has countersigned.}
+            state: {type: string, enum: [agreed, disputed, unsettled, void], description: It is unsettled until the origin has countersigned.}
             dispute: {type: string, description: Why the origin disputes the line.}
+            adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
             prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
           type: array
@@ -6214,9 +6843,10 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
-        input: {description: "Any JSON, null too."}
+        input: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        calls_agent: {type: boolean, description: Stands for `child_run_id` in a withheld journal.}
         price_usd: {type: number, minimum: 0, description: What is reserved for the call of an outside agent.}
     ToolCallCompletedPayload:
       type: object
@@ -6226,7 +6856,7 @@ components:
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {type: string}
         status: {type: string, enum: [ok, error, timeout, denied]}
-        output: {description: Any JSON; null when there is none.}
+        output: {x-agentos-untyped: any JSON, description: Any JSON; null when there is none.}
         truncated: {type: boolean, description: The output was longer than 256 KiB; here is its beginning.}
         session_lost: {type: boolean, description: "The call was made in a new session with its MCP server, because the run's former one is gone."}
         images:
@@ -6250,7 +6880,7 @@ components:
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         decision: {type: string, enum: [approve, deny]}
         by: {type: string, description: The principal who decided.}
-        input: {description: "The input with which the call is made, if the approver has edited it."}
+        input: {x-agentos-untyped: any JSON, description: "The input with which the call is made, if the approver has edited it."}
         reason: {type: string, nullable: true}
     ToolCallAnsweredPayload:
       type: object
@@ -6259,7 +6889,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         by: {type: string, description: The principal who answered.}
-        output: {description: "The answer, any JSON value. The call goes on with it."}
+        output: {x-agentos-untyped: any JSON, description: "The answer, any JSON value. The call goes on with it."}
     RunWaitingPayload:
       type: object
       required: [calls]
@@ -6315,6 +6945,7 @@ components:
             model: {type: string}
             node: {type: string}
             fallback_used: {type: boolean}
+            ignored_fields: {type: array, items: {type: string}, description: "The parameters that the model did not get."}
             attempts:
               type: array
               description: Tries that did not give the answer.
@@ -6348,7 +6979,7 @@ components:
                   tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
                   tool_id: {type: string}
                   name: {type: string, description: As models see the tool.}
-                  arguments: {description: Any JSON; null when they could not be used.}
+                  arguments: {x-agentos-untyped: any JSON, description: Any JSON; null when they could not be used.}
                   unfit: {type: string, description: Why they could not be used.}
                   restored: {$ref: "#/components/schemas/RestoredValues"}
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
@@ -6391,6 +7022,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
+        fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunCanceledPayload:
@@ -6400,23 +7032,24 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
+        fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
 
     # Agents.
     RunDefaults:
       type: object
-      description: Run options of runs that leave them out.
+      description: "Defaults for the `run_options` that a run request leaves out."
       properties:
         priority: {$ref: "#/components/schemas/Priority"}
-        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000}
-        max_steps: {type: integer, minimum: 1, maximum: 1000}
-        stream_events: {type: boolean}
-        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000}
-        max_parallel_calls: {type: integer, minimum: 1, maximum: 16}
-        max_hops: {type: integer, minimum: 0, maximum: 3}
-        max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
-        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
+        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. Then it fails with `timeout`. Default: `180000`."}
+        max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. Then it fails with `step_limit`. Default: `30`."}
+        stream_events: {type: boolean, description: "With `false`, the journal has no `model.delta` events. Default: `true`."}
+        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How much time a run may add to `timeout_ms` while it waits for calls, such as approvals and answers. It doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
+        max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one at a time unless both organisations support `run_waiting`. Default: `1`."}
+        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations a run and its child runs may cross. Setting it allows a partner's agent to subcontract within this limit. Without it a run may cross three, but a partner's agent may subcontract only if the accepted offer says so."}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs, in US dollars. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: "Limit on the input and output tokens of a run and its child runs. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
     AgentPut:
       type: object
       required: [agent]
@@ -6424,51 +7057,55 @@ components:
         agent:
           type: object
           properties:
-            name: {type: string, maxLength: 256, description: The id when it is left out.}
-            description: {type: string, maxLength: 4096}
-            version: {type: string, maxLength: 256}
+            name: {type: string, maxLength: 256, description: "The display name. Default: the agent's id."}
+            description: {type: string, maxLength: 4096, description: "What the agent does. Its A2A card and its offers show this text."}
+            version: {type: string, maxLength: 256, description: "A version label of your choice. It is independent of the agent's revisions."}
             status:
               type: string
               enum: [active, inactive, deprecated]
               default: active
-              description: An inactive agent takes no runs; a deprecated one does.
+              description: "An `inactive` agent accepts no runs. A `deprecated` agent still does."
             model_ref:
               type: string
               maxLength: 256
               pattern: '^\S*$'
               default: tier:fast
-              description: "`tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`."
-            instructions: {type: string, maxLength: 65536}
+              description: "The model that the agent uses: `tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`."
+            instructions: {type: string, maxLength: 65536, description: "The system prompt of each model call."}
             tool_ids:
               type: array
+              description: "The tools that the agent may call, such as `tool.echo`. The id of an MCP server stands for all its tools."
               nullable: true
               maxItems: 128
               uniqueItems: true
               items: {$ref: "#/components/schemas/ToolId"}
             run_defaults: {$ref: "#/components/schemas/RunDefaults"}
-            policy_id: {type: string, nullable: true, pattern: "^[A-Za-z0-9._-]{0,128}$", description: The ruleset of its runs; the tenant's default when it is left out.}
+            policy_id: {type: string, nullable: true, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The ruleset that applies to the agent's runs. Default: the tenant's default ruleset."}
             input_schema:
               type: object
               nullable: true
               additionalProperties: true
-              description: JSON Schema that the inputs of its runs have to fit, at most 64 KiB.
-            only_tool: {type: string, description: "The tool that each run calls once with its input, without asking a model."}
+              description: "A JSON Schema of at most 64 KiB. A run is refused unless its input text is JSON that matches, or matches when wrapped as `{\"text\": …}`."
+            only_tool: {type: string, description: "A tool that each run calls once with its input, without a model. The call's output or error ends the run. `tool_ids` must be left out or name only this tool."}
             output_schema:
               type: object
               nullable: true
               additionalProperties: true
-              description: JSON Schema that the answers of its runs have to fit, at most 64 KiB.
-            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: The temperature of its model calls; the model's default when it is left out.}
-            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: How long its model thinks; the model's default when it is left out.}
-            timezone: {type: string, description: "An IANA time zone, such as Europe/Berlin. If it is set, the model is told the date in this zone."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: Whose memory the built-in tools of its runs use.}
-            summarize_context: {type: boolean, description: Its runs summarise what no longer fits the model's context.}
+              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. A run's own `output_schema` takes precedence."
+            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. A model that rejects it is called without it. Default: the model's."}
+            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. A model that rejects it is called without it. Default: the model's."}
+            timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share the memory of `tool.kv.get` and `tool.kv.put`. `run`: none, and it is deleted when the run ends. `user`: runs with the same `context.user_id`, which is then required. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: all runs."}
+            summarize_context: {type: boolean, description: "When the history no longer fits the model's context window, the model summarises the part that is trimmed. Each summary counts as a step. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
               type: string
               enum: [none, tenant, public]
               default: none
-              description: Who sees its card for the Agent2Agent protocol. Messages need a credential of the tenant in any case.
+              description: "Who can read the agent's Agent2Agent (A2A) card. With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
+            pin_runs: {type: boolean, description: "Each run keeps the revision with which it was created, also after a wait. Tools, rights and the ruleset are still the present ones."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     Agent:
       type: object
       required:
@@ -6510,13 +7147,15 @@ components:
         run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
+        pin_runs: {type: boolean, description: Each of its runs keeps the revision with which it was created.}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     A2ARequest:
       type: object
       description: A request of JSON-RPC 2.0. The protocol describes its parameters.
       required: [jsonrpc, method]
       properties:
         jsonrpc: {type: string, enum: ["2.0"]}
-        id: {description: A string or a number. Each response repeats it.}
+        id: {x-agentos-untyped: string or number, description: A string or a number. Each response repeats it.}
         method: {type: string}
         params: {type: object, additionalProperties: true}
     A2AResponse:
@@ -6547,7 +7186,7 @@ components:
       required: [jsonrpc, method]
       properties:
         jsonrpc: {type: string, enum: ["2.0"]}
-        id: {description: A string or a number.}
+        id: {x-agentos-untyped: string or number, description: A string or a number.}
         method: {type: string}
         params: {type: object, additionalProperties: true}
     MCPMessage:
@@ -6556,7 +7195,7 @@ components:
       required: [jsonrpc]
       properties:
         jsonrpc: {type: string, enum: ["2.0"]}
-        id: {description: That of the request.}
+        id: {x-agentos-untyped: string or number, description: That of the request.}
         result: {type: object, additionalProperties: true}
         error: {type: object, additionalProperties: true}
         method: {type: string}
@@ -6592,6 +7231,29 @@ components:
           required: [revision]
           properties:
             revision: {type: integer, format: int64, minimum: 1}
+    Candidate:
+      type: object
+      description: An agent's definition, with the members of a put.
+      additionalProperties: true
+    AgentTry:
+      type: object
+      required: [agent, run_request]
+      properties:
+        agent: {$ref: "#/components/schemas/Candidate"}
+        run_request: {type: object, description: The body of a create request., additionalProperties: true}
+    RunReplay:
+      type: object
+      properties:
+        replay:
+          type: object
+          properties:
+            agent: {$ref: "#/components/schemas/Candidate"}
+            loose_tools:
+              type: array
+              description: Tools whose calls get their next recorded result whatever the arguments.
+              maxItems: 128
+              items: {$ref: "#/components/schemas/ToolId"}
+            max_cost_usd: {type: number, minimum: 0, description: Lowers the limit of the source's request or of the definition.}
     RevisionList:
       type: object
       required: [revisions, next_cursor, tenant_id, correlation_id]
@@ -6638,6 +7300,7 @@ components:
       required: [agent, tenant_id, correlation_id]
       properties:
         agent: {$ref: "#/components/schemas/ListedAgent"}
+        warnings: {type: array, items: {type: string}, description: "What the agent lacks, as after a put."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     AgentList:
@@ -6658,54 +7321,61 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp, a2a], description: "A node that is part of another program may know further kinds."}
-            description: {type: string, maxLength: 4096}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search], description: "`search`: a search of the memory. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
+            description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server have their own descriptions."}
             input_schema:
               type: object
               nullable: true
-              description: A JSON Schema of what the tool takes, at most 64 KiB. Any object when it is left out.
+              description: "A JSON Schema of at most 64 KiB that each call's input must match. Default: any object; `{text}` for `agent` and `a2a`; `{query}` for `search`, whose other properties filter by metadata."
               additionalProperties: true
-            idempotent: {type: boolean, default: false, description: "The tool keeps `Idempotency-Key`, so that a call may be made again."}
-            approval: {type: string, enum: [never, always], default: never, description: Whether each call waits for an approval.}
-            separate_approver: {type: boolean, nullable: true, description: "`true`, beside `approval: always`: the requester of a call may not approve it."}
-            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: How long a call waits for its outcome at most.}
+            idempotent: {type: boolean, default: false, description: "Repeating a call is safe, for example because the tool honours `Idempotency-Key`. Only then is a call with an unknown outcome retried."}
+            approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
+            separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
+            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
             config: {$ref: "#/components/schemas/ToolConfig"}
+            send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent` and `search`. Default: `false`."}
+            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id` or `partner`."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
       type: string
       description: The name under which workers fetch calls.
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "Of kind `http`: an endpoint that each call is POSTed to. Of kind `worker`: the queue from which tool workers fetch the calls. Of kind `mcp`: a server, by its URL or by the queue of a worker that reaches it. Of kind `agent`: an agent, of which each call creates a run. Of kind `a2a`: an outside agent, by its `url`. One of `url`, `queue` and `agent_id` is needed. At most 16 KiB."
+      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. The fields of other kinds are ignored, whatever their values."
       properties:
-        queue: {type: string, nullable: true, description: "Of kind `worker`: the name under which workers fetch the calls, 1 to 128 letters, digits, '.', '_' and '-'."}
-        agent_id: {type: string, nullable: true, description: "Of kind `agent`: the agent's id. It may be one that a route leads to."}
-        files: {type: boolean, nullable: true, description: "Of kind `agent`: `true` gives the agent the files of the calling run and its conversation."}
-        history: {type: boolean, nullable: true, description: "Of kind `agent`: `true` makes the tool's calls in one run the turns of one conversation."}
-        organization: {type: string, nullable: true, description: "Of kind `agent`: the only organisation that may execute the agent."}
-        output_schema: {type: object, nullable: true, additionalProperties: true, description: "Of kind `agent`: the JSON Schema that the agent's answer has to fit. It may have 64 KiB beside the rest."}
-        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "Absolute, http or https, without user and password."}
-        signing_secret: {type: string, description: "What the calls are signed with. It is shown as `********`."}
+        queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`."}
+        agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
+        files: {type: boolean, nullable: true, description: "For `agent`: the child run gets the files of the calling run and its conversation. Default: `false`."}
+        history: {type: boolean, nullable: true, description: "For `agent`: the tool's calls within one run form one conversation. Default: `false`."}
+        organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the child run."}
+        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the child run's answer must match. It may have 64 KiB in addition to the rest of `config`."}
+        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
+        signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
-          description: Sent with each call. Their values are shown as `********`, since any may be a credential.
+          description: "For a tool with a `url`: HTTP headers to send with each request. Responses show their values as `********`."
           additionalProperties: {type: string}
-        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take, with `worker` from the fetch on; 0 is 30 s. With a `url`, at most 10 minutes count."}
+        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. With a `url` it is capped at 10 minutes. With a `queue` it counts from the worker's fetch. For `a2a` it limits the wait for the response to a message, by default only by the run's deadline."}
         oauth:
           type: object
           nullable: true
           additionalProperties: true
-          description: "Of kind `mcp` with a `url`: an object with `grant` (`authorization_code`, the default, or `client_credentials`), `client_id`, `client_secret` or `private_key` (shown as `********`), `scopes` and `issuer`, all optional. Other kinds ignore it."
-        max_data_classification: {type: string, nullable: true, description: "Of kind `a2a`, where it is required: the highest class of runs that have the tool; `public`, `internal`, `confidential` or `restricted`."}
-        region: {type: string, nullable: true, description: "Of kind `a2a`: where the agent keeps data. Runs that are bound to any other region lack the tool."}
-        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "Of kind `a2a`: a list of other hosts that the card may name, each as `host` or `host:port`."}
-        card_key: {type: string, nullable: true, description: "Of kind `a2a`: public keys, in PEM or as a JWK or JWK set, of which one must have signed the card."}
-        per_call_usd: {type: number, nullable: true, description: "Of kind `a2a`: the amount that each call counts against limits and budgets."}
+          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept."
+        max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
+        region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one."}
+        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
+        card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card."}
+        per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
+        namespace: {type: string, nullable: true, description: "For `search`: the namespace, which can't be `kv` or below it. Without one, the run's memory is searched, by its agent's `memory_owner`."}
+        mode: {type: string, nullable: true, description: "For `search`: `keyword`, `vector` or `hybrid`. Default: `hybrid`."}
+        limit: {type: integer, nullable: true, description: "For `search`: the most results, up to 50. Default: 5."}
         tools:
           type: object
           nullable: true
           additionalProperties: true
-          description: "Of kind `mcp`: an object with the server's names of tools; each has `idempotent` and `approval` where they differ from those of the server. Other kinds ignore it."
+          description: "For `mcp`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -6713,7 +7383,7 @@ components:
         tool_id: {$ref: "#/components/schemas/ToolId"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string, description: "As models see it: the id without `tool.`, with `_` for dots."}
-        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a]}
+        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a, search]}
         description: {type: string}
         input_schema:
           type: object
@@ -6724,6 +7394,8 @@ components:
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
         separate_approver: {type: boolean}
+        send_caller: {type: boolean}
+        bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner]}}
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
@@ -6765,7 +7437,9 @@ components:
             binding: {type: string, description: "`JSONRPC` or `HTTP+JSON`."}
             protocol_version: {type: string, description: "`1.0` or `0.3`."}
             tenant: {type: string}
+            input_modes: {type: array, maxItems: 32, items: {type: string}, description: The media types that the agent takes.}
         server: {$ref: "#/components/schemas/ToolId"}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     ToolRefresh:
       type: object
       required: [tool, changes, tenant_id, correlation_id]
@@ -6861,6 +7535,7 @@ components:
               at: {type: string, format: date-time}
               reason: {type: string}
         next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     Overlap:
       type: string
       enum: [skip, enqueue, cancel, allow]
@@ -6879,6 +7554,8 @@ components:
             timezone: {type: string, default: UTC, example: Europe/Berlin}
             overlap: {$ref: "#/components/schemas/Overlap"}
             catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ScheduleAnswer:
       type: object
       required: [schedule, tenant_id, correlation_id]
@@ -6940,6 +7617,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     WebhookPut:
       type: object
       required: [webhook]
@@ -6956,6 +7634,8 @@ components:
               description: Only runs that have these labels.
               maxProperties: 16
               additionalProperties: {type: string, maxLength: 256}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     WebhookAnswer:
       type: object
       required: [webhook, tenant_id, correlation_id]
@@ -7065,9 +7745,20 @@ components:
         tool_call_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tool_id: {$ref: "#/components/schemas/ToolId"}
         name: {type: string, description: What the MCP server behind the worker calls the tool.}
-        input: {description: What the tool is called with.}
+        input: {x-agentos-untyped: any JSON, description: What the tool is called with.}
         idempotency_key: {type: string, description: The same if the model repeats a call that may have had its effect.}
         remaining_ms: {type: integer, format: int64, minimum: 0, description: How long the result is waited for.}
+        caller:
+          type: object
+          description: Whom the call is made for, if the tool has `send_caller`.
+          required: [organization, tenant_id, principal_id, agent_id]
+          properties:
+            organization: {type: string}
+            tenant_id: {type: string}
+            principal_id: {type: string}
+            user_id: {type: string}
+            agent_id: {type: string}
+            via: {type: array, items: {type: string}}
     ToolsFetchAnswer:
       type: object
       required: [calls, canceled, tenant_id, correlation_id]
@@ -7083,7 +7774,7 @@ components:
       type: object
       required: [value]
       properties:
-        value: {description: "Any JSON, null too, at most 256 KiB."}
+        value: {x-agentos-untyped: any JSON, description: "Any JSON, null too, at most 256 KiB."}
         metadata:
           type: object
           nullable: true
@@ -7096,7 +7787,7 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         namespace: {type: string}
         key: {type: string}
-        value: {description: "Any JSON, null too."}
+        value: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
         metadata: {type: object, additionalProperties: true}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -7105,6 +7796,14 @@ components:
       required: [memory, tenant_id, correlation_id]
       properties:
         memory: {$ref: "#/components/schemas/Memory"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    MemoryList:
+      type: object
+      required: [memories, next_cursor, tenant_id, correlation_id]
+      properties:
+        memories: {type: array, items: {$ref: "#/components/schemas/Memory"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     MemorySearch:
@@ -7133,7 +7832,7 @@ components:
             required: [key, value, metadata, score]
             properties:
               key: {type: string}
-              value: {description: "Any JSON, null too."}
+              value: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
               metadata: {type: object, additionalProperties: true}
               score: {type: number, description: Compares within one answer only.}
         model: {type: string, description: "The model whose vectors were compared; absent where only words were."}
@@ -7196,7 +7895,7 @@ components:
       minimum: 1000
       maximum: 3155760000000
       nullable: true
-      description: How long runs are kept after they have ended. That of an agent wins over that of its tenant; without either, they are kept for ever.
+      description: "How long runs are kept after they end. An agent's value overrides its tenant's. If neither is set, runs are kept forever."
     ModelTier:
       type: string
       enum: [fast, balanced, premium]
@@ -7728,8 +8427,17 @@ components:
         applied_index: {type: integer, format: int64, minimum: 0}
         lag: {type: integer, format: int64, minimum: 0, description: How many entries it is behind this node.}
         hash: {type: string, description: "Of its state, to compare with others' at the same `applied_index`."}
+        diverged: {type: boolean, description: "True if it has stopped serving, because its data differs from the cluster's. Missing otherwise."}
         disk_free_bytes: {type: integer, format: int64, minimum: 1, description: Free space of the disk with its store. Missing if it isn't known.}
         certificate_expires_at: {type: string, format: date-time, description: "The end of its certificate, which it renews long before. Missing if it isn't known."}
+        transfer:
+          type: object
+          description: The copy of the store that the leader sends to it. Missing if it needs none, or if the leader doesn't say.
+          required: [sent_bytes, total_bytes]
+          properties:
+            sent_bytes: {type: integer, format: int64, minimum: 0}
+            total_bytes: {type: integer, format: int64, minimum: 0}
+            problem: {type: string, description: "Why the copy doesn't proceed, if it doesn't. The leader keeps trying."}
     LeaderTransfer:
       type: object
       properties:
@@ -7877,6 +8585,13 @@ components:
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         tiers: {type: array, items: {type: string}, description: The tiers that it serves.}
+        price:
+          type: object
+          description: What calls are charged, without cache or long context.
+          required: [input_usd_per_million, output_usd_per_million]
+          properties:
+            input_usd_per_million: {type: number, minimum: 0}
+            output_usd_per_million: {type: number, minimum: 0}
         unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
     ModelSettings:
       type: object
@@ -8246,6 +8961,59 @@ components:
       properties:
         backup_targets: {type: array, items: {$ref: "#/components/schemas/BackupTarget"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    FileBucketPut:
+      type: object
+      required: [file_bucket]
+      properties:
+        file_bucket:
+          type: object
+          required: [s3]
+          properties:
+            s3:
+              type: object
+              required: [endpoint, bucket]
+              properties:
+                endpoint: {type: string, maxLength: 1024, description: "`https://HOST` or `https://HOST:PORT`."}
+                region: {type: string, default: us-east-1, description: "With the default, the region that the endpoint or the server names is used."}
+                bucket: {type: string}
+                prefix: {type: string, maxLength: 512, default: "", description: "What the names of the objects begin with, such as `acme/`."}
+                access_key_id: {type: string}
+                secret_access_key: {type: string, maxLength: 8192, description: "Stored encrypted and never returned. Required with `access_key_id`."}
+                session_token: {type: string, maxLength: 8192, description: "Of a temporary access key. It goes with `secret_access_key`, and is treated like it."}
+                credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
+                encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+                kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
+    FileBucket:
+      type: object
+      required: [s3, folder, files, bytes, embedded_files, unfinished_uploads, pending_deletions, created_at, updated_at]
+      properties:
+        s3:
+          type: object
+          required: [endpoint, region, bucket, prefix, access_key_id]
+          properties:
+            endpoint: {type: string}
+            region: {type: string}
+            bucket: {type: string}
+            prefix: {type: string}
+            access_key_id: {type: string}
+            credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
+            encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
+            kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
+        folder: {type: string, description: "Follows the prefix in the names of this cluster's objects."}
+        files: {type: integer, description: Files in the bucket.}
+        bytes: {type: integer, format: int64, description: Their size.}
+        embedded_files: {type: integer, description: Files that the members store.}
+        unfinished_uploads: {type: integer, description: Uploads and moves that are in progress or were interrupted.}
+        pending_deletions: {type: integer, description: Deleted files and uploads whose objects are still there.}
+        created_at: {$ref: "../common.yaml#/components/schemas/Time"}
+        updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
+    FileBucketAnswer:
+      type: object
+      required: [file_bucket, tenant_id, correlation_id]
+      properties:
+        file_bucket: {$ref: "#/components/schemas/FileBucket"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     PricePut:

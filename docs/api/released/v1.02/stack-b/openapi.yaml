@@ -874,6 +874,59 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/policy/rulesets/{policy_id}:plan:
+    parameters:
+      - name: policy_id
+        in: path
+        required: true
+        schema: {$ref: "../common.yaml#/components/schemas/Name"}
+        example: pol_support
+    post:
+      operationId: rulesetsPlan
+      tags: [policy]
+      summary: Show what a put of a ruleset would change
+      description: Validates like the put. It stores nothing and contacts no server.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RulesetRequest"}
+            examples:
+              one: {externalValue: examples/rulesets-plan.request.json}
+      responses:
+        "200":
+          description: The plan.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "../common.yaml#/components/schemas/PlanAnswer"}
+              examples:
+                one: {externalValue: examples/rulesets-plan.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/usage:
     get:
       operationId: usageGet
@@ -1019,6 +1072,10 @@ components:
           type: array
           description: The tries that gave no answer, in order; absent when there were none.
           items: {$ref: "#/components/schemas/Attempt"}
+        ignored_fields:
+          type: array
+          description: The request's parameters that the model didn't get, as chat completions name them; absent when there are none.
+          items: {type: string}
     Attempt:
       type: object
       required: [backend, model, code]
@@ -1030,13 +1087,13 @@ components:
     ChatRequest:
       type: object
       description: >-
-        OpenAI's chat format. Translated: `model` is a model_ref, `developer` is the role `system`, the parts of a message are
-        joined to one text, `max_tokens` is the old name of `max_completion_tokens` (both sent, they must agree), a function's
+        OpenAI's chat format. Translated: `model` is a model_ref, `developer` is the role `system`,
+        `max_tokens` is the old name of `max_completion_tokens` (both sent, they must agree), a function's
         name is the id of the tool. Refused by name, whatever they say: the fields listed in `x-agentos-refused`. Taken only
         with the values that stand here, which ask for what is the case anyway: `n`, `logprobs`, `top_logprobs`, `logit_bias`,
-        `presence_penalty`, `frequency_penalty`, `store`, `metadata`, `modalities`, `service_tier`. Ignored, as unknown fields
-        are: marks for a vendor's own bookkeeping (`user`, `safety_identifier`, `prompt_cache_key`).
-      x-agentos-refused: [functions, function_call, audio, prediction, web_search_options, verbosity, top_k, top_a, min_p, repetition_penalty]
+        `modalities`, `service_tier`. Dropped and named in `X-AgentOS-Ignored-Fields`: `store`, `metadata`, `user`, unknown
+        fields, and tuning parameters that the model lacks.
+      x-agentos-refused: [functions, function_call, audio, prediction, web_search_options]
       x-agentos-example: [examples/chat-stream.request.json, examples/chat-tools.request.json]
       required: [model, messages]
       properties:
@@ -1089,15 +1146,18 @@ components:
           required: [type]
           properties:
             type: {type: string, enum: [text, json_object, json_schema]}
-            json_schema: {description: "As the model's own backend wants it."}
+            json_schema: {x-agentos-untyped: passed to the backend, description: "As the model's own backend wants it."}
         n: {type: integer, enum: [1], nullable: true}
         logprobs: {type: boolean, enum: [false], nullable: true}
         top_logprobs: {type: integer, enum: [0], nullable: true}
         logit_bias: {type: object, maxProperties: 0, additionalProperties: true, nullable: true}
-        presence_penalty: {type: number, enum: [0], nullable: true}
-        frequency_penalty: {type: number, enum: [0], nullable: true}
-        store: {type: boolean, enum: [false], nullable: true}
-        metadata: {type: object, maxProperties: 0, additionalProperties: true, nullable: true}
+        presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
+        frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
+        top_k: {type: integer, format: int64, nullable: true}
+        verbosity: {type: string, nullable: true}
+        prompt_cache_key: {type: string, nullable: true}
+        store: {type: boolean, nullable: true, description: "Nothing is stored."}
+        metadata: {type: object, additionalProperties: true, nullable: true}
         modalities:
           type: array
           nullable: true
@@ -1510,6 +1570,7 @@ components:
               name: {type: string, pattern: "^[a-zA-Z0-9_-]{1,128}$"}
               description: {type: string, nullable: true}
               input_schema: {type: object, additionalProperties: true}
+              defer_loading: {type: boolean, nullable: true, description: "The tool is offered once a `tool_reference` or a call names it."}
               strict: {type: boolean, nullable: true}
               cache_control: {$ref: "#/components/schemas/MessageCacheMark"}
         tool_choice:
@@ -1683,16 +1744,19 @@ components:
           nullable: true
           properties:
             effort: {type: string, nullable: true, description: "How long the model should think, in its vendor's words, such as `low`."}
+            summary: {type: string, nullable: true, description: "Asks the model to show its thoughts: `auto`, `concise` or `detailed`."}
+        prompt_cache_key: {type: string, nullable: true}
         text:
           type: object
           nullable: true
           properties:
+            verbosity: {type: string, nullable: true}
             format: {$ref: "#/components/schemas/ResponseFormat"}
         include: {type: array, nullable: true, items: {type: string}, description: "`reasoning.encrypted_content` is always included."}
         background: {type: boolean, enum: [false], nullable: true}
         top_logprobs: {type: integer, enum: [0], nullable: true}
-        presence_penalty: {type: number, enum: [0], nullable: true}
-        frequency_penalty: {type: number, enum: [0], nullable: true}
+        presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
+        frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
         request_id: {type: string, nullable: true, description: "AgentOS's own: the same request under the same id within 10 minutes is billed once."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
@@ -1810,6 +1874,13 @@ components:
         unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
+        price:
+          type: object
+          description: What calls are charged, without cache or long context.
+          required: [input_usd_per_million, output_usd_per_million]
+          properties:
+            input_usd_per_million: {type: number, minimum: 0}
+            output_usd_per_million: {type: number, minimum: 0}
         unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
         tiers:
           type: array
@@ -1947,7 +2018,7 @@ components:
               tool_call_id: {type: string, nullable: true}
               tool_id: {type: string, nullable: true}
               name: {type: string, nullable: true}
-              arguments: {description: "As in the answer."}
+              arguments: {x-agentos-untyped: any JSON, description: "As in the answer."}
         tool_call_id: {type: string, nullable: true, description: "Of a tool's message: the call that it answers."}
         files:
           type: array
@@ -1966,7 +2037,7 @@ components:
           description: "Of an assistant's message: as in the answer. Without it, some vendors refuse to go on after a tool call."
           properties:
             dialect: {type: string}
-            data: {}
+            data: {x-agentos-untyped: any JSON}
     InvokeTool:
       type: object
       required: [name]
@@ -1974,7 +2045,7 @@ components:
         tool_id: {type: string, nullable: true}
         name: {type: string, minLength: 1, description: "As the model knows it. No two alike."}
         description: {type: string, nullable: true}
-        input_schema: {description: "A JSON Schema."}
+        input_schema: {x-agentos-untyped: passed to the backend, description: "A JSON Schema."}
         strict: {type: boolean, default: false, nullable: true, description: "The arguments are to follow the schema to the letter."}
     InvokeResponse:
       type: object
@@ -2021,7 +2092,7 @@ components:
               required: [dialect, data]
               properties:
                 dialect: {type: string}
-                data: {description: "For the vendor alone."}
+                data: {x-agentos-untyped: any JSON, description: "For the vendor alone."}
         finish_reason:
           type: string
           description: "Why the answer ended: `stop`, `length` (it reached its bound, maybe in the middle of a tool call), `tool_calls`, `content_filter`. More may come."
@@ -2034,7 +2105,7 @@ components:
               tool_call_id: {type: string}
               tool_id: {type: string, description: "Absent when the model named a tool that was not offered."}
               name: {type: string}
-              arguments: {description: "The object that the model gave. What is no JSON, or was cut off, is a string, as the model wrote it."}
+              arguments: {x-agentos-untyped: any JSON, description: "The object that the model gave. What is no JSON, or was cut off, is a string, as the model wrote it."}
     EmbeddingOutput:
       type: object
       required: [type, embeddings]
@@ -2134,12 +2205,13 @@ components:
       enum: [email, phone, card, iban, ssn, ip, secret]
     Exception:
       type: object
-      description: What is left alone although a rule finds it. Either `text` or `pattern`.
+      description: "A match to leave unchanged. Set either `text` or `pattern`."
       properties:
-        text: {type: string, minLength: 1, maxLength: 512, description: Equals what was found.}
-        pattern: {type: string, minLength: 1, maxLength: 1024, description: "In RE2's syntax. It matches the whole of what was found."}
+        text: {type: string, minLength: 1, maxLength: 512, description: "A text that equals the match."}
+        pattern: {type: string, minLength: 1, maxLength: 1024, description: "A regular expression (RE2) that covers the whole match."}
     Expression:
       type: object
+      description: "A pattern with a name. The name appears in redaction marks and in the reasons of decisions."
       required: [name, pattern]
       properties:
         name: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -2147,16 +2219,15 @@ components:
           type: string
           minLength: 1
           maxLength: 1024
-          description: >-
-            In RE2's syntax. It may not match an empty text, and its longest match is at most 512 bytes (`\d{4,16}`, not `\d+`).
-        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Of what is sent to a model, of what it answers, or of both."}
+          description: "A regular expression (RE2), in which a space matches any Unicode space. It must not match the empty string, and its longest match is at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
+        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Whether the rule applies to the model's input (`in`), its output (`out`) or `both`."}
     Limits:
       type: object
       nullable: true
-      description: Tokens of one chat; left out or 0 is no limit.
+      description: "Token limits of one model call. 0 means no limit."
       properties:
-        max_input_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "More is 403 `policy_blocked`."}
-        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "Bounds the answer."}
+        max_input_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "A call with more input tokens is refused with `policy_blocked`. A run trims its history to fit. Default: no limit."}
+        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "The maximum length of the answer. Default: no limit."}
     RulesetRequest:
       type: object
       required: [ruleset]
@@ -2164,52 +2235,54 @@ components:
         ruleset:
           type: object
           properties:
-            policy_id: {type: string, nullable: true, description: "Left out, or the id in the path."}
-            tenant_id: {type: string, nullable: true, description: "Left out, or the credential's own: 403 otherwise."}
+            policy_id: {type: string, nullable: true, description: "If it is sent, it must equal the id in the path."}
+            tenant_id: {type: string, nullable: true, description: "If it is sent, it must be the caller's tenant; otherwise the response is 403."}
             redact:
               type: array
               nullable: true
               maxItems: 7
-              description: What is replaced by `[REDACTED:<type>]`, in both directions.
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
               nullable: true
               maxItems: 32
-              description: What else is replaced, by `[REDACTED:custom:<name>]`. With `deny` 32 at most.
+              description: "Your own patterns to replace with `[REDACTED:custom:<name>]`. `custom` and `deny` together have at most 32."
               items: {$ref: "#/components/schemas/Expression"}
             deny:
               type: array
               nullable: true
               maxItems: 32
-              description: What blocks the call.
+              description: "Patterns that block a model call or an `only_tool` run, with `policy_blocked` and the reason `deny:<name>`."
               items: {$ref: "#/components/schemas/Expression"}
             allow:
               type: array
               nullable: true
               maxItems: 256
-              description: What is left alone, such as an organisation's own addresses.
+              description: "Exceptions: matches to leave unchanged, such as your organisation's own addresses."
               items: {$ref: "#/components/schemas/Exception"}
             reversible:
               type: boolean
               nullable: true
               default: false
-              description: Models get stable placeholders, which are restored in answers and in the arguments of tool calls.
+              description: "The model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls."
             report_only:
               type: boolean
               nullable: true
               default: false
-              description: Nothing is changed or blocked; the reasons say what would have been.
+              description: "Nothing is redacted or blocked. The decision's reasons report what the rules found."
             files:
               type: string
               nullable: true
               enum: [allow, refuse]
-              description: Whether models may get images and PDFs, in which no rule can read. Left out, they are refused if `deny` has rules for what models get.
+              description: "Whether models may receive images and PDFs, which rules can't inspect. Default: `refuse` if a `deny` rule applies to input, else `allow`."
             limits: {$ref: "#/components/schemas/Limits"}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
         traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+        planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     Ruleset:
       type: object
       required: [tenant_id, policy_id, redact, limits]
@@ -2231,6 +2304,7 @@ components:
             max_output_tokens: {type: integer, format: int64, minimum: 1}
         created_at: {$ref: "#/components/schemas/MadeAt"}
         updated_at: {$ref: "#/components/schemas/MadeAt"}
+        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
     MadeAt:
       type: string
       format: date-time
