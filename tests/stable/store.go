@@ -101,6 +101,10 @@ func (s *shape) add(path, jsonType string) {
 func (s *shape) value(path string, t types.Type) {
 	if hasMethod(t, "MarshalJSON") || hasMethod(t, "MarshalText") {
 		s.add(path, "own encoding")
+		// Such a struct usually only adjusts the default encoding, as agent.Agent does.
+		if fields, ok := pointee(t).Underlying().(*types.Struct); ok {
+			s.members(path, fields)
+		}
 		return
 	}
 	switch t := t.Underlying().(type) {

@@ -24,7 +24,9 @@ type args struct {
 }
 type common struct{ Tenant string 'json:"tenant_id"' }
 type call struct{ Input []byte; Children []call }
-type label struct{ Weight float64 }`
+type label struct{ Weight float64; Own own }
+type own struct{ Colour string }
+func (own) MarshalJSON() {}`
 
 // A change that a member of another release would misread must remove a line, and no other change may.
 func TestJSONShape(t *testing.T) {
@@ -51,6 +53,7 @@ func TestJSONShape(t *testing.T) {
 		"member of an embedded one": {"tenant_id", "tenant", true},
 		"member in a list":          {"Input", "Data", true},
 		"member in a map":           {"Weight", "Mass", true},
+		"field behind MarshalJSON":  {"Colour", "Hue", true},
 		"another JSON type":         {"[]byte", "string", true},
 		"no longer embedded":        {"\tcommon\n", "\tCommon common\n", true},
 		"renamed field with a tag":  {"RunID", "ID", false},
