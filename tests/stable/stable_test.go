@@ -13,7 +13,8 @@ import (
 
 var update = flag.Bool("update", false, "add to the lists of what is released: go test ./tests/stable -update")
 
-// Whatever was released is still there, under the same name and with the same type.
+// Whatever was released is still there, under the same name and with the same type. New arguments
+// of released store commands are listed in gates.txt.
 //
 // Requirements: V4.
 func TestReleased(t *testing.T) {
@@ -32,7 +33,7 @@ func TestReleased(t *testing.T) {
 			}
 			file := "released/" + name + ".txt"
 			text, err := os.ReadFile(file)
-			if err != nil && !*update {
+			if err != nil {
 				t.Fatal(err)
 			}
 			kept := slices.Collect(strings.Lines(string(text)))
@@ -44,6 +45,9 @@ func TestReleased(t *testing.T) {
 			}
 			if len(have) < 10 {
 				t.Errorf("only %d lines were found", len(have))
+			}
+			if name == "store" {
+				checkGates(t, root, kept, have)
 			}
 			if *update && !t.Failed() {
 				if err := os.WriteFile(file, []byte(strings.Join(have, "\n")+"\n"), 0o644); err != nil {
