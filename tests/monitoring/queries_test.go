@@ -108,7 +108,7 @@ func TestQueries(t *testing.T) {
 			nodes = append(nodes, n.AdminURL)
 		}
 	}
-	prometheus := newPrometheus(t, nodes, "127.0.0.1:9093", !full())
+	prometheus := newPrometheus(t, nodes, harness.Silent(t), !full())
 	var without []string
 	if !harness.Poll(2*bound, time.Second, func() bool {
 		if out := d.CLI(t, "validate"); out.Code != 0 {

@@ -27,7 +27,7 @@ func TestReceivers_Alerts(t *testing.T) {
 	tn := harness.NewTenant(t, d.Admin(t), nil)
 	tn.Want(t, 201, "PUT", "/v1/webhooks/whk_hangs", map[string]any{"webhook": map[string]any{"url": "http://" + pit}})
 	tn.Create(t, "/say done", nil)
-	prometheus := newPrometheus(t, []string{d.Node().AdminURL}, "127.0.0.1:9093", true)
+	prometheus := newPrometheus(t, []string{d.Node().AdminURL}, harness.Silent(t), true)
 
 	want, got := []string{"postgres", "postgres_records", "traces", "webhooks"}, []string(nil)
 	if !harness.Poll(2*bound, 500*time.Millisecond, func() bool {
