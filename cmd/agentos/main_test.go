@@ -6,7 +6,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
 )
+
+func TestMain(m *testing.M) { os.Exit(harness.Isolated(m.Run)) }
 
 // TestMain_interrupted: a second signal ends a command that is waiting for standard input, which no context can interrupt.
 //

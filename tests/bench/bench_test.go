@@ -18,7 +18,7 @@ import (
 // TestMain runs the program's child process roles if the process is one of them, and otherwise the tests.
 func TestMain(m *testing.M) {
 	if os.Getenv(envRole) == "" {
-		os.Exit(m.Run())
+		os.Exit(harness.Isolated(m.Run))
 	}
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "bench: error:", err)

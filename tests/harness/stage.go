@@ -101,7 +101,7 @@ func (s *Suite) Run(m *testing.M) int {
 
 // Guarded runs do with a single temporary directory for all files that it creates, and starts a guard, a second copy of this
 // program that waits for this process to end. If that happens without clean-up (because of a timeout panic or a kill), the
-// guard kills all processes that refer to the directory and removes it.
+// guard kills all processes that refer to the directory and removes it. do runs under Isolated.
 func Guarded(do func() int) int {
 	if root := os.Getenv(envGuard); root != "" {
 		return guard(root)
@@ -125,7 +125,7 @@ func Guarded(do func() int) int {
 		fmt.Fprintln(os.Stderr, "guard:", err)
 		return 1
 	}
-	code := do()
+	code := Isolated(do)
 	_ = leash.Close()
 	_ = cmd.Wait()
 	return code

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -18,7 +17,11 @@ import (
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/tests/form"
+	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/ports"
 )
+
+func TestMain(m *testing.M) { os.Exit(harness.Isolated(m.Run)) }
 
 func mustFleet(tb testing.TB, o fleet.Options) *fleet.Fleet {
 	tb.Helper()
@@ -39,24 +42,14 @@ func mustFleet(tb testing.TB, o fleet.Options) *fleet.Fleet {
 	return f
 }
 
-// mustPort returns the first of enough consecutive free ports for a deployment, below the range that the kernel assigns from.
+// mustPort returns the first of enough consecutive free ports for a deployment.
 func mustPort(tb testing.TB) int {
 	tb.Helper()
-	for range 100 {
-		port, free := 12000+rand.IntN(1800)*fleet.PortStep, 0
-		for ; free < 4*fleet.PortStep; free++ {
-			l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port+free)))
-			if err != nil {
-				break
-			}
-			l.Close()
-		}
-		if free == 4*fleet.PortStep {
-			return port
-		}
+	port, err := ports.Free(4 * fleet.PortStep)
+	if err != nil {
+		tb.Fatal(err)
 	}
-	tb.Fatal("no free ports in a row")
-	return 0
+	return port
 }
 
 func TestOpen_refusesReportsInsideState(t *testing.T) {

@@ -19,6 +19,8 @@ var answers = production.Answers{
 	Nodes: map[string]string{"stk_a": "a.acme.example", "stk_b": "127.0.0.1:9000"},
 }
 
+func noEnv(string) (string, bool) { return "", false }
+
 // TestPrepare: a node has to accept its settings, and clients its certificate.
 //
 // Requirements: N7, T7.
@@ -31,7 +33,7 @@ func TestPrepare(t *testing.T) {
 	for id, want := range map[string][3]string{
 		"stk_a": {":8420", "a.acme.example:8422", "127.0.0.1:8425"}, "stk_b": {"127.0.0.1:9000", "127.0.0.1:9002", "127.0.0.1:9005"},
 	} {
-		config, err := node.Load(node.Sources{File: filepath.Join(dir, id+".yaml")})
+		config, err := node.Load(node.Sources{File: filepath.Join(dir, id+".yaml"), Env: noEnv})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -40,7 +40,7 @@ node_settings:
 		t.Fatal(err)
 	}
 	for id, workers := range map[string]int{"stk_a": 7, "stk_b": 9} {
-		config, err := node.Load(node.Sources{File: filepath.Join(dir, id+".yaml")})
+		config, err := node.Load(node.Sources{File: filepath.Join(dir, id+".yaml"), Env: noEnv})
 		if err != nil {
 			t.Fatal(err)
 		}
