@@ -131,7 +131,7 @@ func citationsBelow(tb testing.TB, root string) (found []citation, problems []st
 			return err
 		}
 		if d.IsDir() {
-			if base := d.Name(); name != root && (base == "testdata" || strings.HasPrefix(base, ".")) {
+			if base := d.Name(); name != root && (base == "testdata" || base == "node_modules" || strings.HasPrefix(base, ".")) {
 				return filepath.SkipDir
 			}
 			return nil

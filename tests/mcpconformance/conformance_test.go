@@ -21,8 +21,6 @@ func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 
 const (
 	bound = 5 * time.Minute
-	// envInstalled passes the directory with the npm packages into the namespace.
-	envInstalled = "AGENTOS_TEST_MCP_SUITE"
 
 	scenarios, minPassed = 26, 22
 	// unsupported is the scenario that has to fail; docs/reference/runs.md gives the reason.
@@ -46,13 +44,10 @@ func (c check) late() bool {
 // Requirements: A4.
 func TestClientScenarios(t *testing.T) {
 	harness.Needs(t, "npm", "node", "curl", "jq", "flock")
-	if !harness.InsideNamespace() {
-		t.Setenv(envInstalled, install(t))
-	}
+	dir := install(t) // first outside the namespace, where npm reaches its registry
 	if !harness.InNamespace(t, suite.Binary(t), 2*bound) {
 		return
 	}
-	dir := os.Getenv(envInstalled)
 	cleanEnvironment(t, dir)
 	d := harness.Up(t, suite.Binary(t))
 	d.Admin(t).Want(t, 200, "PUT", "/v1/admin/tenants/tnt_demo/quotas", harness.JSON(`{"quota_config":{
@@ -117,15 +112,11 @@ func read(t *testing.T, dir, name string) string {
 	return string(raw)
 }
 
-// install returns a directory with the files of testdata and their npm packages.
+// install returns a directory with the files of testdata and the npm packages.
 func install(t *testing.T) string {
-	dir := t.TempDir()
+	dir := harness.NodeModules(t, ".")
 	if err := os.CopyFS(dir, os.DirFS("testdata")); err != nil {
 		t.Fatal(err)
-	}
-	out := harness.Command(t, bound, dir, nil, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")
-	if out.Code != 0 {
-		t.Fatalf("npm ci: %s", out.Stderr)
 	}
 	return dir
 }

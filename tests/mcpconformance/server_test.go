@@ -28,13 +28,10 @@ func TestServer(t *testing.T) {
 	}
 	modules := filepath.Join(root, "tests", "js", "node_modules")
 	harness.NeedsFile(t, filepath.Join(modules, "@modelcontextprotocol", "client", "package.json"))
-	if !harness.InsideNamespace() {
-		t.Setenv(envInstalled, install(t))
-	}
+	dir := install(t) // first outside the namespace, where npm reaches its registry
 	if !harness.InNamespace(t, suite.Binary(t), 2*bound) {
 		return
 	}
-	dir := os.Getenv(envInstalled)
 	cleanEnvironment(t, dir)
 	d := harness.NewDeployment(t, suite.Binary(t))
 	d.Shape = []string{}

@@ -20,12 +20,9 @@ func quiet() []string {
 func TestRedocly(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "npm", "node")
-	dir := t.TempDir()
-	for _, name := range []string{"package.json", "package-lock.json", "redocly.yaml"} {
-		mustCopy(t, name, filepath.Join(dir, name))
-	}
+	dir := harness.NodeModules(t, ".")
+	mustCopy(t, "redocly.yaml", filepath.Join(dir, "redocly.yaml"))
 	mustContracts(t, dir)
-	run(t, dir, nil, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")
 	lint := []string{filepath.Join(dir, "node_modules", ".bin", "redocly"), "lint", "stack-a", "stack-b", "federation", "common"}
 	out := run(t, dir, quiet(), lint...)
 	for _, name := range []string{"stack-a/openapi.yaml", "stack-b/openapi.yaml", "federation/openapi.yaml", "common.yaml"} {

@@ -20,11 +20,7 @@ import (
 func TestMCPServer(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "npm", "node")
-	dir := t.TempDir()
-	for _, name := range []string{"package.json", "package-lock.json"} {
-		mustCopy(t, filepath.Join("servers", name), filepath.Join(dir, name))
-	}
-	run(t, dir, nil, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")
+	dir := harness.NodeModules(t, "servers")
 	port, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)

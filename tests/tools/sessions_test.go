@@ -3,7 +3,6 @@ package tools_test
 import (
 	"fmt"
 	"net"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -19,11 +18,7 @@ import (
 func TestMCPSessions(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "npm", "node")
-	dir := t.TempDir()
-	for _, name := range []string{"package.json", "package-lock.json"} {
-		mustCopy(t, filepath.Join("servers", name), filepath.Join(dir, name))
-	}
-	run(t, dir, nil, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")
+	dir := harness.NodeModules(t, "servers")
 	const everything = "node_modules/@modelcontextprotocol/server-everything/dist/index.js"
 	d := harness.Up(t, suite.Binary(t))
 	c := d.Client(d.Key(t, "tnt_demo", "tenant_admin"))

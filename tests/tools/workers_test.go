@@ -41,11 +41,7 @@ func children(t *testing.T, pid int) (pids []int) {
 func TestServe_MCP(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "npm", "node")
-	dir := t.TempDir()
-	for _, name := range []string{"package.json", "package-lock.json"} {
-		mustCopy(t, filepath.Join("servers", name), filepath.Join(dir, name))
-	}
-	run(t, dir, nil, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier")
+	dir := harness.NodeModules(t, "servers")
 	files := filepath.Join(dir, "files")
 	if err := os.Mkdir(files, 0o755); err != nil {
 		t.Fatal(err)
