@@ -44,7 +44,7 @@ func newControlPlane(t *testing.T) controlPlane {
 			t.Fatal(err)
 		}
 	}
-	k.run(suite.Binary(t) + " up --mode prod --answers acme.yaml") // its certificate also serves the API server
+	k.run("'" + suite.Binary(t) + "' up --mode prod --answers acme.yaml") // its certificate also serves the API server
 	k.launch("etcd --data-dir etcd --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379 " +
 		"--listen-peer-urls http://127.0.0.1:2380 --initial-advertise-peer-urls http://127.0.0.1:2380 --initial-cluster default=http://127.0.0.1:2380")
 	k.launch("kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address " + harness.OutsideAddress +

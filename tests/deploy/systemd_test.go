@@ -27,7 +27,7 @@ func TestUnit(t *testing.T) {
 	}
 	verify := func(text string) string {
 		// The program has to exist, so the unit gets the one under test.
-		text = strings.ReplaceAll(text, "/usr/bin/agentos", suite.Binary(t))
+		text = strings.ReplaceAll(text, "/usr/bin/agentos", `"`+suite.Binary(t)+`"`)
 		name := filepath.Join(t.TempDir(), "agentos.service")
 		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
@@ -70,7 +70,7 @@ func TestUnit_SystemCalls(t *testing.T) {
 	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
 	trace := filepath.Join(t.TempDir(), "calls")
 	wrapper := filepath.Join(t.TempDir(), "agentos")
-	script := "#!/bin/sh\nexec strace -D -f -c -S name -U name -o " + trace + " " + suite.Binary(t) + ` "$@"` + "\n"
+	script := "#!/bin/sh\nexec strace -D -f -c -S name -U name -o '" + trace + "' '" + suite.Binary(t) + `' "$@"` + "\n"
 	if err := os.WriteFile(wrapper, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
