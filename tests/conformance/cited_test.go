@@ -25,7 +25,8 @@ func TestDocuments_CiteWhatExists(t *testing.T) {
 		case err != nil:
 			return err
 		case d.IsDir():
-			if base := d.Name(); name != root && (base == "node_modules" || strings.HasPrefix(base, ".")) {
+			generated := d.Name() == "node_modules" || name == filepath.Join(root, "reports") // the demo writes reports
+			if generated || name != root && strings.HasPrefix(d.Name(), ".") {
 				return filepath.SkipDir
 			}
 			return nil
