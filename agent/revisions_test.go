@@ -73,7 +73,7 @@ func TestCatalog_Revisions(t *testing.T) {
 }
 
 // versionedCatalog returns a catalog, and a function that sets the version of its store.
-func versionedCatalog(t *testing.T) (*agent.Catalog, func(version string)) {
+func versionedCatalog(t *testing.T, kinds ...string) (*agent.Catalog, func(version string)) {
 	reg := storage.NewRegistry()
 	commands := agent.Define(reg)
 	set := storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
@@ -81,7 +81,7 @@ func versionedCatalog(t *testing.T) (*agent.Catalog, func(version string)) {
 		return none, nil
 	})
 	store := mustStore(t, reg)
-	return agent.New(agent.Options{Store: store, Commands: commands}), func(version string) {
+	return agent.New(agent.Options{Store: store, Commands: commands, Kinds: kinds}), func(version string) {
 		if _, _, err := set.Do(t.Context(), store, "", version); err != nil {
 			t.Fatal(err)
 		}
