@@ -148,7 +148,9 @@ type piece struct {
 }
 
 func (w *writer) text(enc *jsontext.Encoder, text *string) error {
-	if len(*text) < minPiece {
+	// A name can't be a piece: the encoder sorts a map's keys by what was written for them.
+	kind, written := enc.StackIndex(enc.StackDepth())
+	if isName := kind == '{' && written%2 == 0; isName || len(*text) < minPiece {
 		return enc.WriteToken(jsontext.String(*text))
 	}
 	return w.add(enc, Quote(w.memo, *text))

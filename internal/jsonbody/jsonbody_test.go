@@ -35,7 +35,7 @@ func FuzzMarshal(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, raw []byte) {
 		v := document{
 			Text: text, Pointer: &text, Raw: raw, List: []any{text, json.RawMessage(raw), nil, 1.5},
-			Map: map[string]string{text: text, "other": ""}, Data: raw,
+			Map: map[string]string{text: text, "other": "", "z" + text: text}, Data: raw,
 		}
 		want, wantErr := rawjson.Marshal(v)
 		m := new(memo.Memo)
