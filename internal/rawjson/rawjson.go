@@ -6,6 +6,7 @@ package rawjson
 import (
 	"bytes"
 	"encoding/json"
+	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/strictjson"
 )
@@ -54,7 +55,11 @@ type Member struct {
 // Members returns the members of a JSON object in their order.
 func Members(raw []byte) (members []Member, err error) {
 	err = EachMember(raw, func(name, value []byte) error {
-		members = append(members, Member{Name: strictjson.Unquote(name), Value: bytes.Clone(value)})
+		text := strictjson.Unquote(name)
+		if !utf8.ValidString(text) {
+			text = string([]rune(text)) // as encoding/json reads it, so that Object writes the same name each time
+		}
+		members = append(members, Member{Name: text, Value: bytes.Clone(value)})
 		return nil
 	})
 	if err != nil {
