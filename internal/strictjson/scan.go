@@ -2,6 +2,7 @@ package strictjson
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -79,13 +80,8 @@ func (s *scanner) broken(err error) error {
 	return s.fail("The body is not valid JSON; the error is at byte %d.", at)
 }
 
-// place returns the path of the current position.
-func (s *scanner) place() string {
-	if len(s.path) == 0 {
-		return whole
-	}
-	return written(s.path)
-}
+// place returns the path of the current position. That of a top-level field without a name is whole.
+func (s *scanner) place() string { return cmp.Or(written(s.path), whole) }
 
 // written formats a path as in a.b[2].c.
 func written(path []step) string {
