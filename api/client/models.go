@@ -67,8 +67,6 @@ type Message struct {
 	Name       string     `json:"name,omitempty"`
 	ToolCalls  []ToolCall `json:"tool_calls,omitempty"`
 	ToolCallID string     `json:"tool_call_id,omitempty"`
-	// ReasoningContent is the model's reasoning, if its vendor shows it.
-	ReasoningContent string `json:"reasoning_content,omitempty"`
 }
 
 // ToolCall is a call that a model asks for.

@@ -86,6 +86,8 @@ func differences() []string {
 		// The client has the common part of OpenAI's format; OpenAI's own libraries have the rest.
 		"ChatRequest.*", "EmbedRequest.encoding_format", "EmbedRequest.request_id", "*Answer*.object",
 		"ChatAnswer.choices.logprobs", "Message.refusal", "Message.reasoning",
+		// Programs send messages back. With their reasoning, those would cost more, and could match a deny rule.
+		"Message.reasoning_content",
 		// Only other nodes need these.
 		"Capabilities.cards", "Capabilities.cas", "Capabilities.members", "Capabilities.nodes",
 		"OfferSummary.details", "OfferSummary.unavailable",
