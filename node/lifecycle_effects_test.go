@@ -31,6 +31,13 @@ func (w *world) tookEffect() {
 	}
 }
 
+// prepared says that what the acting step has done so far was only in preparation for its effect.
+func (w *world) prepared() {
+	if w.acting != nil {
+		w.acting.changed = false
+	}
+}
+
 // maxEffectCases bounds the search for a feature's effects. Most need one or two cases.
 const maxEffectCases = 100
 
@@ -89,8 +96,8 @@ func (f *feature) expectedEffects(focus []string) map[string]error {
 func TestLifecycle_CountersDeclared(t *testing.T) {
 	var declared []string
 	for _, f := range features {
-		if declared = append(declared, f.counters...); len(f.counters)+len(f.actions) == 0 {
-			t.Errorf("the feature %s must have an action or a counter", f.name)
+		if declared = append(declared, f.counters...); len(f.counters) == 0 {
+			t.Errorf("the feature %s must have a counter", f.name)
 		}
 	}
 	files, err := filepath.Glob("lifecycle_*_test.go")

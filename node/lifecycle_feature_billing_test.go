@@ -54,9 +54,15 @@ func interruptPurchase(d *draw) step {
 		w.acceptTerms(w.orgs[0], w.orgs[1], offeredFee)
 		w.submit(r)
 		w.pass(time.Second)
+		w.prepared()
 		switch seller := w.orgs[r.host]; how {
+		case "times out":
+			if w.openRunOf(r, seller) != nil {
+				w.tookEffect()
+			}
 		case "is revoked":
 			w.revokeKey(0)
+			w.prepared()
 			if there := w.openRunOf(r, seller); there != nil && len(there.waitsFor) > 0 && there.waitsFor[0].Needs == "answer" {
 				w.answer(there, there.waitsFor[0].ID)
 			}
@@ -66,6 +72,7 @@ func interruptPurchase(d *draw) step {
 			w.disconnect(seller, grace+5*time.Second)
 		case "is canceled while its seller is away":
 			w.disconnect(seller, grace+5*time.Second)
+			w.prepared()
 			if here := w.openRunOf(r, w.orgs[0]); here != nil {
 				_, err := here.org.admin.CancelRun(w.ctx(), here.id)
 				w.accepted(err)

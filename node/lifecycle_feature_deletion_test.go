@@ -32,6 +32,7 @@ func deleteTenant(d *draw) step {
 		if _, err := o.operator.DisableTenant(w.ctx(), busyTenantID); !w.accepted(err) {
 			return
 		}
+		w.prepared()
 		if _, err := o.operator.DeleteTenant(w.ctx(), busyTenantID); w.accepted(err) && o.deletion.tick == 0 {
 			o.deletion = w.now()
 			w.tally["deleted tenants"]++

@@ -46,6 +46,7 @@ func createWithFile(d *draw) step {
 		if !w.accepted(err) {
 			return
 		}
+		w.prepared()
 		create := r.create
 		create.Input = client.Text{Type: "messages", Messages: []client.InputMessage{{
 			Role: "user", Content: []client.InputPart{{Type: "image", FileID: f.ID}, {Type: "text", Text: r.create.Input.Text}},

@@ -9,14 +9,20 @@ import (
 
 // Requests are as large and as many as the documents allow, and quotas are tight.
 var _ = register(feature{
-	name:    "limits",
-	actions: []action{{2, burst}, {1, setQuotas}},
+	name:     "limits",
+	counters: []string{"runs with the largest labels"},
+	actions:  []action{{2, burst}, {1, setQuotas}},
 	shape: func(d *draw, r *request) {
 		if d.chance(10) {
 			r.padding = oneOf(d, 60_000, 150_000, 240_000) // an input has at most 256 KiB
 		}
 		if d.chance(perCase(d, "labels", 5, 30)) {
 			r.create.Context.Labels = largestLabels()
+		}
+	},
+	onEvent: func(w *world, r *modelRun, e *journalEvent) {
+		if e.Type.Final() && r.request != nil && len(r.request.create.Context.Labels) > 1 {
+			w.tally["runs with the largest labels"]++
 		}
 	},
 })

@@ -68,10 +68,9 @@ func losePeer(d *draw) step {
 	return newStep(func(w *world) {
 		w.submit(r)
 		w.pass(pause)
+		w.prepared()
 		if o := w.orgs[org]; o.uplink.Load().Err() == nil {
-			o.uplink.Load().cut()
-			w.disturbed = time.Now()
-			w.after(5*time.Second, o.connect)
+			w.disconnect(o, 5*time.Second)
 			w.pass(6 * time.Second)
 		}
 	}, "create %v, and disconnect %s after %v", r, orgNames[org], pause)

@@ -36,7 +36,9 @@ func backUp(d *draw) step {
 	return newStep(func(w *world) {
 		w.submit(r)
 		w.pass(pause)
+		w.prepared()
 		if b := stateOf[backup](w); b.org == nil {
+			w.tookEffect()
 			b.org, b.keys = w.orgs[org], map[string][]byte{}
 			b.org.read(func(s storage.Snapshot) error {
 				return s.Scan(storage.Range{}, func(key string, value []byte) bool {

@@ -11,6 +11,7 @@ import (
 var _ = register(feature{
 	name:     "revocation",
 	needs:    []string{"forwarding"},
+	counters: []string{"effects of runs whose key is revoked"},
 	actions:  []action{{3, revoke}},
 	onEffect: func(w *world, e effect) { checkKeyAfterWait(w, e); checkGrantsAfterWait(w, e) },
 	check:    checkNoneWaitsForRevokedPeer,
@@ -81,6 +82,7 @@ func checkKeyAfterWait(w *world, e effect) {
 	if creator == nil || creator.revoked == 0 {
 		return
 	}
+	w.tally["effects of runs whose key is revoked"]++
 	waited := lastWait(e, func(l *lineage) []tick {
 		ends := slices.Concat(w.resumedAt(origin, l), l.answered)
 		if before := w.byID[runKey{origin, l.follows}]; before != nil {

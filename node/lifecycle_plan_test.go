@@ -9,7 +9,7 @@ import (
 )
 
 // feature is a part of the product: what the test may do with it, and what must hold. Every field
-// but name and either actions or counters is optional.
+// but name and counters is optional.
 type feature struct {
 	name string
 	// always keeps the feature in every case. Of the others, each case enables a random subset.

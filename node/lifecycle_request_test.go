@@ -149,6 +149,7 @@ func (w *world) user(org, index int) (u *user, ok bool) {
 	if !w.accepted(err) {
 		return nil, false
 	}
+	w.prepared()
 	u = &user{client: o.client(key.Secret), key: key.Secret, keyID: key.ID, principalID: key.PrincipalID}
 	put(&all.current, [2]int{org, index}, u)
 	return u, true
