@@ -108,17 +108,17 @@ test-slow: build
 # race detector, for a suite in tests/ also to the binary.
 RACE_BINARY = $(and $(RACE),$(filter ./tests/%,$(PKG)),-race)
 ONE_ENV     = $(if $(PKG),,$(error PKG must name a package, such as PKG=./node))$(TEST_BINARY)$(RACE_BINARY) \
-	$(if $(RACE),CGO_ENABLED=1) $(if $(LONG),AGENTOS_FAULTS=full)
+	$(if $(RACE),CGO_ENABLED=1 GORACE=halt_on_error=1) $(if $(LONG),AGENTOS_FAULTS=full)
 ONE_FLAGS   = $(if $(RACE),-race) -count=1 -shuffle=$$seed -timeout 45m -run '$(subst ','\'',$(value RUN))'
 
 repeat: build$(RACE_BINARY)
 	$(call run-tests,$(ONE_ENV) $(GOTEST_USUAL_GC) $(ONE_FLAGS) -v $(PKG) || code=1)
 
-# COUNT runs, COPIES at a time, while a busy loop competes for each processor. It stops at the first failure.
+# After one ordinary run, COUNT runs, COPIES at a time, while a busy loop competes for each processor. It stops at the first failure.
 COUNT  ?= 50
 COPIES ?= $(shell echo $$((2 * $$(nproc))))
 
-stress: build$(RACE_BINARY)
+stress: repeat
 	GOBIN="$$PWD/bin" $(GO) install $(STRESS)
 	$(call run-tests,load=; trap 'kill $$load' EXIT; trap 'exit 130' INT TERM; \
 	for cpu in $$(seq $$(nproc)); do yes >/dev/null & load="$$load $$!"; done; \
@@ -215,7 +215,8 @@ faults.race-packages: build
 FUZZTIME ?= 20000x
 
 faults.fuzz:
-	@failed=; for target in $$(git grep --untracked -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's,/[^/]*:func ,:,'); do \
+	@found=$$(git grep --untracked -oE '^func Fuzz\w+' -- '*_test.go') || exit 1; failed=; \
+	for target in $$(echo "$$found" | sed -E 's,/[^/]*:func ,:,'); do \
 	echo "$$target"; $(GOTEST_USUAL_GC) -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 200x \
 	"./$${target%:*}" || failed="$$failed $$target"; done; \
 	if [ -n "$$failed" ]; then echo "Failed:$$failed"; exit 1; fi

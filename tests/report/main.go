@@ -9,6 +9,7 @@ import (
 	"bufio"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -44,8 +45,11 @@ func run(args []string) error {
 	}
 	// Ctrl-C ends go test, and the failures so far are still reported.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
-	summarize(events, os.Stdout, optionsOf(args, os.Getenv))
-	return cmd.Wait()
+	ranTests := summarize(events, os.Stdout, optionsOf(args, os.Getenv))
+	if err := cmd.Wait(); err != nil || ranTests {
+		return err
+	}
+	return errors.New("no test matches")
 }
 
 // event is a line of `go test -json`; see `go doc test2json`.
@@ -65,6 +69,7 @@ type test struct {
 type report struct {
 	out      io.Writer
 	verbose  bool
+	ranTests bool
 	packages map[string]map[string]*test // those that haven't ended
 	ended    []*test                     // the top-level tests
 	failed   []*test                     // without those that have a failed subtest
@@ -72,7 +77,7 @@ type report struct {
 }
 
 // summarize reads events to their end, and writes the report. Failures come last, where people look.
-func summarize(in io.Reader, out io.Writer, o options) {
+func summarize(in io.Reader, out io.Writer, o options) (ranTests bool) {
 	r := &report{out: out, verbose: o.verbose, packages: map[string]map[string]*test{}}
 	for lines := bufio.NewReader(in); ; {
 		line, err := lines.ReadBytes('\n')
@@ -93,6 +98,7 @@ func summarize(in io.Reader, out io.Writer, o options) {
 	for _, t := range r.failed {
 		fmt.Fprintf(out, "Failed: %s\n    %s\n", strings.TrimSpace(t.pkg+" "+t.name), o.repeatCommand(t.pkg, t.name))
 	}
+	return r.ranTests
 }
 
 func (r *report) add(e event) {
@@ -161,6 +167,7 @@ func (r *report) endPackage(pkg string, passed bool) {
 		}
 	}
 	own := tests[""].output.String()
+	r.ranTests = r.ranTests || !strings.Contains(own, "[no tests to run]")
 	if !passed {
 		r.failures.WriteString(own)
 		if r.failed = append(r.failed, failed...); len(failed) == 0 {

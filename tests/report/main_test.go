@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 )
@@ -88,11 +89,27 @@ func TestSummarize_Failed(t *testing.T) {
 }
 
 func TestRepeatCommand(t *testing.T) {
-	env := map[string]string{"AGENTOS_FAULTS": "full", "AGENTOS_TEST_SEED": "7"}
+	env := map[string]string{"AGENTOS_FAULTS": "full", "AGENTOS_TEST_SEED": "7", "AGENTOS_LIFECYCLE_TIME": "2m"}
 	o := optionsOf([]string{"-race", "./..."}, func(name string) string { return env[name] })
 	got := o.repeatCommand("api", "TestA/the_buyer's_(own)_limit")
-	want := `make repeat PKG=./api RUN='^TestA$/^the_buyer'\''s_\(own\)_limit$' SEED=7 LONG=1 RACE=1`
+	want := `AGENTOS_LIFECYCLE_TIME=2m ` +
+		`make repeat PKG=./api RUN='^TestA$/^the_buyer'\''s_\(own\)_limit$' SEED=7 LONG=1 RACE=1`
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+// A mistyped name must not look like a test that passes.
+func TestSummarize_NoTests(t *testing.T) {
+	for line, want := range map[string]bool{"ok a 0.1s [no tests to run]": false, "ok a 0.1s": true} {
+		var in strings.Builder
+		for _, e := range []event{says("a", "", line), ends("a", "", "pass", 0)} {
+			if err := json.NewEncoder(&in).Encode(e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := summarize(strings.NewReader(in.String()), io.Discard, options{}); got != want {
+			t.Errorf("%s: got ranTests %t, want %t", line, got, want)
+		}
 	}
 }

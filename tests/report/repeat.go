@@ -11,10 +11,22 @@ import (
 type options struct {
 	verbose, long, race bool
 	seed                string
+	// prefix has the variables and the wrapper that a repetition needs as well.
+	prefix string
 }
 
 func optionsOf(args []string, getenv func(string) string) options {
+	prefix := ""
+	for _, name := range []string{"AGENTOS_LIFECYCLE_FEATURES", "AGENTOS_LIFECYCLE_TIME"} {
+		if value := getenv(name); value != "" {
+			prefix += name + "=" + value + " "
+		}
+	}
+	if wrapper := getenv("AGENTOS_TEST_WRAPPER"); wrapper != "" {
+		prefix += wrapper + " "
+	}
 	return options{
+		prefix:  prefix,
 		verbose: slices.Contains(args, "-v"),
 		long:    getenv("AGENTOS_FAULTS") == "full",
 		race:    slices.Contains(args, "-race") || getenv("AGENTOS_TEST_RACE") != "",
@@ -25,7 +37,7 @@ func optionsOf(args []string, getenv func(string) string) options {
 // repeatCommand returns the command that runs a test in the same way again. Without a name, it runs
 // the whole package.
 func (o options) repeatCommand(pkg, name string) string {
-	command := "make repeat PKG=./" + pkg
+	command := o.prefix + "make repeat PKG=./" + pkg
 	if name != "" {
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
 		command += " RUN='" + strings.ReplaceAll(pattern, "'", `'\''`) + "'"
