@@ -84,15 +84,15 @@ func Arrange(req *model.ChatRequest, o Options) (system []Part, list []Turn) {
 	for i := range req.Messages {
 		switch m := &req.Messages[i]; {
 		case i < leading:
-			system = appendParts(system, o.Cache.Parts(i, m))
+			system = appendParts(system, a.withoutCalls(i, m))
 		case m.Role == "assistant":
 			a.assistant(i, m)
 		case m.Role == "tool":
 			a.result(i, m)
 		case m.Role == "system" && o.LateSystem != Nowhere:
-			a.instruct(o.Cache.Parts(i, m))
+			a.instruct(a.withoutCalls(i, m))
 		default:
-			a.say(o.Cache.Parts(i, m)...)
+			a.say(a.withoutCalls(i, m)...)
 		}
 	}
 	switch {
@@ -152,6 +152,11 @@ type arranger struct {
 	latest  []*Result          // for the calls of the assistant's latest turn that is over
 	results map[string]*Result // by the id that the conversation uses; a repeated id means the latest call
 	ids     map[string]int     // how many calls have an id
+}
+
+// withoutCalls returns the parts of a message that isn't the assistant's. Services refuse tool calls there.
+func (a *arranger) withoutCalls(index int, m *model.Message) []Part {
+	return slices.DeleteFunc(a.Cache.Parts(index, m), func(p Part) bool { return p.Call != nil })
 }
 
 // turn returns the current turn of a side, which it begins if necessary.
