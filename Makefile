@@ -106,24 +106,27 @@ test-slow: build
 
 # `repeat` and `stress` run the tests of the package PKG that match RUN. LONG=1 selects their long form. RACE=1 adds the
 # race detector, for a suite in tests/ also to the binary.
-RACE_BINARY = $(and $(RACE),$(filter ./tests/%,$(PKG)),-race)
+ONE_PKG     = ./$(PKG:./%=%)
+RACE_BINARY = $(and $(RACE),$(filter ./tests/%,$(ONE_PKG)),-race)
 ONE_ENV     = $(if $(PKG),,$(error PKG must name a package, such as PKG=./node))$(TEST_BINARY)$(RACE_BINARY) \
 	$(if $(RACE),CGO_ENABLED=1 GORACE=halt_on_error=1) $(if $(LONG),AGENTOS_FAULTS=full)
 ONE_FLAGS   = $(if $(RACE),-race) -count=1 -shuffle=$$seed -timeout 45m -run '$(subst ','\'',$(value RUN))'
 
 repeat: build$(RACE_BINARY)
-	$(call run-tests,$(ONE_ENV) $(GOTEST_USUAL_GC) $(ONE_FLAGS) -v $(PKG) || code=1)
+	$(call run-tests,$(ONE_ENV) $(GOTEST_USUAL_GC) $(ONE_FLAGS) -v $(ONE_PKG) || code=1)
 
-# After one ordinary run, COUNT runs, COPIES at a time, while a busy loop competes for each processor. It stops at the first failure.
+# After one ordinary run, COUNT runs, COPIES at a time, while a busy loop competes for each processor.
 COUNT  ?= 50
 COPIES ?= $(shell echo $$((2 * $$(nproc))))
 
-stress: repeat
+bin/stress:
 	GOBIN="$$PWD/bin" $(GO) install $(STRESS)
+
+stress: repeat bin/stress
 	$(call run-tests,load=; trap 'kill $$load' EXIT; trap 'exit 130' INT TERM; \
 	for cpu in $$(seq $$(nproc)); do yes >/dev/null & load="$$load $$!"; done; \
 	$(ONE_ENV) $(GO) test -vet=off $(ONE_FLAGS) -v \
-	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -failfast -timeout 46m" $(PKG) || code=1)
+	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -timeout 46m" $(ONE_PKG) || code=1)
 
 check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi

@@ -49,7 +49,11 @@ func (g Gates) Check(released, now []string) (problems []string) {
 	})
 	report := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	for _, entry := range g.Entries {
-		path, gate, _ := strings.Cut(entry, ": ")
+		path, gate, ok := strings.Cut(entry, ": ")
+		if !ok {
+			report(`gates.txt: got %q, want the form "COMMAND PATH: GATE"`, entry)
+			continue
+		}
 		covered := func(p string) bool {
 			rest, ok := strings.CutPrefix(p, path)
 			return ok && (rest == "" || strings.ContainsAny(rest[:1], ".[{"))
@@ -69,7 +73,8 @@ func (g Gates) Check(released, now []string) (problems []string) {
 		}
 	}
 	for _, path := range added {
-		report("%s is new, and a leader of the latest release drops it: it must have an entry in gates.txt", path)
+		report("%s is new, and a leader of the latest release drops it: tests/stable/gates.txt must have a line %q "+
+			"(see docs/stability.md)", path, path+": feature.NAME")
 	}
 	return problems
 }
