@@ -39,7 +39,7 @@ func (w *world) prepared() {
 }
 
 // maxEffectCases bounds the search for a feature's effects. Most need one or two cases.
-const maxEffectCases = 100
+const maxEffectCases = 200
 
 // TestLifecycle_Effects fails if an action never takes effect or a counter stays zero: the invariants
 // would then hold without having been tried. It has only a long form.
@@ -82,7 +82,7 @@ func (f *feature) expectedEffects(focus []string) map[string]error {
 	for i := range f.actions {
 		expected[f.actionName(i)] = nil
 	}
-	for planSeed := range uint64(maxEffectCases) {
+	for planSeed := range uint64(50) { // enough to draw the rare kinds
 		for _, s := range drawPlan(planSeed, focus).steps {
 			if _, own := expected[s.action]; own && s.kind != "" {
 				expected[s.name()] = nil

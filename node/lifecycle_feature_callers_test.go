@@ -13,7 +13,7 @@ const accountTool = "tool.account"
 // Runs call a tool that is told its caller, and whose argument "who" is bound, whatever they write there.
 var _ = register(feature{
 	name:     "callers",
-	needs:    []string{"forwarding"},
+	needs:    []string{"forwarding", "hops"},
 	counters: []string{"callers after no hop", "callers after one hop", "callers after two hops"},
 	setup: func(d *draw) step {
 		t := httpTool(0)
