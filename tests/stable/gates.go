@@ -9,6 +9,7 @@ import (
 )
 
 // Features returns the store version of each constant of package feature, by names such as "feature.Offers".
+// It fails if a feature is above the node's own store version, since no cluster could have it.
 func Features(root string) (map[string]int, error) {
 	_, from, err := compile(root)
 	if err != nil {
@@ -18,10 +19,18 @@ func Features(root string) (map[string]int, error) {
 	if err != nil {
 		return nil, err
 	}
+	registry, err := from.Import(module + "peer/registry")
+	if err != nil {
+		return nil, err
+	}
+	supported, _ := constant.Int64Val(registry.Scope().Lookup("StoreVersion").(*types.Const).Val())
 	versions := map[string]int{}
 	for _, name := range pkg.Scope().Names() {
 		if c, ok := pkg.Scope().Lookup(name).(*types.Const); ok && c.Type().String() == module+"feature.Feature" {
 			version, _ := constant.Int64Val(c.Val())
+			if version > supported {
+				return nil, fmt.Errorf("feature.%s must be at most registry.StoreVersion (%d), got %d", name, supported, version)
+			}
 			versions["feature."+name] = int(version)
 		}
 	}

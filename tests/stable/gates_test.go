@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/stable"
 )
@@ -17,11 +16,6 @@ func checkGates(t *testing.T, root string, released, now []string) {
 	features, err := stable.Features(root)
 	if err != nil {
 		t.Fatal(err)
-	}
-	for name, version := range features {
-		if version > registry.StoreVersion {
-			t.Errorf("%s has store version %d, want at most registry.StoreVersion (%d)", name, version, registry.StoreVersion)
-		}
 	}
 	text, err := os.ReadFile("gates.txt")
 	if err != nil {
