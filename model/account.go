@@ -30,6 +30,18 @@ func (c *chatCall) usage(m *candidate, resp *ChatResponse, finished bool) Usage 
 	return u
 }
 
+// markUnreported records which tokens of the last attempt the backend has not reported.
+func (r *ChatResult) markUnreported(used Usage, reported *Usage) {
+	switch {
+	case reported == nil:
+		r.Guessed, r.CountedOutput = r.Guessed.plus(Usage{InputTokens: used.InputTokens}), used.OutputTokens
+	case reported.Estimated: // by a program's own provider
+		r.Guessed = r.Guessed.plus(used)
+	default:
+		r.CountedOutput = used.OutputTokens - reported.OutputTokens
+	}
+}
+
 func (m *Message) hasOutput() bool {
 	return m.Content != "" || m.Reasoning != "" || len(m.ToolCalls) > 0 || len(m.Commentary) > 0
 }

@@ -233,7 +233,9 @@ func (c *chatCall) finish(t *try, m *candidate, result *ChatResult, failure erro
 	if t.resp == nil {
 		t.resp = &ChatResponse{Message: Message{Role: "assistant", Content: t.text.String(), ToolCalls: t.calls}}
 	}
-	c.charge(result, m.Info, c.usage(m, t.resp, t.resp.FinishReason != "" && !t.clipped))
+	used := c.usage(m, t.resp, t.resp.FinishReason != "" && !t.clipped)
+	c.charge(result, m.Info, used)
+	result.markUnreported(used, t.resp.Usage)
 	message, outcome, err := c.rules.Answer(t.resp.Message)
 	c.g.o.Observer.Governed(outcome)
 	c.logMarkedCall(outcome)

@@ -55,8 +55,12 @@ type ChatResult struct {
 	Message      Message
 	FinishReason string
 	Usage        Usage
-	// Guessed is the part of Usage's tokens that belongs to attempts of which nothing reached the caller.
-	Guessed       Usage
+	// Guessed is the part of Usage's tokens that belongs to attempts of which nothing reached the caller,
+	// or that was neither reported by the backend nor received from it.
+	Guessed Usage
+	// CountedOutput is the part of Usage's output tokens that the node received and counted itself,
+	// because the backend didn't report it. It is not part of Guessed.
+	CountedOutput int64
 	LatencyMS     int64
 	PolicyOutcome PolicyOutcome
 	Route         RouteTaken

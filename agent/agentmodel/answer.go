@@ -348,10 +348,11 @@ func (a *answer) count(u *payload.Usage) {
 	to.ReasoningTokens = min(max(u.ReasoningTokens, 0), to.OutputTokens)
 }
 
-// completeUsage estimates the input if the first model call had more or less than the client's history.
+// completeUsage estimates the input if the first model call had more or less than the client's history,
+// or if its input is unknown: a partner's journal has only what the backend has reported.
 func (a *answer) completeUsage() {
 	u := &a.result.Usage
-	if !a.counted || a.continues || a.resumed != nil {
+	if u.InputTokens == 0 || a.continues || a.resumed != nil {
 		u.InputTokens, u.CachedInputTokens, u.Estimated = int64(model.Size(a.r.Chat.Messages)/bytesPerToken), 0, true
 	}
 	u.TotalTokens = u.InputTokens + u.OutputTokens

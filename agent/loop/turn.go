@@ -96,7 +96,7 @@ func (s *State) modelRefused(in Outcome, ref string) {
 func (s *State) modelReturned(in Outcome) {
 	body := &payload.ModelCompleted{ModelRef: s.openModelCall.ModelRef, Operation: chat, Status: StatusOK, LatencyMS: in.Took.Milliseconds()}
 	if r := in.Result; r != nil {
-		body.Usage, body.PolicyOutcome, body.Route = s.journaled(r.Usage, r.Guessed), policyOutcome(&r.PolicyOutcome), route(r.Route)
+		body.Usage, body.PolicyOutcome, body.Route = s.journaled(r, s.brokeOff(in)), policyOutcome(&r.PolicyOutcome), route(r.Route)
 		if r.LatencyMS > 0 {
 			body.LatencyMS = r.LatencyMS
 		}
@@ -136,12 +136,33 @@ func (s *State) modelReturned(in Outcome) {
 	}
 }
 
+// brokeOff reports whether a model call has ended by a failure of its backend or its worker.
+func (s *State) brokeOff(in Outcome) bool {
+	if in.Interrupted {
+		return !s.expired && !s.overtaken
+	}
+	return in.Err != nil && fault.CodeOf(in.Err).Retryable()
+}
+
 // journaled returns a call's usage for the journal. A partner pays for the tokens there, so its runs
-// leave out the guessed ones. They still count in limits and budgets, through the settlement.
-func (s *State) journaled(u, guessed model.Usage) payload.Usage {
+// leave out the guessed ones, and the unreported output of a call that broke off. These still count
+// in limits and budgets through r's settlement, which is then marked as estimated.
+func (s *State) journaled(r *model.ChatResult, brokeOff bool) payload.Usage {
+	u := r.Usage
 	if s.plan.ForPartner {
-		u.InputTokens, u.OutputTokens = u.InputTokens-guessed.InputTokens, u.OutputTokens-guessed.OutputTokens
-		u.TotalTokens -= guessed.InputTokens + guessed.OutputTokens
+		unbilled := r.Guessed
+		if brokeOff {
+			unbilled.OutputTokens += r.CountedOutput
+		}
+		u.InputTokens -= unbilled.InputTokens
+		u.OutputTokens -= unbilled.OutputTokens
+		u.TotalTokens -= unbilled.InputTokens + unbilled.OutputTokens
+		u.CachedInputTokens -= unbilled.CachedInputTokens
+		u.CacheWriteTokens -= unbilled.CacheWriteTokens
+		u.ReasoningTokens -= unbilled.ReasoningTokens
+		if settled := r.Settlement.Usage; settled != nil && u != r.Usage {
+			settled.Estimated = true
+		}
 	}
 	return payload.UsageOf(u)
 }
@@ -237,7 +258,7 @@ func (s *State) lostAnswer() *payload.ModelCompleted {
 	body := &payload.ModelCompleted{ModelRef: s.openModelCall.ModelRef, Operation: chat, Status: StatusError, Error: lostWorker(), Lost: true}
 	if r := s.reservation; r.ID != "" {
 		guess := model.Usage{OutputTokens: r.Tokens, TotalTokens: r.Tokens, CostNUSD: r.CostNUSD, Estimated: true}
-		body.Usage = s.journaled(guess, guess)
+		body.Usage = s.journaled(&model.ChatResult{Usage: guess, Guessed: guess}, true)
 		s.settle = append(s.settle, quota.Settlement{ReservationID: r.ID, Lost: true})
 	}
 	s.reservation = quota.Reservation{}
