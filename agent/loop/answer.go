@@ -27,15 +27,12 @@ func (s *State) foldOutputText(body *payload.ModelCompleted) {
 		s.answer = &payload.Output{Type: "text", Text: payload.Text(text), Truncated: body.Truncated}
 		return
 	}
-	value, why := s.plan.valueOf(text)
-	if why == "" {
-		s.answer = &payload.Output{Type: "json", Text: payload.Text(value), Value: value}
-		if s.plan.TextOnly {
-			s.answer = &payload.Output{Type: "text", Text: payload.Text(value)}
-		}
+	answer, why := s.plan.answerOf(text, nil)
+	if why != "" {
+		s.correct(why)
 		return
 	}
-	s.correct(why)
+	s.answer = answer
 }
 
 // reopenAnswer takes back an answer after which the journal goes on with another model call: a worker of
@@ -58,8 +55,9 @@ func (s *State) correct(why string) {
 	s.messages = append(s.messages, model.Message{Role: "user", Content: "Your answer can't be used: " + why + " Answer again, with the whole answer."})
 }
 
-// valueOf returns the JSON value of an answer on one line, or why it can't be used.
-func (p *Plan) valueOf(text string) (value json.RawMessage, why string) {
+// answerOf returns the output of a run with an output schema, or why text can't be used. The output
+// has the JSON value in text on one line, and the list of files, which may be nil.
+func (p *Plan) answerOf(text string, files json.RawMessage) (answer *payload.Output, why string) {
 	raw := extractJSON(text)
 	if raw == nil {
 		return nil, noJSON
@@ -68,7 +66,7 @@ func (p *Plan) valueOf(text string) (value json.RawMessage, why string) {
 	switch {
 	case !shallow:
 		return nil, "It is nested too deep."
-	case tool.EncodedLen(string(value))+len(value) > MaxOutput: // the output has both
+	case tool.EncodedLen(string(value))+len(value)+len(files) > MaxOutput: // the output has text and value
 		return nil, "It is too long."
 	}
 	if err := p.CheckInput(&agent.Tool{InputSchema: p.OutputSchema}, value); err != nil {
@@ -78,7 +76,10 @@ func (p *Plan) valueOf(text string) (value json.RawMessage, why string) {
 		}
 		return nil, "It doesn't fit the JSON Schema: " + reasons
 	}
-	return value, ""
+	if p.TextOnly {
+		return &payload.Output{Type: "text", Text: payload.Text(value), Artifacts: files}, ""
+	}
+	return &payload.Output{Type: "json", Text: payload.Text(value), Value: value, Artifacts: files}, ""
 }
 
 // askForSchema tells the model what its answer has to be. Many vendors refuse a response format beside

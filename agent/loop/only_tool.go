@@ -83,17 +83,19 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 		return
 	}
 	if len(s.plan.OutputSchema) > 0 {
-		if _, why := s.plan.valueOf(string(value)); why != "" {
+		answer, why := s.plan.answerOf(string(value), files)
+		if why != "" {
 			misfit := fault.New(fault.Internal, "The tool's output doesn't fit the run's output_schema: %s", why)
 			s.fatal = new(payload.ErrorOf(misfit.With("reason", "output_schema")))
 			return
 		}
+		s.answer, answer.Truncated = answer, truncated
+		return
 	}
 	room := MaxOutput - len(files)
 	text, cut := tool.CutText(string(value), room)
 	s.answer = &payload.Output{Type: "text", Text: payload.Text(text), Truncated: cut || truncated, Artifacts: files}
-	if !s.plan.TextOnly && (!words || len(s.plan.OutputSchema) > 0 && json.Valid(value)) &&
-		!s.answer.Truncated && len(value) > 0 && tool.EncodedLen(text)+len(value) <= room {
+	if !s.plan.TextOnly && !words && !s.answer.Truncated && len(value) > 0 && tool.EncodedLen(text)+len(value) <= room {
 		s.answer.Type, s.answer.Value = "json", value
 	}
 }
@@ -105,7 +107,7 @@ func (p *Plan) answerIn(r *tool.A2AResult, whole json.RawMessage) (answer []byte
 		if len(p.OutputSchema) == 0 {
 			return false
 		}
-		_, why := p.valueOf(string(value))
+		_, why := p.answerOf(string(value), r.Files)
 		return why == ""
 	}
 	switch {
