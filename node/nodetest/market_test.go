@@ -67,6 +67,20 @@ func (m *market) order(t *testing.T, agentID string, req client.RunCreate) (runI
 
 func input(text string) client.RunCreate { return client.RunCreate{Input: client.Text{Text: text}} }
 
+// awaitRun returns a run once it satisfies a condition.
+func awaitRun(t *testing.T, at *client.Client, runID string, done func(*client.Run) bool) (r *client.Run) {
+	t.Helper()
+	eventually(t, time.Minute, func(ctx context.Context) (err error) {
+		if r, err = at.GetRun(ctx, runID); err == nil && !done(r) {
+			err = fmt.Errorf("the run %s is %s, with the error %+v", runID, r.Status, r.Error)
+		}
+		return err
+	})
+	return r
+}
+
+func ended(r *client.Run) bool { return r.CompletedAt != nil }
+
 // signedLine returns the buyer's line of a run once both sides have signed it.
 func (m *market) signedLine(t *testing.T, runID string) (line client.ReceiptSummary) {
 	t.Helper()

@@ -52,6 +52,25 @@ func RequireBudgets(r storage.Reader, grants []Grant) error {
 	return nil
 }
 
+// startBudgets counts the earlier sales in the budgets of p's exports that had none in former.
+func (p *Peering) startBudgets(tx storage.Tx, former *Peering) error {
+	for i := range p.Exports {
+		g := &p.Exports[i]
+		was, _ := former.Export(g.TenantID)
+		if g.Budget() == nil || was.Budget() != nil && was.LocalTenantID == g.LocalTenantID {
+			continue
+		}
+		spend, err := quota.ReadGrantSpend(tx, g.LocalTenantID, p.ID, g.TenantID, tx.Now())
+		if err == nil {
+			err = spend.CountSales(tx, g.LocalTenantID, p.Organization, g.TenantID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // BudgetStatus is the budget of one exported grant in its current window.
 type BudgetStatus struct {
 	TenantID string `json:"tenant_id"` // the other side's

@@ -90,8 +90,8 @@ func putPeering(tx storage.Tx, p *Peering, by tenancy.By, action string, details
 	return err
 }
 
-// limitGrants applies p, which is about to be stored, to the runs that exist under its grants. None
-// of them continues after a wait while its grant is withdrawn or the peering isn't active.
+// limitGrants applies p, which is about to be stored, to the runs and sales under its grants. No run
+// continues after a wait while its grant is withdrawn or the peering isn't active.
 func limitGrants(tx storage.Tx, p *Peering) error {
 	former, err := GetPeering(tx, p.ID)
 	if err != nil && !fault.Is(err, fault.NotFound) {
@@ -103,7 +103,7 @@ func limitGrants(tx storage.Tx, p *Peering) error {
 			return err
 		}
 	}
-	return nil
+	return p.startBudgets(tx, &former)
 }
 
 // changeOnce applies a change of a peering at most once per idempotency key, and returns what the peering is now.

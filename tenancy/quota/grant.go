@@ -177,6 +177,29 @@ func (s *GrantSpend) Settle(tx storage.Tx, made time.Time, reserved, spent int64
 	s.save(tx)
 }
 
+// CountSales raises the spending of the current day and month to what the tenant has sold to a
+// partner's tenant in them. It is for a grant that gets a budget, because runs without one are not
+// tracked. Sales are recorded by day, so the shorter windows stay as they are.
+func (s *GrantSpend) CountSales(tx storage.Tx, tenantID, organization, peerTenantID string) error {
+	for _, window := range [...]string{"day", "month"} {
+		sales, err := Sales(tx, tenantID, s.at, s.at, window, false)
+		if err != nil {
+			return err
+		}
+		var sold int64
+		for _, sale := range sales {
+			if sale.Organization == organization && sale.PartnerTenantID == peerTenantID {
+				sold = add(sold, sale.ChargedNUSD)
+			}
+		}
+		if i := slices.Index(windowNames[:], window); sold > s.spent[i] {
+			s.spent[i] = sold
+			s.save(tx)
+		}
+	}
+	return nil
+}
+
 // MaxUSD is the largest amount that a limit on runs or a grant's budget may have.
 const MaxUSD = 1_000_000
 
